@@ -2,8 +2,8 @@
 //!
 //! Queries are counted per network (IPv4 /24, IPv6 /56) and second, as in BIND and Knot. Beyond the
 //! limit, every second response is truncated, so that a real client retries over TCP, and the
-//! others are dropped. A valid cookie (RFC 7873) proves the client's address, so such a query gets
-//! a full response instead of a truncated one. Queries from loopback addresses are not limited.
+//! others are dropped. A valid cookie (RFC 7873) proves the client's address, so such a query always
+//! gets a full response. Queries from loopback addresses are not limited.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::answer::{Identity, QueryContext, Transport, Verdict, answer, servfail};
 use super::limits::{MAX_THREADS, NICE, PORT_TRIES, RECEIVE_BUFFER, TCP_BACKLOG, TCP_IDLE, TICK};
+use super::query::Query;
 use super::socket::Socket as UdpDoor;
 use super::tally::Tally;
 use super::transfer::{self, Transfers, is_for_secondaries};
@@ -64,9 +65,7 @@ impl DnsServerState {
     ) -> bool {
         let (transport, address) = from;
         let now = Instant::now();
-        let wall = self.identity.wall.wrapping_add(seconds(now - self.started));
-        let asker =
-            QueryContext { transport, address, wall, server: Some(&self.identity), limited };
+        let asker = QueryContext { limited, ..self.context(transport, address, now) };
         let engine = || {
             if transport == Transport::Udp
                 && !limited
@@ -93,6 +92,19 @@ impl DnsServerState {
         });
         self.tally.note(transport, verdict, out);
         matches!(verdict, Verdict::Answered(_))
+    }
+
+    fn context(&self, transport: Transport, address: IpAddr, now: Instant) -> QueryContext<'_> {
+        let wall = self.identity.wall.wrapping_add(seconds(now - self.started));
+        QueryContext { transport, address, wall, server: Some(&self.identity), limited: false }
+    }
+
+    /// Returns whether a query has a cookie that this server issued to `address`.
+    pub(super) fn has_valid_cookie(&self, query: &[u8], address: IpAddr) -> bool {
+        let cookie = Query::parse(query).ok().and_then(|query| query.edns?.cookie);
+        cookie.is_some_and(|cookie| {
+            self.context(Transport::Udp, address, Instant::now()).is_valid_cookie(&cookie)
+        })
     }
 
     /// Returns the zone transfer state, if there are secondaries and the message may be from one.

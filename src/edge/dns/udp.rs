@@ -46,13 +46,16 @@ pub(super) fn serve(socket: &Socket, shared: &DnsServerState) {
 }
 
 /// Writes the response to one message, subject to the rate limit. Returns whether there is one.
-fn reply(
+pub(super) fn reply(
     shared: &DnsServerState,
     published: &Published,
     rate: Rate,
     (query, asker): (&[u8], IpAddr),
     out: &mut Vec<u8>,
 ) -> bool {
+    // A valid cookie proves that the address is not spoofed, so the limit has nobody to protect.
+    let is_proven = rate != Rate::Answer && shared.has_valid_cookie(query, asker);
+    let rate = if is_proven { Rate::Answer } else { rate };
     if rate != Rate::Answer && shared.tally.limited.up().is_power_of_two() {
         tracing::warn!(network = %asker, "DNS answers beyond the rate limit are truncated or not sent");
     }

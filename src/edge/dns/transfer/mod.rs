@@ -85,6 +85,8 @@ impl SecondaryAddress {
 #[derive(Debug)]
 pub struct Transfers {
     secondaries: Vec<Secondary>,
+    /// The current key of each secondary that has one, by the secondary's name.
+    keys: ArcSwap<BTreeMap<String, TsigKey>>,
     /// The zones rendered from this controller's copy of the replicated log.
     committed: ArcSwap<BTreeMap<String, Arc<Zone>>>,
     /// Wakes the task that sends NOTIFY messages.
@@ -127,7 +129,9 @@ impl Transfers {
                 });
             }
         }
+        let keys = secondaries.iter().filter_map(|it| Some((it.name.clone(), it.key.clone()?)));
         Ok(Self {
+            keys: ArcSwap::from_pointee(keys.collect()),
             secondaries,
             committed: ArcSwap::default(),
             changed: Notify::new(),
@@ -136,6 +140,17 @@ impl Transfers {
             rejected: Count::default(),
             notify_faults: Mutex::default(),
         })
+    }
+
+    /// Takes over the keys of `reread`, the same secondaries with their key files read again.
+    /// Returns whether a key has changed.
+    pub fn adopt_keys(&self, reread: &Self) -> bool {
+        let keys = reread.keys.load_full();
+        self.keys.swap(Arc::clone(&keys)) != keys
+    }
+
+    fn key_of(&self, secondary: &Secondary) -> Option<TsigKey> {
+        self.keys.load().get(&secondary.name).cloned()
     }
 
     /// Returns every address of every secondary.

@@ -43,9 +43,14 @@ pub(in crate::dns) async fn announce(
             let transfers = Arc::clone(&transfers);
             let versions = versions.subscribe();
             tasks.spawn(async move {
-                Target { secondary: &transfers.secondaries[index], source, to }
-                    .follow(&transfers, versions)
-                    .await;
+                Target {
+                    transfers: &transfers,
+                    secondary: &transfers.secondaries[index],
+                    source,
+                    to,
+                }
+                .follow(versions)
+                .await;
             });
         }
     }
@@ -81,17 +86,31 @@ fn update_histories(transfers: &Transfers, published: &Published, zones: &Zones)
     }
 }
 
+/// A secondary's final response to the NOTIFY for one serial.
+#[derive(Clone, Copy)]
+struct Receipt {
+    serial: u32,
+    /// `false` after NOTIMP, which also ends the retries (RFC 1996, section 3.12).
+    implemented: bool,
+}
+
+/// The fault of a secondary that answers NOTIMP.
+const NOT_IMPLEMENTED: &str = "the secondary does not implement NOTIFY, so it follows only at its \
+    next refresh: turn NOTIFY on there, or remove its address from `notify`";
+
 /// One address of a secondary.
 #[derive(Clone, Copy)]
 struct Target<'a> {
+    transfers: &'a Transfers,
     secondary: &'a Secondary,
     source: IpAddr,
     to: SocketAddr,
 }
 
 impl Target<'_> {
-    async fn follow(self, transfers: &Transfers, mut versions: watch::Receiver<Zones>) {
-        let mut confirmed = BTreeMap::new();
+    async fn follow(self, mut versions: watch::Receiver<Zones>) {
+        let transfers = self.transfers;
+        let mut confirmed = BTreeMap::<String, Receipt>::new();
         let mut pause = NOTIFY_PAUSE;
         let mut failing = false;
         loop {
@@ -117,6 +136,9 @@ impl Target<'_> {
                 // Record a fault only on the second failure in a row, since one packet may be lost.
                 Err(why) if failing => drop(transfers.notify_faults().insert(key, why.clone())),
                 Err(_) => {}
+                Ok(()) if confirmed.values().any(|receipt| !receipt.implemented) => {
+                    drop(transfers.notify_faults().insert(key, NOT_IMPLEMENTED.to_owned()));
+                }
                 Ok(()) => drop(transfers.notify_faults().remove(&key)),
             }
             failing = round.is_err();
@@ -137,12 +159,12 @@ impl Target<'_> {
     async fn round(
         self,
         zones: &Zones,
-        confirmed: &mut BTreeMap<String, u32>,
+        confirmed: &mut BTreeMap<String, Receipt>,
     ) -> Result<(), String> {
         let mut due = Vec::new();
         for zone in zones.values() {
             if self.secondary.has_zone(&zone.origin)
-                && confirmed.get(&zone.origin) != Some(&zone.serial)
+                && confirmed.get(&zone.origin).is_none_or(|receipt| receipt.serial != zone.serial)
             {
                 due.push(async move { (zone, self.notify(zone).await) });
             }
@@ -152,9 +174,10 @@ impl Target<'_> {
         while let Some((zone, answer)) = answers.next().await {
             let origin = &zone.origin;
             let result = match answer {
-                Ok(Rcode::NOERROR) => {
-                    confirmed.insert(origin.clone(), zone.serial);
-                    "confirmed"
+                Ok(rcode @ (Rcode::NOERROR | Rcode::NOTIMP)) => {
+                    let implemented = rcode == Rcode::NOERROR;
+                    confirmed.insert(origin.clone(), Receipt { serial: zone.serial, implemented });
+                    if implemented { "confirmed" } else { "refused" }
                 }
                 Ok(rcode) => {
                     round = Err(format!(
@@ -213,7 +236,7 @@ impl Target<'_> {
         let mut message = message.answer();
         message.push(soa(zone).ok()?).ok()?;
         let mut message = message.additional();
-        if let Some(key) = &self.secondary.key {
+        if let Some(key) = self.transfers.key_of(self.secondary) {
             ClientTransaction::request(&key.key, &mut message, Time48::now()).ok()?;
         }
         Some(message.finish())

@@ -12,6 +12,7 @@ use domain::rdata::tsig::Time48;
 use domain::tsig::{Algorithm, Key, KeyStore, ServerError, ServerSequence};
 
 use super::super::Published;
+use super::super::answer::enclosing;
 use super::super::query::{HEADER_LEN, NameText, Query};
 use super::reply::Reply;
 use super::{Secondary, Transfers};
@@ -54,6 +55,8 @@ pub(super) struct Granted<'q> {
 pub(super) enum Decision<'q> {
     /// Answer it like any other query.
     Ordinary,
+    /// Answer it like any other query, and sign the response.
+    Signed(Box<Reply<'q>>),
     /// Reply with this error message.
     Rejected(Vec<u8>),
     Granted(Box<Granted<'q>>),
@@ -64,13 +67,14 @@ pub(super) fn count(result: &'static str) {
     metrics::counter!("biplane_dns_transfers_total", "result" => result).increment(1);
 }
 
-struct Keys<'a>(&'a [Secondary]);
+struct Keys<'a>(&'a Transfers);
 
 impl KeyStore for Keys<'_> {
     type Key = Arc<Key>;
 
     fn get_key<N: ToName>(&self, name: &N, algorithm: Algorithm) -> Option<Arc<Key>> {
-        let mut keys = self.0.iter().filter_map(|secondary| Some(&secondary.key.as_ref()?.key));
+        let current = self.0.keys.load();
+        let mut keys = current.values().map(|it| &it.key);
         keys.find(|key| key.name() == name && key.algorithm() == algorithm).cloned()
     }
 }
@@ -88,13 +92,16 @@ impl Transfers {
             return Decision::Ordinary;
         }
         let Ok(mut copy) = Message::from_octets(octets.to_vec()) else { return Decision::Ordinary };
-        let signer =
-            match ServerSequence::request(&Keys(&self.secondaries), &mut copy, Time48::now()) {
-                Ok(None) if query.qtype == Rtype::SOA => return Decision::Ordinary,
-                Ok(signer) => signer,
-                Err(error) => return self.bad_signature(query.message, error, from),
-            };
+        let signer = match ServerSequence::request(&Keys(self), &mut copy, Time48::now()) {
+            Ok(None) if query.qtype == Rtype::SOA => return Decision::Ordinary,
+            Ok(signer) => signer,
+            Err(error) => return self.bad_signature(query.message, error, from),
+        };
         let mut reply = Reply { request: query.message, edns: query.edns.is_some(), signer };
+        if query.qtype == Rtype::SOA && is_below_apex(published, NameText::of(&query.name).as_str())
+        {
+            return Decision::Signed(Box::new(reply));
+        }
         match self.grant(published, &query, reply.signer.as_ref().map(ServerSequence::key), from) {
             Ok((zone, wanted)) => Decision::Granted(Box::new(Granted { reply, zone, wanted })),
             Err(rcode) => {
@@ -119,9 +126,8 @@ impl Transfers {
             _ => TransferKind::Since(serial_in(query.message).ok_or(Rcode::FORMERR)?),
         };
         let may = |secondary: &Secondary| {
-            let is_signed = secondary
-                .key
-                .as_ref()
+            let is_signed = self
+                .key_of(secondary)
                 .is_none_or(|due| key.is_some_and(|key| key.name() == due.key.name()));
             is_signed && secondary.has_zone(origin) && (secondary.allows)(from)
         };
@@ -185,6 +191,12 @@ impl Transfers {
             tracing::warn!(%client, so_far, "DNS refused the request of a secondary: {why}");
         }
     }
+}
+
+/// Returns whether `name` is inside a zone. Clients query the SOA of such a name to find its zone.
+fn is_below_apex(published: &Published, name: &str) -> bool {
+    enclosing(published, name).is_some_and(|zone| zone.origin != name)
+        && !published.awaited.iter().any(|origin| origin == name)
 }
 
 /// Returns the serial that the sender of an IXFR request has.

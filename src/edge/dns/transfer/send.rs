@@ -3,6 +3,7 @@
 use std::mem;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use biplane_kernel::zone::{Zone, is_newer};
 use domain::base::iana::Rcode;
@@ -12,7 +13,8 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::super::Published;
-use super::super::limits::{TRANSFER_MESSAGE, TRANSFER_TIME, UDP_CLASSIC};
+use super::super::answer::{QueryContext, Transport, answer_any};
+use super::super::limits::{TCP_PAYLOAD, TRANSFER_MESSAGE, TRANSFER_TIME, UDP_CLASSIC};
 use super::Transfers;
 use super::history::{Change, History};
 use super::listing::{Record, records_at, soa};
@@ -29,6 +31,7 @@ pub(in crate::dns) fn answer_udp(
 ) -> Option<Vec<u8>> {
     let Granted { mut reply, zone, wanted } = match transfers.decide(published, query, from) {
         Decision::Ordinary => return None,
+        Decision::Signed(reply) => return signed(published, *reply, UDP_CLASSIC),
         Decision::Rejected(error) => return Some(error),
         Decision::Granted(granted) => *granted,
     };
@@ -57,6 +60,10 @@ pub(in crate::dns) async fn answer_tcp(
     let decision = transfers.decide(published, query, from);
     let sent = match decision {
         Decision::Ordinary => return None,
+        Decision::Signed(reply) => {
+            let response = signed(published, *reply, TCP_PAYLOAD)?;
+            timeout(TRANSFER_TIME, write(stream, &response)).await
+        }
         Decision::Rejected(error) => timeout(TRANSFER_TIME, write(stream, &error)).await,
         Decision::Granted(granted) => {
             let origin = granted.zone.origin.clone();
@@ -72,6 +79,14 @@ pub(in crate::dns) async fn answer_tcp(
         }
     };
     Some(sent == Ok(Some(())))
+}
+
+/// Returns the ordinary response to a request, signed and within `room` octets.
+fn signed(published: &Published, mut reply: Reply<'_>, room: u16) -> Option<Vec<u8>> {
+    // As for TCP, the response is not truncated here: only `sign` knows the size of the signature.
+    let (asker, mut response) = (QueryContext::plain(Transport::Tcp), Vec::new());
+    answer_any(published, Instant::now(), reply.request.as_slice(), &asker, &mut response);
+    reply.sign(&response, room.into())
 }
 
 /// The result label of an SOA query, which is not counted as a transfer.

@@ -10,9 +10,9 @@ use domain::base::iana::{Opcode, Rcode, TsigRcode};
 use domain::base::{Message, MessageBuilder, ParsedName, Rtype};
 use domain::rdata::AllRecordData;
 use domain::rdata::tsig::{Time48, Tsig};
-use domain::tsig::{ClientSequence, ServerTransaction};
+use domain::tsig::{ClientSequence, ClientTransaction, ServerTransaction};
 
-use super::super::limits::{HISTORY_CHANGES, TRANSFER_MESSAGE};
+use super::super::limits::{HISTORY_CHANGES, NOTIFY_PAUSE, TRANSFER_MESSAGE};
 use super::super::records::wire;
 use super::super::sample::{addresses, follows, published, route, settings};
 use super::super::{DnsServer, Identity, Withheld};
@@ -276,6 +276,65 @@ fn notify_is_signed_and_repeated_until_it_is_confirmed() {
 }
 
 #[test]
+fn notimp_ends_the_retries_and_is_a_fault_until_notify_works() {
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let notify = vec![socket.local_addr().unwrap()];
+    let primary = Primary::start(Secondary { notify, ..secondary(None) }, &zone(1, 1, 0));
+    let fault = || primary.transfers.notify_fault(&primary.transfers.addresses()[0]);
+    socket.set_read_timeout(Some(4 * NOTIFY_PAUSE)).unwrap();
+    // Answers messages until none arrives for longer than the first retries would take.
+    let answer_all = |rcode, done: &dyn Fn() -> bool| {
+        let (began, mut octets) = (Instant::now(), [0; 512]);
+        loop {
+            assert!(began.elapsed() < PATIENCE, "{:?}", fault());
+            let Ok((len, from)) = socket.recv_from(&mut octets) else {
+                if done() { return } else { continue }
+            };
+            let message = Message::from_slice(&octets[..len]).unwrap();
+            let answer = MessageBuilder::new_vec().start_answer(message, rcode).unwrap();
+            socket.send_to(answer.as_slice(), from).unwrap();
+        }
+    };
+    answer_all(Rcode::NOTIMP, &|| fault().is_some_and(|why| why.contains("does not implement")));
+    assert!(socket.recv(&mut [0; 512]).is_err(), "the message was repeated");
+    primary.commit(&zone(2, 1, 0));
+    answer_all(Rcode::NOERROR, &|| fault().is_none());
+}
+
+#[test]
+fn signed_soa_query_below_apex_gets_the_ordinary_answer_with_a_signature() {
+    let key = key("transfer", 'A');
+    let primary = Primary::start(secondary(Some(key.clone())), &published().zones);
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    socket.connect(primary.server.local_addr()).unwrap();
+    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    let ask = |name: &str, key: Option<&TsigKey>| {
+        let mut request = MessageBuilder::new_vec().question();
+        request.push((wire(name).ok().unwrap(), Rtype::SOA)).unwrap();
+        let mut request = request.additional();
+        request.opt(|_| Ok(())).unwrap();
+        let signer = key.map(|key| {
+            ClientTransaction::request(Arc::clone(&key.key), &mut request, Time48::now()).unwrap()
+        });
+        socket.send(request.as_slice()).unwrap();
+        let mut octets = vec![0; 512];
+        let len = socket.recv(&mut octets).unwrap();
+        let mut answer = Message::from_octets(octets[..len].to_vec()).unwrap();
+        if let Some(signer) = signer {
+            // This also removes the signature from the count of records.
+            signer.answer(&mut answer, Time48::now()).unwrap();
+        }
+        answer
+    };
+    // An existing name, a missing one, an alias and a delegated name.
+    for name in ["ns1.example", "none.ns1.example", "alias.example", "a.subdel.example"] {
+        let (plain, signed) = (ask(name, None), ask(name, Some(&key)));
+        assert!(plain.header_counts().ancount() + plain.header_counts().nscount() > 0, "{name}");
+        assert!(signed.as_slice().starts_with(plain.as_slice()), "{name}: {signed:?}");
+    }
+}
+
+#[test]
 fn only_soa_axfr_and_ixfr_queries_reach_transfer_code() {
     use super::super::sample::{A, SOA, query};
     for (qtype, due) in [(A, false), (SOA, true), (251, true), (252, true), (255, false)] {
@@ -283,4 +342,15 @@ fn only_soa_axfr_and_ixfr_queries_reach_transfer_code() {
         assert_eq!(is_for_secondaries(&query), due, "{qtype}");
         assert!((0..query.len() - 2).all(|len| !is_for_secondaries(&query[..len])));
     }
+}
+
+#[test]
+fn reloaded_key_replaces_the_old_one() {
+    let (old, new) = (key("old", 'A'), key("new", 'B'));
+    let primary = Primary::start(secondary(Some(old.clone())), &zone(1, 1, 0));
+    let reread = Transfers::new(vec![secondary(Some(new.clone()))]).unwrap();
+    assert!(primary.transfers.adopt_keys(&reread));
+    assert!(!primary.transfers.adopt_keys(&reread));
+    let rcode = |key| primary.ask("shop.test", None, Some(key))[0].header().rcode();
+    assert_eq!([rcode(&old), rcode(&new)], [Rcode::NOTAUTH, Rcode::NOERROR]);
 }

@@ -5,6 +5,7 @@ use domain::base::Message;
 use domain::base::opt::UnknownOptData;
 
 use super::super::super::limits::NSID_MAX;
+use super::super::super::rate::Rate;
 use super::*;
 
 const NSID: u16 = 3;
@@ -119,4 +120,19 @@ fn rate_limited_response_is_truncated_unless_cookie_is_valid() {
     let cookie = option(&out, COOKIE).unwrap();
     let (truncated, records, _) = ask(&with_options(&[(COOKIE, &cookie)]));
     assert_eq!((truncated, records), (false, 1));
+}
+
+#[test]
+fn query_with_valid_cookie_is_never_dropped_by_rate_limit() {
+    let server = start();
+    let ask = |rate, address: &str, cookie: &[u8]| {
+        let (query, mut out) = (with_options(&[(COOKIE, cookie)]), Vec::new());
+        let from = (query.as_slice(), address.parse().unwrap());
+        udp::reply(&server.shared, &published(), rate, from, &mut out).then_some(out)
+    };
+    assert_eq!(ask(Rate::Drop, "192.0.2.7", &[5; 8]), None);
+    let cookie = option(&ask(Rate::Truncate, "192.0.2.7", &[5; 8]).unwrap(), COOKIE).unwrap();
+    let answer = Message::from_octets(ask(Rate::Drop, "192.0.2.7", &cookie).unwrap()).unwrap();
+    assert_eq!((answer.header().tc(), answer.header_counts().ancount()), (false, 1));
+    assert_eq!(ask(Rate::Drop, "192.0.2.8", &cookie), None, "the cookie of another address");
 }

@@ -1,0 +1,70 @@
+//! Tests that a secondary DNS server that misses NOTIFY messages is reported until it follows again.
+
+use std::io::Write as _;
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use domain::base::Header;
+use domain::base::iana::Opcode;
+
+use crate::cluster::alone;
+use crate::process::until;
+use crate::world::{LIMIT, World};
+
+/// Starts a secondary that answers SOA queries with the record of the last NOTIFY message. While
+/// `blocked` is set, it gets no NOTIFY messages, as behind a firewall.
+fn secondary(blocked: Arc<AtomicBool>) -> SocketAddr {
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let address = socket.local_addr().unwrap();
+    std::thread::spawn(move || {
+        let (mut octets, mut last_notify) = ([0; 512], None);
+        while let Ok((len, from)) = socket.recv_from(&mut octets) {
+            let asked = *Header::for_message_slice(&octets);
+            if asked.opcode() == Opcode::NOTIFY {
+                if blocked.load(Ordering::Relaxed) {
+                    continue;
+                }
+                last_notify = Some(octets[..len].to_vec());
+            }
+            let Some(mut answer) = last_notify.clone() else { continue };
+            let header = Header::for_message_slice_mut(&mut answer);
+            header.set_id(asked.id());
+            header.set_opcode(asked.opcode());
+            header.set_qr(true);
+            socket.send_to(&answer, from).unwrap();
+        }
+    });
+    address
+}
+
+#[test]
+fn secondary_that_misses_notify_is_reported_until_it_follows() {
+    let _turn = alone();
+    let blocked = Arc::new(AtomicBool::new(false));
+    let address = secondary(Arc::clone(&blocked));
+    let world = World::steady_prepared(&[], |world| {
+        let table = format!("[secondaries.company]\nnotify = ['{address}']\nallow = ['127.0.0.1']");
+        let file = std::fs::File::options().append(true).open(world.file("a/node.toml"));
+        writeln!(file.unwrap(), "{table}").unwrap();
+    });
+    let says = |args: &[&str], words: &str| {
+        until(LIMIT, || {
+            let (code, said) = world.biplane(args);
+            let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
+            if said.contains(words) { Ok(code) } else { Err(said) }
+        })
+    };
+    let follows = format!("secondary company ({address}) follows");
+    says(&["ready", "shop"], &follows);
+
+    blocked.store(true, Ordering::Relaxed);
+    let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert_eq!(code, Some(0), "{said}");
+    let behind = format!("secondary company ({address}) still has serial");
+    says(&["status"], &behind);
+    assert_eq!(says(&["ready", "shop"], &behind), Some(1));
+
+    blocked.store(false, Ordering::Relaxed);
+    says(&["ready", "shop"], &follows);
+}
