@@ -20,3 +20,7 @@ pub(super) const QUOTED_BYTES: usize = 80;
 pub(super) const MESSAGE_BYTES: usize = 64 << 10;
 /// Maximum number of concurrent tool calls. Further ones get an error.
 pub(super) const CALLS: usize = 16;
+/// Maximum number of messages in a batch. A larger batch gets an error.
+pub(super) const BATCH_MESSAGES: usize = 32;
+/// Maximum number of batches that wait for their responses. Further ones get an error.
+pub(super) const BATCHES: usize = 16;

@@ -5,12 +5,14 @@
 
 mod arguments;
 mod call;
+mod framing;
 mod limits;
 mod output;
 mod server;
 mod tools;
 
 use std::io::IsTerminal as _;
+use std::sync::Arc;
 
 use biplane_edge::api::Whoami;
 use biplane_kernel::domain::AccessRole;
@@ -18,6 +20,7 @@ use rmcp::ServiceExt as _;
 use rmcp::service::ServerInitializeError;
 use rmcp::transport::async_rw::AsyncRwTransport;
 use server::Server;
+use tokio::io::{DuplexStream, duplex};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
@@ -47,7 +50,18 @@ pub(super) fn run(context: &Context) -> Result<Exit, Failure> {
 }
 
 async fn serve(server: Server) -> Result<(), String> {
-    let (input, output) = rmcp::transport::stdio();
+    let (stdin, stdout) = rmcp::transport::stdio();
+    let client = framing::Client::shared(stdout);
+    let (requests, input) = duplex(limits::MESSAGE_BYTES);
+    let (output, responses) = duplex(limits::MESSAGE_BYTES);
+    tokio::spawn(framing::relay_requests(stdin, requests, Arc::clone(&client)));
+    // If a relay fails, it closes its pipe, and the library reports that.
+    let (served, _) =
+        tokio::join!(serve_on(server, input, output), framing::relay_responses(responses, client));
+    served
+}
+
+async fn serve_on(server: Server, input: DuplexStream, output: DuplexStream) -> Result<(), String> {
     let transport =
         AsyncRwTransport::new_server(input, output).with_max_line_length(limits::MESSAGE_BYTES);
     match server.serve(transport).await {

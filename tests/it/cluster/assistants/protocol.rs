@@ -131,7 +131,15 @@ fn server_lists_tools_and_survives_bad_input_without_cluster() {
     ] {
         assert_eq!(session.ask(method, &params)["error"]["code"], code, "{method}");
     }
-    session.send("this is no JSON");
+    let mut answer_to = |line: &str| -> Value {
+        session.send(line);
+        serde_json::from_str(&session.lines.recv_timeout(LIMIT).unwrap()).unwrap()
+    };
+    assert_eq!(answer_to("this is no JSON")["error"]["code"], -32700);
+    let request = |id: &str, method: &str| json!({ "jsonrpc": "2.0", "id": id, "method": method });
+    let batch = answer_to(&json!([request("a", "ping"), request("b", "tools/list")]).to_string());
+    let results = batch.as_array().unwrap().iter().filter(|it| it["result"].is_object());
+    assert_eq!(results.count(), 2, "{batch}");
     let uri = &session.ask("resources/list", &json!({}))["result"]["resources"][0]["uri"];
     let read = session.ask("resources/read", &json!({ "uri": uri }));
     let expected = include_str!("../../../../docs/guides/troubleshooting.md");
