@@ -272,7 +272,7 @@ impl Worker {
     }
 
     async fn create_table(&mut self) -> Result<(), String> {
-        let listed = self.nft.tables().await?;
+        let listed = self.nft.tables(&self.prefix).await?;
         let left = text::leftover_tables(&listed, &self.prefix, &self.table);
         let made = self.nft.apply(&text::make(&self.table, &self.passes, &left)).await;
         made?;
@@ -290,7 +290,11 @@ impl Worker {
     /// table with all ports blocked, and still returns the error.
     async fn apply(&mut self, text: &str) -> Result<(), String> {
         let Err(why) = self.nft.apply(text).await else { return Ok(()) };
-        let gone = self.nft.tables().await.is_ok_and(|all| !text::is_listed(&all, &self.table));
+        let gone = self
+            .nft
+            .tables(&self.prefix)
+            .await
+            .is_ok_and(|all| !text::is_listed(&all, &self.table));
         if gone {
             self.made = false;
             self.create_table().await?;

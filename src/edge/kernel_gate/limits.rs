@@ -15,7 +15,7 @@ pub const SLOTS: usize = 4;
 pub const EXPIRY_MARGIN: Duration = Duration::from_millis(60);
 /// Timeout for `nft`. After it, `nft` is killed and no renewal is sent.
 pub const NFT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Maximum bytes of the output of `nft` that are read. The rest is ignored.
+/// Maximum bytes of the output of `nft` that are kept. The rest is discarded.
 pub const NFT_OUTPUT_BYTES: usize = 64 << 10;
 /// Maximum number of queued requests to the packet-filter fence: renewals, grants and closes.
 /// Further ones wait outside this queue.

@@ -200,14 +200,21 @@ async fn removed_table_is_recreated_closed() {
 #[tokio::test]
 async fn nft_output_is_truncated_to_limit() {
     let place = FakeNft::new();
-    let all = |bytes: usize| format!("#!/bin/sh\nhead -c {bytes} /dev/zero | tr '\\0' x\nexit 0\n");
-    let nft = Nft(place.nft());
-    for (bytes, read) in
-        [(NFT_OUTPUT_BYTES, NFT_OUTPUT_BYTES), (NFT_OUTPUT_BYTES + 1, NFT_OUTPUT_BYTES)]
-    {
-        std::fs::write(place.nft(), all(bytes)).expect("it is written");
-        assert_eq!(nft.tables().await.map(|said| said.len()), Ok(read));
-    }
+    let line = "table inet biplane-db-1-x\n";
+    let listing = line.repeat(4 * NFT_OUTPUT_BYTES / line.len());
+    std::fs::write(place.nft().with_file_name("tables"), listing).expect("it is written");
+    let listed = Nft(place.nft()).tables("biplane-").await;
+    assert_eq!(listed.map(|said| said.len()), Ok(NFT_OUTPUT_BYTES));
+}
+
+#[tokio::test]
+async fn own_table_is_found_behind_a_long_listing_of_other_tables() {
+    let place = FakeNft::new();
+    let other = format!("table inet {}\n", "x".repeat(200));
+    let own = format!("table inet {}\n", table());
+    let listing = other.repeat(4 * NFT_OUTPUT_BYTES / other.len()) + &own;
+    std::fs::write(place.nft().with_file_name("tables"), listing).expect("it is written");
+    assert_eq!(Nft(place.nft()).tables(&text::prefix("db-1")).await, Ok(own));
 }
 
 #[tokio::test]
