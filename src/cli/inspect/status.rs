@@ -8,7 +8,7 @@ use biplane_kernel::controller::Status;
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::output::show;
-use crate::{Context, block_on, output, print};
+use crate::{Context, block_on, output, write_out};
 
 /// Arguments.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -22,8 +22,10 @@ pub struct StatusArgs {
     watch: Option<u64>,
 }
 
-/// The escape sequence that clears a terminal.
-const CLEAR: &str = "\x1b[H\x1b[2J";
+/// Clears the terminal. It bypasses `print`, which shows control characters as text.
+fn clear_screen() {
+    write_out("\x1b[H\x1b[2J");
+}
 
 /// Prints the status, once or repeatedly.
 pub(crate) fn run(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
@@ -32,7 +34,7 @@ pub(crate) fn run(args: &StatusArgs, context: &Context) -> Result<Exit, Failure>
     let clears = std::io::stdout().is_terminal() && !dumb && !context.shared.json;
     loop {
         if clears {
-            print(CLEAR);
+            clear_screen();
         }
         // An error does not end `--watch`: it may be temporary.
         if let Err(failure) = once(args, context) {
@@ -46,5 +48,19 @@ fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = reach::Reach::open(&context.shared)?;
     let (status, refused) = block_on(reach.read::<Status>("/v1/status", args.stale))??;
     output(context.shared.json, &status, || show::status(&status))?;
+    if let Some(advice) = block_on(reach.outdated_addresses())? {
+        crate::say(&format!("warning: {advice}"));
+    }
     refused.map_or(Ok(Exit::Done), Err)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::output::capture::printed_by;
+
+    #[test]
+    fn watch_clears_the_screen_with_real_escape_characters() {
+        assert_eq!(printed_by(clear_screen).1.out, "\x1b[H\x1b[2J");
+    }
 }
