@@ -94,3 +94,12 @@ fn systemd_analyze_accepts_every_unit() {
         assert!(ended.status.success() && !said.contains(unit), "{said}");
     }
 }
+
+#[test]
+fn reload_needs_no_program_but_the_shell() {
+    for (unit, _) in UNITS {
+        let settings = settings(unit);
+        let reload = settings.get("ExecReload");
+        assert!(reload.is_none_or(|command| command.starts_with("/bin/sh ")), "{unit}: {reload:?}");
+    }
+}

@@ -20,6 +20,13 @@ test_build() {
     dpkg --compare-versions "$(dpkg-deb -f first/*.deb Version)" lt "$(dpkg-deb -f second/*.deb Version)"
     contains "$(dpkg-deb -f first/*.deb Depends)" 'libc6 (>= '
 
+    step "the example programs are where their instructions say"
+    local example
+    for example in "$tree"/config/drivers/*.py; do
+        dpkg-deb --fsys-tarfile first/*.deb |
+            tar -xO ".$(grep -om 1 "/usr/[a-z/]*/${example##*/}" "$example")" | cmp - "$example"
+    done
+
     exits 2 "$build" --colour
     exits 2 "$build" --binary
     exits 2 "$build" --revision ../2
