@@ -2,7 +2,7 @@
 """Makes the Patroni cluster of the active plane the primary, and that of the other plane its standby cluster.
 
     kind = "program"
-    program = ["/usr/lib/biplane/patroni.py", "east=http://192.0.2.20:8008", "west=http://198.51.100.20:8008"]
+    program = ["/usr/share/biplane/drivers/patroni.py", "east=http://192.0.2.20:8008", "west=http://198.51.100.20:8008"]
     epoch = "disk"
     timeout = "1m"
 
@@ -23,6 +23,8 @@ from urllib.parse import urlsplit
 UNKNOWN, DENIED, BUSY, INVALID = 1, 12, 13, 14
 # Keys in a cluster's dynamic configuration: the epoch of its last promotion, and whether it has not streamed since it was replaced.
 PROMOTED, STALE = "biplane_promoted", "biplane_stale"
+# A promotion removes `standby_cluster`. This key keeps the section, with settings such as restore_command, for the next demotion.
+SAVED = "biplane_standby_cluster"
 *ARGUMENTS, ACTION = sys.argv[1:]
 URLS = dict(argument.split("=", 1) for argument in ARGUMENTS)
 AUTH = URLS.pop("--auth", None)
@@ -116,18 +118,24 @@ def require_streaming(standby, primary):
              f"failover, its history may have forked: save the rows that only {standby} has, then rebuild it from {primary}")
 
 
-def standby_of(plane):
-    host, _, port = CALL["upstream"][plane].rpartition(":")
-    return {"standby_cluster": {"host": host.strip("[]"), "port": int(port)}}
+def as_standby(plane, source):
+    """The change that makes `plane` a standby of `source`."""
+    host, _, port = CALL["upstream"][source].rpartition(":")
+    config = read(plane, "/config")
+    saved = {} if "standby_cluster" in config else config.get(SAVED, {})
+    change = {"standby_cluster": {**saved, "host": host.strip("[]"), "port": int(port)}}
+    return {**change, SAVED: None} if saved else change
 
 
 def demote(old, new, stale):
-    configure(old, {**standby_of(new), STALE: stale or None})
+    configure(old, {**as_standby(old, new), STALE: stale or None})
     wait(f"{old} is a standby", lambda: (ask(old, "GET", "/standby-leader") or [0])[0] == 200 and "replayed_location" in xlog(old))
 
 
 def promote(new):
-    configure(new, {"standby_cluster": None, PROMOTED: CALL["epoch"], STALE: None})
+    config = read(new, "/config") or fail(UNKNOWN, f"no answer from {URLS[new]}")
+    saved = {SAVED: config["standby_cluster"]} if "standby_cluster" in config else {}
+    configure(new, {**saved, "standby_cluster": None, PROMOTED: CALL["epoch"], STALE: None})
     wait(f"{new} is the primary", lambda: is_primary(new))
 
 
@@ -138,7 +146,7 @@ def fail_over(new, old):
         fail(INVALID, f"{new} has not streamed since {old} replaced it as the primary, so it is not promoted. Bring {old} back. "
              f"To give up all writes since that failover instead, remove {STALE} from the Patroni configuration of {new}")
     # Patroni may be alive without PostgreSQL.
-    ask(old, "PATCH", "/config", {**standby_of(new), STALE: True})
+    ask(old, "PATCH", "/config", {**as_standby(old, new), STALE: True})
     promote(new)
 
 

@@ -2,11 +2,12 @@
 """Keeps a name in a zone of Active Directory on the active plane, with secure dynamic updates (GSS-TSIG).
 
     kind = "program"
-    program = ["/usr/lib/biplane/windows-dns.py", "dc1.corp.example", "corp.example", "shop.corp.example", "5",
+    program = ["/usr/share/biplane/drivers/windows-dns.py", "dc1.corp.example", "corp.example", "shop.corp.example", "5",
                "biplane@CORP.EXAMPLE", "/etc/biplane/biplane.keytab"]
 
 The arguments are the server, the zone, the name, its TTL, the account and its keytab. It needs kinit, nsupdate and dig. The name gets
 the IP address of the route's upstream. The epoch is the TXT record _biplane.NAME, and a prerequisite of each update.
+Each `check` registers the records again, so that a zone with aging and scavenging does not delete them.
 """
 
 import ipaddress
@@ -29,17 +30,23 @@ if len(sys.argv) != 8:
     fail(INVALID, "usage: windows-dns.py SERVER ZONE NAME TTL ACCOUNT KEYTAB ACTION")
 SERVER, ZONE, NAME, TTL, ACCOUNT, KEYTAB, ACTION = sys.argv[1:]
 CALL, STAMP = json.load(sys.stdin), f"_biplane.{NAME}"
+CONFIG = f"_config.{STAMP}"
 
 
 def run(command, text=None, **environment):
     return subprocess.run(command, input=text, env={**os.environ, **environment}, capture_output=True, text=True, check=False)
 
 
-def records(name, kind):
+def answer(name, kind):
+    """The records as lists of name, TTL, class, type and data."""
     ended = run(["dig", "+tcp", "+norecurse", "+noall", "+comments", "+answer", f"@{SERVER}", name, kind])
     if not re.search("status: (NOERROR|NXDOMAIN)", ended.stdout):
         fail(UNKNOWN, f"{SERVER} does not answer for {name}: {ended.stdout.strip()}")
-    return [line.split(None, 4)[4] for line in ended.stdout.splitlines() if line and not line.startswith(";")]
+    return [line.split(None, 4) for line in ended.stdout.splitlines() if line and not line.startswith(";")]
+
+
+def records(name, kind):
+    return [record[4] for record in answer(name, kind)]
 
 
 def address(plane):
@@ -54,6 +61,8 @@ def observe():
     if stamps:
         stamp = re.fullmatch(r'"owner=(?P<owner>\S+) group=(?P<group>\S+) epoch=(?P<epoch>\S+)"', "".join(stamps))
         shown = stamp.groupdict() if stamp else fail(FOREIGN, f"{STAMP} holds no epoch: remove it")
+        for config in records(CONFIG, "TXT"):
+            shown["config"] = config.strip('"')
     if records(NAME, "A") + records(NAME, "AAAA") == [str(address(CALL["plane"]))]:
         shown["plane"] = CALL["plane"]
     return shown
@@ -73,8 +82,20 @@ def update(*lines):
     return said
 
 
-def stamp(epoch):
-    return f'"owner={CALL["owner"]} group={CALL["group"]} epoch={epoch}"'
+def stamp(fields):
+    return f'"owner={fields["owner"]} group={fields["group"]} epoch={fields["epoch"]}"'
+
+
+def refresh():
+    """Adds the records again, provided that they still exist. This changes only their timestamps."""
+    shown = observe()
+    if (shown.get("owner"), shown.get("plane")) != (CALL["owner"], CALL["plane"]):
+        return
+    own = [record for name, kind in [(STAMP, "TXT"), (CONFIG, "TXT"), (NAME, "A"), (NAME, "AAAA")] for record in answer(name, kind)]
+    update(
+        *(f"prereq yxrrset {name} {kind} {data}" for name, _, _, kind, data in own),
+        *(f"add {name} {ttl} {kind} {data}" for name, ttl, _, kind, data in own),
+    )
 
 
 if ACTION == "observe":
@@ -84,12 +105,16 @@ elif ACTION == "check":
         address(plane)
     # Deletes records that do not exist.
     update(f"del {NAME} A 0.0.0.0", f'del {STAMP} TXT "permission check"')
+    refresh()
 else:
     new, expected = address(CALL["plane"]), CALL["expected"]
+    # The stored group is the old one after a group was renamed.
+    old = {**CALL, **observe(), "epoch": expected}
     said = update(
-        f"prereq yxrrset {STAMP} TXT {stamp(expected)}" if expected else f"prereq nxrrset {STAMP} TXT",
-        *(f"del {STAMP} TXT", f"del {NAME} A", f"del {NAME} AAAA"),
-        f"add {STAMP} {TTL} TXT {stamp(CALL['epoch'])}",
+        f"prereq yxrrset {STAMP} TXT {stamp(old)}" if expected else f"prereq nxrrset {STAMP} TXT",
+        *(f"del {STAMP} TXT", f"del {CONFIG} TXT", f"del {NAME} A", f"del {NAME} AAAA"),
+        f"add {STAMP} {TTL} TXT {stamp(CALL)}",
+        *([f'add {CONFIG} {TTL} TXT "{CALL["config"]}"'] if "config" in CALL else []),
         f"add {NAME} {TTL} {'A' if new.version == 4 else 'AAAA'} {new}",
     )
     shown = observe()

@@ -129,7 +129,7 @@ def patroni():
         until(lambda: location in sh(f"curl -fs http://{HOSTS[plane]}:8008/{role}"))
 
     for plane, host in HOSTS.items():
-        standby = {"standby_cluster": {"host": HOSTS["east"], "port": 5432}} if plane == "west" else {}
+        standby = {"standby_cluster": {"host": HOSTS["east"], "port": 5432, "create_replica_methods": ["basebackup"]}} if plane == "west" else {}
         settings = {
             "scope": plane, "name": plane, "etcd3": {"host": "127.0.0.1:2379"},
             "restapi": {"listen": f"{host}:8008", "connect_address": f"{host}:8008", "authentication": {"username": "a", "password": "b"}},
@@ -154,6 +154,8 @@ def patroni():
     (DIR / "auth").write_text("a:b\n")
     call = caller([*urls, f"--auth={DIR}/auth"], 5432)
     switch_database(call, sql, urls)
+    config = json.loads(sh(f"curl -fs http://{HOSTS['west']}:8008/config"))
+    assert config["standby_cluster"]["create_replica_methods"] == ["basebackup"], "a switch there and back keeps the settings"
     sql("east", "ALTER ROLE replicator NOLOGIN")
     sql("east", "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_replication")
     until(lambda: "west does not stream" in call("check", "east", 14))
@@ -257,14 +259,16 @@ def windows_dns():
     assert call("observe", "east") == {}
     call("check", "east")
     call("apply", "east")
-    call("apply", "west", expected="1.1", epoch="1.3")
+    call("apply", "west", expected="1.1", epoch="1.3", config="9-a-b")
     call("apply", "east", 10, expected="1.1", epoch="1.2")
     call("check", "west")
     call("check", "west", 12, account("biplane", "other"))
     # Samba answers SERVFAIL to an account that does not own the records.
     call("apply", "east", 1, account("other", "other"), expected="1.3", epoch="1.4")
     assert served() == HOSTS["west"]
-    assert call("observe", "west") == {"owner": "prod", "group": "db", "epoch": "1.3", "plane": "west"}
+    assert call("observe", "west") == {"owner": "prod", "group": "db", "epoch": "1.3", "config": "9-a-b", "plane": "west"}
+    call("apply", "west", expected="1.3", epoch="1.9", group="renamed")
+    assert call("observe", "west")["group"] == "renamed"
 
 
 def collect_orphans():
