@@ -96,8 +96,8 @@ fn read_targets(
             let what = "and the driver's `name` have more than 62 characters together".to_owned();
             section.fault(&name.place, "", what, "shorten one of them");
         }
-        let place = kind.as_ref().and_then(kinds::place);
-        if let Some(other) = place.and_then(|place| places.insert(place, name.value.clone())) {
+        let mut own = kind.iter().flat_map(kinds::places);
+        if let Some(other) = own.find_map(|place| places.insert(place, name.value.clone())) {
             let what = format!("writes to the same place as the target `{other}`");
             section.fault(&name.place, "", what, "remove one of them");
         }
@@ -152,6 +152,34 @@ mod tests {
             let found = faults(std::slice::from_ref(&keys));
             assert!(found.contains(fault), "{keys}\n{found}");
         }
+    }
+
+    #[test]
+    fn server_is_one_address_or_a_list_of_different_ones() {
+        let dns = |servers| DNS.replace("'192.0.2.53:53'", servers) + "name = '@'";
+        let both = dns("['192.0.2.53:53', '192.0.2.54:53']");
+        assert_eq!(faults(std::slice::from_ref(&both)), "");
+        assert!(faults(&[both, dns("'192.0.2.54:53'")]).contains("same place"));
+        assert!(faults(&[dns("[]")]).contains("server: is missing"));
+        assert!(faults(&[dns("['192.0.2.53:53', '192.0.2.53:53']")]).contains("twice"));
+    }
+
+    #[test]
+    fn more_zones_than_one_account_can_read_are_a_warning() {
+        let warnings = |zones: usize, accounts: usize| {
+            let table = |at: usize| {
+                format!(
+                    "[targets.t{at}]\nroute = 'web'\nkind = 'route53'\nname = 'n{at}.example'\n\
+                     zone_id = 'Z{}'\naccount = 'a{}'\n",
+                    at % zones,
+                    at % accounts
+                )
+            };
+            let text = TOP.to_owned() + &(0..100).map(table).collect::<String>();
+            let settings = parse_driver(Path::new("driver.toml"), &text).unwrap();
+            biplane_edge::actuate::Accounts::warnings(&settings.targets).len()
+        };
+        assert_eq!([warnings(5, 1), warnings(10, 1), warnings(10, 2)], [0, 1, 0]);
     }
 
     #[test]

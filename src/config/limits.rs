@@ -163,6 +163,7 @@ numbers! {
     LISTEN_CERTIFICATES = "gateway.listen.certificates", None, 1, 100;
     DRIVER_TARGETS = "driver.targets", None, 1, 100;
     TARGET_TTL = "driver.targets.ttl", Some(5), 1, 86_400;
+    TARGET_SERVERS = "driver.targets.server", None, 1, 8;
     TARGET_ADDRESSES = "driver.targets.addresses", None, 1, 100;
     PROBE_RATE = "probes a second", None, 0, 20_000;
     NOTIFIED = "notify", None, 0, 16;

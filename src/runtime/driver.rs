@@ -12,22 +12,25 @@ use std::sync::Arc;
 
 use biplane_config::DriverSettings;
 use biplane_edge::actuate::{
-    Failure, Inspection, Status, TargetSettings, Wanted, drive, inspect, lock_data_dir,
+    Accounts, Failure, Inspection, Orders, Status, Target, TargetSettings, Wanted, drive, inspect,
+    lock_data_dir,
 };
 use biplane_edge::api::client::{ApiClient, Watch, WatchEvent};
 use biplane_edge::names::Names;
 use biplane_edge::telemetry::Metrics;
 use biplane_gateway::serve_pages;
+use biplane_kernel::controller::limits::GATEWAY_LOST;
 use biplane_kernel::controller::{GatewayReport, RouteEntry, RouteTable};
 use biplane_kernel::domain::{Epoch, GatewayName, Incarnation, ServiceName};
 use futures_util::future::join_all;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::Clock;
+use crate::controller_addresses;
 use crate::gateway::ties::upkeep;
 use crate::limits::REPORT_EVERY;
 use crate::path_checks::carrier;
@@ -43,8 +46,8 @@ const UNCONFIRMED: Epoch = Epoch { generation: 0, counter: 0 };
 #[error("{0}")]
 pub struct DriverError(String);
 
-/// The channel to the targets of each route.
-type Routes = BTreeMap<ServiceName, watch::Sender<Option<Arc<Wanted>>>>;
+/// The channels to the targets of each route.
+type Routes = BTreeMap<ServiceName, Vec<watch::Sender<Orders>>>;
 
 /// Runs until `stop` is cancelled. Needs a multi-threaded runtime.
 pub fn run(
@@ -62,7 +65,8 @@ async fn run_until_stopped(
 ) -> Result<(), DriverError> {
     let _lock =
         lock_data_dir(&settings.data_dir).map_err(|error| DriverError(error.to_string()))?;
-    let clients = access::clients(&settings).map_err(DriverError)?;
+    let known = access::known_controllers(&settings);
+    let clients = access::clients(&settings, &known).map_err(DriverError)?;
     let listener = TcpListener::bind(settings.admin).await.map_err(|error| {
         DriverError(format!(
             "cannot listen at {} (`admin` in driver.toml): {error}",
@@ -73,18 +77,26 @@ async fn run_until_stopped(
     let mut tasks = JoinSet::new();
     let mut routes = Routes::new();
     let mut statuses = Vec::new();
-    for (target, client) in settings.targets.iter().zip(&clients) {
-        let wanted = routes.entry(target.route.clone()).or_default().subscribe();
+    let drivers = open(&settings, Accounts::for_driver(), &names);
+    for ((target, client), driver) in settings.targets.iter().zip(&clients).zip(drivers) {
+        let (orders, wanted) = watch::channel(Orders::default());
+        routes.entry(target.route.clone()).or_default().push(orders.clone());
         let (status, shown) = watch::channel(Status::default());
-        let driver = target.open(&settings.data_dir, &names);
         let own = target.clone();
         tasks.spawn(async move { drive(&own.name, &*driver, own.timing, wanted, status).await });
-        tasks.spawn(report(Arc::clone(client), target.gateway.clone(), incarnation, shown.clone()));
+        tasks.spawn(report(
+            Arc::clone(client),
+            target.gateway.clone(),
+            incarnation,
+            shown.clone(),
+            orders,
+        ));
         let paths = TargetCarrier::new(target, incarnation, shown.clone(), names.clone());
         tasks.spawn(carrier::run(paths, Arc::clone(client)));
         statuses.push(shown);
     }
     tasks.spawn(follow(clients[0].watch(), settings.owner.to_string(), routes));
+    tasks.spawn(controller_addresses::keep(known, Arc::clone(&clients[0]), "driver.toml"));
     tasks.spawn(access::keep_current(Arc::clone(&settings), clients));
     tasks.spawn(upkeep(Some(metrics.clone())));
     tasks.spawn(names.keep_in(settings.data_dir.clone()));
@@ -106,22 +118,27 @@ async fn run_until_stopped(
     ended
 }
 
+fn open(settings: &DriverSettings, mut accounts: Accounts, names: &Names) -> Vec<Box<dyn Target>> {
+    settings.targets.iter().map(|it| it.open_in(&mut accounts, &settings.data_dir, names)).collect()
+}
+
 /// Passes each route from the controllers to its targets, which ignore older epochs themselves.
 async fn follow(mut watch: Watch, owner: String, routes: Routes) {
     let mut lost = false;
     let mut faults: BTreeMap<ServiceName, Failure> = BTreeMap::new();
-    let mut offer = |route: &ServiceName, entry: Option<&RouteEntry>| {
+    let mut offer = |route: &ServiceName, entry: Option<&RouteEntry>, revision: u64| {
         let Some(targets) = routes.get(route) else { return };
-        match wanted(&owner, route, entry) {
-            Ok(wanted) => {
-                faults.remove(route);
-                targets.send_replace(Some(Arc::new(wanted)));
-            }
-            Err(fault) if faults.get(route) == Some(&fault) => {}
+        let wanted = wanted(&owner, route, entry, revision).map(Arc::new);
+        match &wanted {
+            Ok(_) => drop(faults.remove(route)),
+            Err(fault) if faults.get(route) == Some(fault) => {}
             Err(fault) => {
                 tracing::warn!("{fault}; its targets keep what they have");
-                faults.insert(route.clone(), fault);
+                faults.insert(route.clone(), fault.clone());
             }
+        }
+        for target in targets {
+            target.send_modify(|orders| orders.route = Some(wanted.clone()));
         }
     };
     while let Some(event) = watch.next().await {
@@ -132,9 +149,11 @@ async fn follow(mut watch: Watch, owner: String, routes: Routes) {
                 if std::mem::take(&mut lost) {
                     tracing::info!(revision = table.revision, "connected to a controller again");
                 }
-                routes.keys().for_each(|route| offer(route, table.routes.get(route)));
+                routes
+                    .keys()
+                    .for_each(|route| offer(route, table.routes.get(route), table.revision));
             }
-            WatchEvent::Route { name, entry, .. } => offer(&name, Some(&entry)),
+            WatchEvent::Route { name, entry, revision } => offer(&name, Some(&entry), revision),
             WatchEvent::Lost { controller, why } => {
                 if !std::mem::replace(&mut lost, true) {
                     tracing::warn!(%controller, "lost a controller: {why}; trying the others");
@@ -144,28 +163,35 @@ async fn follow(mut watch: Watch, owner: String, routes: Routes) {
     }
 }
 
-fn wanted(owner: &str, route: &ServiceName, entry: Option<&RouteEntry>) -> Result<Wanted, Failure> {
+fn wanted(
+    owner: &str,
+    route: &ServiceName,
+    entry: Option<&RouteEntry>,
+    revision: u64,
+) -> Result<Wanted, Failure> {
     let entry = entry.ok_or_else(|| {
         Failure::Invalid(format!(
             "the cluster has no route `{route}`: add [routes.{route}] to the cluster file, or \
              correct `route` in driver.toml"
         ))
     })?;
-    Wanted::of(owner, route, entry).ok_or_else(|| {
+    Wanted::of(owner, route, entry).map(|wanted| Wanted { revision, ..wanted }).ok_or_else(|| {
         Failure::Invalid(format!("route `{route}` has no upstream on plane {}", entry.plane))
     })
 }
 
 /// Reports the epoch that one target serves to the controllers, periodically and whenever it
-/// changes.
+/// changes. Marks the target as cut off while its reports fail.
 async fn report(
     client: Arc<ApiClient>,
     gateway: GatewayName,
     incarnation: Incarnation,
     mut status: watch::Receiver<Status>,
+    orders: watch::Sender<Orders>,
 ) {
     let path = format!("/v1/gateways/{gateway}");
     let mut reached = true;
+    let mut reached_at = Instant::now();
     loop {
         let Status { wanted, confirmed, .. } = status.borrow_and_update().clone();
         if let Some(wanted) = wanted {
@@ -178,6 +204,11 @@ async fn report(
                 traffic: BTreeMap::new(),
             };
             let sent = client.put_json(&path, &report).await;
+            if reached || sent.is_ok() {
+                reached_at = Instant::now();
+            }
+            let cut_off = reached_at.elapsed() > GATEWAY_LOST;
+            orders.send_if_modified(|it| std::mem::replace(&mut it.cut_off, cut_off) != cut_off);
             match (std::mem::replace(&mut reached, sent.is_ok()), sent) {
                 (false, Ok(())) => {
                     tracing::info!(%gateway, "a controller receives the reports again")
@@ -205,15 +236,18 @@ pub async fn check(
     settings: &DriverSettings,
 ) -> Result<Vec<Result<Inspection, Failure>>, DriverError> {
     let client = access::client(settings).map_err(DriverError)?;
+    let client = client.learning(&access::known_controllers(settings));
     let table: RouteTable = client
         .get_json("/v1/routes")
         .await
         .map_err(|error| DriverError(format!("cannot read the routes: {error}")))?;
     let names = Names::of_system();
-    let one = async |target: &TargetSettings| {
-        let wanted =
-            wanted(settings.owner.as_str(), &target.route, table.routes.get(&target.route))?;
-        inspect(&*target.open(&settings.data_dir, &names), &wanted, target.timing.timeout).await
+    let drivers = open(settings, Accounts::for_inspection(), &names);
+    let one = async |target: &TargetSettings, driver: Box<dyn Target>| {
+        let entry = table.routes.get(&target.route);
+        let wanted = wanted(settings.owner.as_str(), &target.route, entry, table.revision)?;
+        inspect(&*driver, &wanted, target.timing.timeout).await
     };
-    Ok(join_all(settings.targets.iter().map(one)).await)
+    let all = settings.targets.iter().zip(drivers);
+    Ok(join_all(all.map(|(target, driver)| one(target, driver))).await)
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use biplane_config::{DriverSettings, parse_driver};
-use biplane_edge::actuate::{Inspection, TargetSettings};
+use biplane_edge::actuate::{Accounts, Inspection, TargetSettings};
 use biplane_edge::telemetry::Metrics;
 use biplane_runtime::driver;
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
@@ -51,14 +51,15 @@ pub(crate) fn run(args: &DriverArgs, context: &Context) -> Result<Exit, Failure>
     Ok(Exit::Done)
 }
 
-/// Returns a warning for each target whose files this host cannot use. Used by
-/// `biplane config check`.
+/// Returns a warning for each target whose files this host cannot use, and for each provider
+/// account with too many zones. Used by `biplane config check`.
 pub(crate) fn warnings(settings: &DriverSettings) -> Vec<String> {
     let of = |target: &TargetSettings| {
         Some(format!("`targets.{}`: {}", target.name, target.check_files().err()?))
     };
     // Targets need an async runtime to read their files.
-    on_runtime(async { Ok(settings.targets.iter().filter_map(of).collect()) }).unwrap_or_default()
+    let files = on_runtime(async { Ok(settings.targets.iter().filter_map(of).collect()) });
+    [files.unwrap_or_default(), Accounts::warnings(&settings.targets)].concat()
 }
 
 fn failed(error: impl std::fmt::Display) -> Failure {

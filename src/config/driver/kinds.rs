@@ -53,35 +53,56 @@ pub(super) fn read(file: &Path, section: &Section<'_>) -> Option<Kind> {
     kind
 }
 
-/// Returns a key for the resource that a target writes to, used to detect duplicates. `None` for
-/// programs and webhooks.
-pub(super) fn place(kind: &Kind) -> Option<String> {
+/// Returns a key for each resource that a target writes to, used to detect duplicates. Programs and
+/// webhooks have none.
+pub(super) fn places(kind: &Kind) -> Vec<String> {
     match kind {
-        Kind::Rfc2136(it) => Some(format!("{} {}", it.server, it.records.name)),
-        Kind::File(it) => Some(it.file.display().to_string()),
-        Kind::Route53(it) => Some(format!("{} {}", it.zone_id, it.records.name)),
+        Kind::Rfc2136(it) => {
+            it.servers.iter().map(|server| format!("{server} {}", it.records.name)).collect()
+        }
+        Kind::File(it) => vec![it.file.display().to_string()],
+        Kind::Route53(it) => vec![format!("{} {}", it.zone_id, it.records.name)],
         Kind::Kubernetes(it) => {
             let kind = std::mem::discriminant(&it.object);
-            Some(format!("{:?} {kind:?} {} {}", it.url, it.namespace, it.name))
+            vec![format!("{:?} {kind:?} {} {}", it.url, it.namespace, it.name)]
         }
-        Kind::External { .. } => None,
+        Kind::External { .. } => Vec::new(),
     }
 }
 
+/// Reads `server`: one address, or a list of them.
+fn servers(section: &Section<'_>) -> Vec<Address> {
+    const WRITE: &str = "HOST:PORT of the primary DNS server, or a list of them";
+    let fault = |what| {
+        section.fault(&section.place_of("server"), "server", what, &format!("write {WRITE}"))
+    };
+    let texts = section.scalars("server", WRITE);
+    let most = limits::TARGET_SERVERS.max;
+    if section.is_empty("server") {
+        fault("is missing".to_owned());
+    } else if texts.len() as u64 > most {
+        fault(format!("has {} servers; the limit is {most}", texts.len()));
+    }
+    let mut servers = Vec::new();
+    for text in texts {
+        match address(&text.value) {
+            Ok(server) if servers.contains(&server) => fault(format!("has {server} twice")),
+            Ok(server) => servers.push(server),
+            Err(what) => fault(what),
+        }
+    }
+    servers
+}
+
 fn rfc2136(file: &Path, section: &Section<'_>) -> Option<Kind> {
-    let server = section.parsed("server", "HOST:PORT of the primary DNS server", address);
+    let servers = servers(section);
     let zone = section.parsed("zone", "the name of the zone", domain_name);
     let key = path(file, section, "key", "the path of a file with a TSIG key");
     let records = records(section, "name", |text| match &zone {
         Some(zone) => name_inside(text, zone),
         None => Ok(text.to_owned()),
     });
-    Some(Kind::Rfc2136(Rfc2136Settings {
-        server: server?,
-        zone: zone?,
-        key: key?,
-        records: records?,
-    }))
+    Some(Kind::Rfc2136(Rfc2136Settings { servers, zone: zone?, key: key?, records: records? }))
 }
 
 fn route53(file: &Path, section: &Section<'_>) -> Option<Kind> {
@@ -94,6 +115,7 @@ fn route53(file: &Path, section: &Section<'_>) -> Option<Kind> {
     let url = section.parsed_or_none("url", "the URL of the API", api_url);
     let region = section.parsed_or_none("region", "a region of AWS", object_name);
     let profile = section.text_or_none("profile", "a profile of the credentials file");
+    let account = section.text_or_none("account", "a label for the AWS account");
     let credentials = path_or_none(file, section, "credentials");
     let records = records(section, "name", domain_name);
     Some(Kind::Route53(Route53Settings {
@@ -102,6 +124,7 @@ fn route53(file: &Path, section: &Section<'_>) -> Option<Kind> {
         zone_id: zone_id?,
         credentials,
         profile: profile.map_or_else(|| "default".to_owned(), |profile| profile.value),
+        account: account.map(|account| account.value),
         records: records?,
     }))
 }
@@ -193,7 +216,11 @@ fn kubernetes(
 fn http_route(section: &Section<'_>) -> Option<KubernetesObject> {
     let mut backends = BTreeMap::new();
     per_plane(section, "backends", |table, key, plane| {
-        let name = table.parsed_named(key, "the name of a backend", object_name);
+        let name = table.parsed_named(key, "a backend, as NAME or NAMESPACE/NAME", |text| {
+            text.splitn(2, '/')
+                .try_for_each(|part| object_name(part).map(drop))
+                .map(|()| text.to_owned())
+        });
         backends.extend(name.map(|name| (plane, name)));
     });
     if backends.values().collect::<BTreeSet<_>>().len() < backends.len().max(2) {

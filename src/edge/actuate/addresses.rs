@@ -44,8 +44,13 @@ impl Addresses {
 
     /// Returns the name of the TXT record that holds the stamp.
     pub(super) fn stamp_name(&self) -> String {
-        format!("_biplane.{}", self.name)
+        stamp_name(&self.name)
     }
+}
+
+/// Returns the name of the TXT record that holds the stamp of `name`.
+pub(super) fn stamp_name(name: &str) -> String {
+    format!("_biplane.{name}")
 }
 
 /// Returns the DNS record type for an address.

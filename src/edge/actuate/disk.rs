@@ -4,9 +4,9 @@
 //! File operations block their task instead of moving to another thread: a write on another thread
 //! would outlive a cancelled call, and could overwrite a newer route.
 
-use std::fs::{self, File, Permissions, TryLockError};
+use std::fs::{self, File, Metadata, Permissions, TryLockError};
 use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use tokio::task::block_in_place;
@@ -61,6 +61,57 @@ pub(super) fn read_setting(path: &Path, key: &str) -> Result<String, Failure> {
     Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
 }
 
+/// Returns the path that `file` leads to through symbolic links. That path need not exist.
+///
+/// A driver may run as root, so it follows only links whose owner could write there anyway.
+pub(super) fn destination(file: &Path) -> Result<PathBuf, Failure> {
+    let mut path = file.to_owned();
+    let mut link_owners = Vec::new();
+    while let Ok((link, next)) =
+        fs::symlink_metadata(&path).and_then(|link| Ok((link, fs::read_link(&path)?)))
+    {
+        if link_owners.len() == limits::LINKS {
+            let file = file.display();
+            return Err(Failure::Invalid(format!("{file} leads through too many symbolic links")));
+        }
+        link_owners.push(link.uid());
+        path.pop();
+        path.push(next);
+    }
+    let owner = fs::metadata(&path).ok().map(|it| it.uid());
+    let trusted = [Some(0), Some(rustix::process::geteuid().as_raw()), owner];
+    if link_owners.into_iter().any(|uid| !trusted.contains(&Some(uid))) {
+        return Err(Failure::Denied(format!(
+            "{} is a link of a user who does not own {}: set `file` to that path",
+            file.display(),
+            path.display()
+        )));
+    }
+    Ok(path)
+}
+
+/// Gives `new` the owner and group of `old`. A driver that is not root may be unable to, which is
+/// an error only if it would lock out a reader of the old file.
+fn copy_owner(old: &Metadata, new: &File) -> io::Result<()> {
+    let own = new.metadata()?;
+    let keeps_user = own.uid() == old.uid() || fchown(new, Some(old.uid()), None).is_ok();
+    let keeps_group = own.gid() == old.gid() || fchown(new, None, Some(old.gid())).is_ok();
+    if !locks_out(old.mode(), keeps_user || old.uid() == 0, keeps_group || old.gid() == 0) {
+        return Ok(());
+    }
+    let text = format!(
+        "the driver may not give it the owner {}:{} again, and its readers need that: make the \
+         driver's user its owner, and a member of its group",
+        old.uid(),
+        old.gid()
+    );
+    Err(io::Error::new(io::ErrorKind::PermissionDenied, text))
+}
+
+const fn locks_out(mode: u32, user_can_read: bool, group_can_read: bool) -> bool {
+    mode & 0o004 == 0 && (!user_can_read || (mode & 0o040 != 0 && !group_can_read))
+}
+
 /// A hidden file that holds the next content of another file. It is removed when it is dropped.
 #[derive(Debug)]
 pub(super) struct Candidate {
@@ -69,13 +120,16 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
-    /// Writes `.NAME.ending` beside `file`, durably. It has the mode of `file`, or 0644.
+    /// Writes `.NAME.ending` beside `file`, durably. It has the mode, owner and group of `file`, or
+    /// mode 0644. If `file` is a symbolic link, its destination takes its place.
     pub(super) fn write(file: &Path, ending: &str, bytes: &[u8]) -> Result<Self, Failure> {
+        let file = &block_in_place(|| destination(file))?;
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         let path = file.with_file_name(format!(".{name}.{ending}"));
-        let candidate = Self { path, file: file.to_owned() };
+        let candidate = Self { path, file: file.clone() };
         let write = || {
-            let mode = fs::metadata(file).map_or(0o644, |old| old.permissions().mode() & 0o777);
+            let old = fs::metadata(file).ok();
+            let mode = old.as_ref().map_or(0o644, |old| old.mode() & 0o777);
             // Never write through a symbolic link that was left at this path.
             match fs::remove_file(&candidate.path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -83,8 +137,9 @@ impl Candidate {
             }
             let mut new = File::create_new(&candidate.path)?;
             new.set_permissions(Permissions::from_mode(mode))?;
+            old.map_or(Ok(()), |old| copy_owner(&old, &new))?;
             new.write_all(bytes)?;
-            new.sync_data()
+            new.sync_all()
         };
         block_in_place(write).map_err(|error| candidate.failure(&error))?;
         Ok(candidate)
@@ -159,7 +214,8 @@ impl Target for EpochOnDisk {
         Box::pin(async {
             let old = self.stamp()?;
             let new = wanted.stamp();
-            if old != expected.stamp || old.as_ref().is_some_and(|old| old.epoch > new.epoch) {
+            let is_newer = |old: &Stamp| old.group == new.group && old.epoch > new.epoch;
+            if old != expected.stamp || old.as_ref().is_some_and(is_newer) {
                 return Err(Failure::Newer);
             }
             if old.as_ref() != Some(&new) {
@@ -178,5 +234,51 @@ impl Target for EpochOnDisk {
             }
             self.inner.check(wanted).await
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{chown, lchown, symlink};
+
+    use super::*;
+
+    fn replace(file: &Path) -> Result<(), Failure> {
+        Candidate::write(file, "new", b"new")?.install()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn link_stays_and_its_destination_is_written() {
+        let dir = tempfile::tempdir().unwrap();
+        let [link, real, endless] = ["link", "real", "endless"].map(|name| dir.path().join(name));
+        symlink("real", &link).unwrap();
+        for _ in ["missing", "present"] {
+            replace(&link).unwrap();
+            assert!(link.is_symlink() && fs::read(&real).unwrap() == b"new");
+        }
+        symlink("endless", &endless).unwrap();
+        assert!(matches!(replace(&endless), Err(Failure::Invalid(_))));
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs root"]
+    async fn owner_and_group_stay_and_link_of_another_user_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let [link, file] = ["link", "file"].map(|name| dir.path().join(name));
+        fs::write(&file, "old").unwrap();
+        fs::set_permissions(&file, Permissions::from_mode(0o640)).unwrap();
+        chown(&file, Some(101), Some(102)).unwrap();
+        replace(&file).unwrap();
+        let new = fs::metadata(&file).unwrap();
+        assert_eq!((new.uid(), new.gid(), new.mode() & 0o777), (101, 102, 0o640));
+        symlink("file", &link).unwrap();
+        lchown(&link, Some(103), None).unwrap();
+        assert!(matches!(replace(&link), Err(Failure::Denied(_))));
+    }
+
+    #[test]
+    fn lost_owner_matters_only_if_a_reader_needs_it() {
+        assert!(!locks_out(0o644, false, false) && !locks_out(0o600, true, false));
+        assert!(locks_out(0o640, true, false) && locks_out(0o600, false, true));
     }
 }

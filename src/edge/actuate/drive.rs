@@ -10,31 +10,43 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::interface::{Failure, Observed, Target, Wanted};
 use super::reconcile::{
-    Call, CallId, CallResult, ReconcileEvent, Reconciler, Request, State, Status, Timing, foreign,
+    CONTESTED, Call, CallId, CallResult, ReconcileEvent, Reconciler, Request, State, Status, Timing,
 };
+use super::standing::{Inspection, compare};
 
-/// Keeps the target called `name` in sync with `routes`, and publishes its `status`. Runs until the
-/// sender of the routes is dropped. Needs a multi-threaded runtime, because targets write files.
+/// One target's route, and the state of the connection to the controllers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Orders {
+    /// The route, or why the cluster has none. `None` until a controller has sent its routes.
+    pub route: Option<Result<Arc<Wanted>, Failure>>,
+    /// Whether no controller has been reachable for a while.
+    pub cut_off: bool,
+}
+
+/// Keeps the target called `name` in sync with its route, and publishes its `status`. Runs until the
+/// sender of `orders` is dropped. Needs a multi-threaded runtime, because targets write files.
 pub async fn drive(
     name: &str,
     target: &dyn Target,
     timing: Timing,
-    mut routes: watch::Receiver<Option<Arc<Wanted>>>,
+    mut orders: watch::Receiver<Orders>,
     status: watch::Sender<Status>,
 ) {
     let began = Instant::now();
     let now = || Moment::ZERO + began.elapsed();
-    let mut machine = Reconciler::new(timing);
+    let mut machine =
+        Reconciler::new(Timing { timeout: timing.timeout + target.budget_wait(), ..timing });
+    let mut cut_off = false;
     let mut running: Option<(CallId, BoxFuture<'_, CallResult>)> = None;
     metrics::counter!("biplane_driver_drift_total", "target" => name.to_owned()).increment(0);
-    routes.mark_changed();
+    orders.mark_changed();
     loop {
         let call = machine.poll(now());
         running.take_if(|(id, _)| Some(*id) != machine.running());
         if let Some(call) = call {
             running = Some((call.id, Box::pin(perform(name, target, call))));
         }
-        publish(name, &mut machine, &status);
+        publish(name, &mut machine, cut_off, &status);
         let answered = async {
             match &mut running {
                 Some((id, call)) => (*id, call.await),
@@ -43,12 +55,16 @@ pub async fn drive(
         };
         tokio::select! {
             biased;
-            changed = routes.changed() => {
+            changed = orders.changed() => {
                 if changed.is_err() {
                     return;
                 }
-                if let Some(wanted) = routes.borrow_and_update().clone() {
-                    machine.want(now(), wanted);
+                let new = orders.borrow_and_update().clone();
+                cut_off = new.cut_off;
+                match new.route {
+                    Some(Ok(wanted)) => machine.want(now(), wanted),
+                    Some(Err(why)) => machine.withdraw(why),
+                    None => {}
                 }
             }
             (id, answer) = answered => machine.answer(now(), id, answer),
@@ -61,6 +77,9 @@ async fn perform(name: &str, target: &dyn Target, call: Call) -> CallResult {
     let began = Instant::now();
     let wanted = &*call.wanted;
     let (method, answer) = match &call.request {
+        Request::Observe if call.at_rest => {
+            ("observe", target.observe_at_rest(wanted).await.map(Some))
+        }
         Request::Observe => ("observe", target.observe(wanted).await.map(Some)),
         Request::Apply(expected) => ("apply", target.apply(wanted, expected).await.map(|()| None)),
         Request::Check => ("check", target.check(wanted).await.map(|()| None)),
@@ -74,8 +93,11 @@ async fn perform(name: &str, target: &dyn Target, call: Call) -> CallResult {
     answer
 }
 
-fn publish(name: &str, machine: &mut Reconciler, status: &watch::Sender<Status>) {
-    let new = machine.status();
+fn publish(name: &str, machine: &mut Reconciler, cut_off: bool, status: &watch::Sender<Status>) {
+    let mut new = machine.status();
+    if cut_off && new.state == State::InSync {
+        new.state = State::CutOff;
+    }
     if let Some(wanted) = &new.wanted {
         machine.news().iter().for_each(|news| log(name, wanted, news));
     }
@@ -97,6 +119,7 @@ fn log(target: &str, wanted: &Wanted, news: &ReconcileEvent) {
                 .increment(1);
             tracing::warn!(target, %group, "the target no longer shows the route; repairing it");
         }
+        ReconcileEvent::Contested => tracing::error!(target, %group, "{CONTESTED}"),
         ReconcileEvent::Ahead(newer) => tracing::warn!(
             target, %group, %epoch,
             "the target has the newer epoch {newer}; waiting for the controllers to reach it"
@@ -104,6 +127,10 @@ fn log(target: &str, wanted: &Wanted, news: &ReconcileEvent) {
         ReconcileEvent::Failed(failure) => {
             tracing::warn!(target, %group, %epoch, result = failure.word(), "{failure}");
         }
+        ReconcileEvent::CheckFailed(failure) if !failure.is_lasting() => tracing::error!(
+            target, %group, result = failure.word(),
+            "the permission check keeps ending without a result: {failure}"
+        ),
         ReconcileEvent::CheckFailed(failure) => tracing::error!(
             target, %group, result = failure.word(),
             "the next switchover would fail: {failure}"
@@ -112,17 +139,6 @@ fn log(target: &str, wanted: &Wanted, news: &ReconcileEvent) {
             tracing::info!(target, %group, "the permission check passes again")
         }
     }
-}
-
-/// The state of a target, and so the action that a driver would take.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Inspection {
-    /// The target serves the route. A driver would do nothing.
-    InSync,
-    /// A driver would write the route.
-    Differs,
-    /// The target has a newer epoch. A driver would wait.
-    Ahead,
 }
 
 /// Reads a target and checks the permissions once, each within `limit`. Changes nothing.
@@ -134,13 +150,10 @@ pub async fn inspect(
     wanted: &Wanted,
     limit: Duration,
 ) -> Result<Inspection, Failure> {
+    let limit = limit + target.budget_wait();
     let late = |_| Failure::Unknown(format!("the target did not answer in {}", span_words(limit)));
     let seen: Observed = timeout(limit, target.observe(wanted)).await.map_err(late)??;
-    foreign(wanted, &seen).map_or(Ok(()), Err)?;
+    let standing = compare(wanted, &seen)?;
     timeout(limit, target.check(wanted)).await.map_err(late)??;
-    Ok(match seen.stamp.map(|stamp| stamp.epoch) {
-        Some(epoch) if epoch > wanted.epoch => Inspection::Ahead,
-        Some(epoch) if epoch == wanted.epoch && seen.matches => Inspection::InSync,
-        _ => Inspection::Differs,
-    })
+    Ok(standing)
 }

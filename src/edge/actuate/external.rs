@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::http::{Http, host_of};
-use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted, detail};
+use super::interface::{ConfigVersion, Failure, Observed, Reply, Stamp, Target, Wanted, detail};
 use super::settings::Transport;
 use super::{command, disk};
 use crate::notify::signature;
@@ -34,6 +34,7 @@ struct ObserveResponse {
     epoch: Option<Epoch>,
     owner: Option<String>,
     group: Option<String>,
+    config: Option<String>,
     plane: Option<String>,
     routes: Option<BTreeMap<String, u64>>,
 }
@@ -55,6 +56,7 @@ impl External {
             "route": wanted.route,
             "expected": expected,
             "epoch": wanted.epoch,
+            "config": wanted.config().to_string(),
             "plane": wanted.plane,
             "routes": wanted.weights,
             "upstream": wanted.upstream,
@@ -118,6 +120,7 @@ fn parse_observed(answer: &str, wanted: &Wanted, stores_epoch: bool) -> Result<O
         owner: shown.owner.unwrap_or_else(|| wanted.owner.clone()),
         group: shown.group.unwrap_or_else(|| wanted.group.to_string()),
         epoch,
+        config: shown.config.as_deref().and_then(ConfigVersion::parse),
     });
     let matches = match shown.routes {
         Some(routes) => {
@@ -127,7 +130,7 @@ fn parse_observed(answer: &str, wanted: &Wanted, stores_epoch: bool) -> Result<O
         }
         None => shown.plane.as_deref() == Some(wanted.plane.as_str()),
     };
-    Ok(Observed { stamp, matches, version: String::new() })
+    Ok(Observed { stamp, matches, ..Observed::default() })
 }
 
 impl Target for External {

@@ -149,10 +149,7 @@ impl Target for FileTarget {
         Box::pin(async {
             let mut texts = Vec::new();
             for plane in wanted.weights.keys() {
-                let mut switched = Wanted { plane: plane.clone(), ..wanted.clone() };
-                for (other, weight) in &mut switched.weights {
-                    *weight = if other == plane { 100 } else { 0 };
-                }
+                let switched = wanted.switched_to(plane);
                 let text = self.render(&switched)?;
                 let candidate = Candidate::trial(&self.settings.file, text.as_bytes())?;
                 if self.checks_candidate() {
@@ -191,7 +188,9 @@ impl Drop for Undo<'_> {
             Some(Some(old)) => {
                 Candidate::write(self.file, "old", &old).and_then(Candidate::install)
             }
-            Some(None) => fs::remove_file(self.file).map_err(|it| Failure::of_io("remove it", &it)),
+            Some(None) => disk::destination(self.file).and_then(|file| {
+                fs::remove_file(file).map_err(|it| Failure::of_io("remove it", &it))
+            }),
         };
         if let Err(failure) = undone {
             tracing::error!(file = %self.file.display(), "a rejected file stays in place: {failure}");

@@ -1,7 +1,7 @@
 //! HTTP client for targets. Each request has its own connection, and redirects are not followed.
 
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::domain::Endpoint;
@@ -107,12 +107,11 @@ impl Http {
     }
 
     fn tls(&self) -> Result<Arc<ClientConfig>, Failure> {
-        static OF_SYSTEM: OnceLock<Option<Arc<ClientConfig>>> = OnceLock::new();
         let tls = block_in_place(|| match &self.ca {
             Some(ca) => webhook_tls(Some(ca)).map_err(|_| {
                 Failure::Invalid(format!("{} (`ca`) is not a readable certificate", ca.display()))
             }),
-            None => Ok(OF_SYSTEM.get_or_init(|| webhook_tls(None).ok().flatten()).clone()),
+            None => webhook_tls(None).map_err(|error| Failure::Invalid(error.to_string())),
         });
         let none = "this host trusts no certificate authority: install ca-certificates";
         tls?.ok_or_else(|| Failure::Invalid(none.to_owned()))

@@ -7,6 +7,7 @@ use std::time::Duration;
 use biplane_kernel::controller::RouteEntry;
 use biplane_kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, ServiceName, legible};
 use futures_util::future::BoxFuture;
+use sha2::{Digest as _, Sha256};
 
 use super::limits;
 
@@ -19,7 +20,12 @@ pub struct Wanted {
     pub route: ServiceName,
     /// The group that the route follows.
     pub group: GroupName,
+    /// The earlier names of that group, which a target's stamp may still have.
+    pub former_groups: Vec<GroupName>,
     pub epoch: Epoch,
+    /// A revision of the route table that had this route. It orders changes of the configuration,
+    /// which keep the epoch.
+    pub revision: u64,
     /// The active plane. A target without weights sends all traffic there.
     pub plane: PlaneName,
     /// The percentage of the traffic for each plane. The sum is 100.
@@ -32,7 +38,7 @@ pub struct Wanted {
 
 impl Wanted {
     /// Converts an entry of the route table. Returns `None` if the active plane has no upstream,
-    /// because such a route points nowhere.
+    /// because such a route points nowhere. The revision is 0.
     pub fn of(owner: &str, route: &ServiceName, entry: &RouteEntry) -> Option<Self> {
         entry.upstream.get(&entry.plane)?;
         let other = entry.upstream.keys().find(|plane| **plane != entry.plane);
@@ -46,7 +52,9 @@ impl Wanted {
             owner: owner.to_owned(),
             route: route.clone(),
             group: entry.group.clone(),
+            former_groups: entry.former_groups.clone(),
             epoch: entry.epoch,
+            revision: 0,
             plane: entry.plane.clone(),
             weights: entry.upstream.keys().map(|plane| (plane.clone(), weight(plane))).collect(),
             upstream: entry.upstream.clone(),
@@ -56,7 +64,33 @@ impl Wanted {
 
     /// Returns the stamp that is written with this route.
     pub fn stamp(&self) -> Stamp {
-        Stamp { owner: self.owner.clone(), group: self.group.to_string(), epoch: self.epoch }
+        Stamp {
+            owner: self.owner.clone(),
+            group: self.group.to_string(),
+            epoch: self.epoch,
+            config: Some(self.config()),
+        }
+    }
+
+    pub(super) fn config(&self) -> ConfigVersion {
+        let digest = |text: &str| {
+            let bytes = Sha256::digest(text);
+            u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]])
+        };
+        let upstreams = self.upstream.iter().map(|(plane, address)| format!("{plane}={address}"));
+        let values: Vec<String> = upstreams.chain([self.exclusive.to_string()]).collect();
+        ConfigVersion {
+            revision: self.revision,
+            route: digest(self.route.as_str()),
+            values: digest(&values.join(" ")),
+        }
+    }
+
+    /// Returns this route as it would be after a switchover to `plane`.
+    pub(super) fn switched_to(&self, plane: &PlaneName) -> Self {
+        let weight = |it: &PlaneName| (it.clone(), if it == plane { 100 } else { 0 });
+        let weights = self.weights.keys().map(weight).collect();
+        Self { plane: plane.clone(), weights, ..self.clone() }
     }
 
     /// Returns the planes that get traffic, with their percentages.
@@ -68,8 +102,34 @@ impl Wanted {
     }
 }
 
+/// The configuration from which a route was written. As text: `REVISION-ROUTE-VALUES`. It holds
+/// digests, so that a stamp with the longest names fits into one TXT string.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ConfigVersion {
+    pub(super) revision: u64,
+    /// A digest of the route's name.
+    pub(super) route: u32,
+    /// A digest of the route's settings that reach a target.
+    pub(super) values: u32,
+}
+
+impl ConfigVersion {
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let mut parts = text.split('-');
+        let revision = parts.next()?.parse().ok()?;
+        let mut digest = || u32::from_str_radix(parts.next()?, 16).ok();
+        Some(Self { revision, route: digest()?, values: digest()? })
+    }
+}
+
+impl fmt::Display for ConfigVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{:08x}-{:08x}", self.revision, self.route, self.values)
+    }
+}
+
 /// A marker that records which cluster wrote a route to a target, and at which epoch. As text:
-/// `owner=prod group=shop epoch=1.7`.
+/// `owner=prod group=shop epoch=1.7 config=52-4b5e57f6-0c1d9a3e`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stamp {
     /// The name of the writer.
@@ -77,6 +137,8 @@ pub struct Stamp {
     /// The group. Epochs of different groups cannot be compared.
     pub group: String,
     pub epoch: Epoch,
+    /// `None` if an earlier version wrote the stamp, or a program does not store this part.
+    pub config: Option<ConfigVersion>,
 }
 
 impl Stamp {
@@ -89,7 +151,8 @@ impl Stamp {
         let read = || {
             let owner = field("owner=")?.to_owned();
             let group = field("group=")?.to_owned();
-            Some(Self { owner, group, epoch: field("epoch=")?.parse().ok()? })
+            let config = field("config=").and_then(ConfigVersion::parse);
+            Some(Self { owner, group, epoch: field("epoch=")?.parse().ok()?, config })
         };
         read().ok_or_else(|| {
             let text = detail(text);
@@ -100,7 +163,8 @@ impl Stamp {
 
 impl fmt::Display for Stamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "owner={} group={} epoch={}", self.owner, self.group, self.epoch)
+        write!(f, "owner={} group={} epoch={}", self.owner, self.group, self.epoch)?;
+        self.config.map_or(Ok(()), |config| write!(f, " config={config}"))
     }
 }
 
@@ -113,6 +177,8 @@ pub struct Observed {
     pub matches: bool,
     /// The version used in the precondition of a write, in the target's own format.
     pub version: String,
+    /// For a target with several servers, the state of each. `None` if it could not be read.
+    pub replicas: Vec<Option<Self>>,
 }
 
 /// The reason why a call failed. Each text says what happened and what to check.
@@ -124,6 +190,9 @@ pub enum Failure {
     /// The target belongs to another cluster, group or tool.
     #[error("{0}")]
     Foreign(String),
+    /// The target was written from a newer configuration than the driver has.
+    #[error("{0}")]
+    Stale(String),
     /// The credentials are missing, wrong or insufficient.
     #[error("{0}")]
     Denied(String),
@@ -156,6 +225,7 @@ impl Failure {
         match self {
             Self::Newer => "newer",
             Self::Foreign(_) => "foreign",
+            Self::Stale(_) => "stale",
             Self::Denied(_) => "denied",
             Self::Invalid(_) => "invalid",
             Self::Busy(..) => "busy",
@@ -165,7 +235,7 @@ impl Failure {
 
     /// Returns whether the failure persists until an operator changes something.
     pub const fn is_lasting(&self) -> bool {
-        matches!(self, Self::Foreign(_) | Self::Denied(_) | Self::Invalid(_))
+        matches!(self, Self::Foreign(_) | Self::Stale(_) | Self::Denied(_) | Self::Invalid(_))
     }
 
     /// Converts an I/O error of a local file, socket or program. `doing` completes "cannot …".
@@ -195,6 +265,17 @@ pub trait Target: fmt::Debug + Send + Sync {
 
     /// Checks that a write for either plane would be allowed. Changes nothing.
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()>;
+
+    /// Like `observe`, for a periodic read that nothing waits for.
+    fn observe_at_rest<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, Observed> {
+        self.observe(wanted)
+    }
+
+    /// Returns how long a call may wait for a request budget, in addition to its timeout. Such a
+    /// target limits the time of each request itself.
+    fn budget_wait(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// Turns text from a target into one short line without control characters.
@@ -224,6 +305,7 @@ pub(super) mod tests {
             counted: false,
             exclusive: false,
             proxy_protocol: None,
+            former_groups: Vec::new(),
         }
     }
 

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::addresses::{Addresses, record_type};
 use super::disk;
 use super::http::{Http, host_of};
-use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
+use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted, detail};
 use super::settings::{KubernetesObject, KubernetesSettings};
 
 const ANNOTATION: &str = "biplane/epoch";
@@ -55,15 +55,15 @@ impl Kubernetes {
             return Ok(answer.body);
         }
         let status: Value = serde_json::from_str(&answer.body).unwrap_or_default();
-        // A failed `test` has the same status as a wrong value, but names no field as its cause.
-        if answer.status == 422 && status.pointer("/details/causes/0/field").is_none() {
+        if answer.status == 422 && is_failed_test(&status) {
             return Err(Failure::Newer);
         }
         let who = format!("{} for {plural}/{name} in {namespace}", host_of(url));
         Err(answer.failure(&who, status["message"].as_str().unwrap_or(&answer.body)))
     }
 
-    fn edit(&self, object: &Value, wanted: &Wanted, plane: &PlaneName) -> Result<Edit, Failure> {
+    fn edit(&self, object: &Value, wanted: &Wanted) -> Result<Edit, Failure> {
+        let plane = &wanted.plane;
         match &self.settings.object {
             KubernetesObject::HttpRoute(backends) => weights(object, wanted, backends),
             KubernetesObject::EndpointSlice(addresses) => {
@@ -74,7 +74,7 @@ impl Kubernetes {
     }
 
     async fn patch(&self, object: &Value, wanted: &Wanted, query: &str) -> Result<(), Failure> {
-        let Edit { mut guards, mut values } = self.edit(object, wanted, &wanted.plane)?;
+        let Edit { mut guards, mut values } = self.edit(object, wanted)?;
         let guard =
             if object.pointer(POINTER).is_some() { POINTER } else { "/metadata/resourceVersion" };
         guards.push((guard.to_owned(), object.pointer(guard).cloned().unwrap_or_default()));
@@ -100,10 +100,10 @@ impl Target for Kubernetes {
             let object = parse(&version)?;
             let stamp = object.pointer(POINTER).and_then(Value::as_str);
             let stamp = stamp.map(|text| Stamp::parse(text, "the annotation biplane/epoch"));
-            let edit = self.edit(&object, wanted, &wanted.plane)?;
+            let edit = self.edit(&object, wanted)?;
             let matches =
                 edit.values.iter().all(|(path, value)| object.pointer(path) == Some(value));
-            Ok(Observed { stamp: stamp.transpose()?, matches, version })
+            Ok(Observed { stamp: stamp.transpose()?, matches, version, replicas: Vec::new() })
         })
     }
 
@@ -111,16 +111,46 @@ impl Target for Kubernetes {
         Box::pin(async { self.patch(&parse(&expected.version)?, wanted, "").await })
     }
 
-    /// Sends the patch as a dry run, which goes through authorization and admission.
+    /// Sends each plane's patch as a dry run, which goes through authorization and admission.
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
         Box::pin(async {
             let object = parse(&self.request("GET", "", String::new()).await?)?;
             for plane in wanted.weights.keys() {
-                self.edit(&object, wanted, plane)?;
+                self.patch(&object, &wanted.switched_to(plane), "&dryRun=All").await?;
             }
-            self.patch(&object, wanted, "&dryRun=All").await
+            gateway_objection(&object).map_or(Ok(()), Err)
         })
     }
+}
+
+/// Returns whether a status 422 comes from a failed `test` operation. Validation and admission
+/// policies use that status too, but give a cause. A webhook's refusal is named in the message.
+fn is_failed_test(status: &Value) -> bool {
+    let message = status["message"].as_str().unwrap_or_default();
+    status.pointer("/details/causes/0").is_none() && !message.contains("admission webhook")
+}
+
+/// Returns what a gateway reports against an HTTPRoute, such as a missing Service or
+/// ReferenceGrant. The API server accepts such a route, but its users get errors.
+fn gateway_objection(object: &Value) -> Option<Failure> {
+    // The status may still list a gateway that the route has left.
+    let is_attached = |parent: &Value| {
+        items(&object["spec"]["parentRefs"])
+            .any(|(_, it)| it["name"] == parent["parentRef"]["name"])
+    };
+    let mut parents = items(&object["status"]["parents"]).filter(|(_, it)| is_attached(it));
+    parents.find_map(|(_, parent)| {
+        let (_, failed) = items(&parent["conditions"]).find(|(_, it)| {
+            it["status"] == "False" && (it["type"] == "Accepted" || it["type"] == "ResolvedRefs")
+        })?;
+        let text = |value: &Value| detail(value.as_str().unwrap_or_default());
+        Some(Failure::Invalid(format!(
+            "gateway {} reports {} for the HTTPRoute: {}",
+            text(&parent["parentRef"]["name"]),
+            text(&failed["reason"]),
+            text(&failed["message"])
+        )))
+    })
 }
 
 fn parse(text: &str) -> Result<Value, Failure> {
@@ -146,15 +176,27 @@ fn weights(
             "plane {plane} has no backend: add it to `backends` in driver.toml"
         ));
     }
+    // A backend without a namespace matches in any that no other backend names.
+    let is_backend = |backend: &str, reference: &Value| {
+        let name = reference["name"].as_str().unwrap_or_default();
+        let namespace =
+            reference.get("namespace").unwrap_or_else(|| &object["metadata"]["namespace"]);
+        let full = format!("{}/{name}", namespace.as_str().unwrap_or_default());
+        backend == full || (backend == name && !backends.values().any(|other| *other == full))
+    };
     let mut edit = Edit::default();
     for (rule, content) in items(&object["spec"]["rules"]) {
         let mut missing = Vec::new();
         for (plane, weight) in &wanted.weights {
             let name = backends[plane].as_str();
             let before = edit.values.len();
-            for (index, _) in items(&content["backendRefs"]).filter(|(_, it)| it["name"] == name) {
+            let own = items(&content["backendRefs"]).filter(|(_, it)| is_backend(name, it));
+            for (index, reference) in own {
                 let path = format!("/spec/rules/{rule}/backendRefs/{index}");
-                edit.guards.push((format!("{path}/name"), name.into()));
+                for key in ["name", "namespace"] {
+                    let guard = reference.get(key).map(|it| (format!("{path}/{key}"), it.clone()));
+                    edit.guards.extend(guard);
+                }
                 edit.values.push((format!("{path}/weight"), (*weight).into()));
             }
             missing.extend((edit.values.len() == before).then_some(name));
@@ -170,7 +212,8 @@ fn weights(
     Ok(edit)
 }
 
-/// Returns the edit that replaces all endpoints of a slice. Its ports are unchanged.
+/// Returns the edit that replaces all endpoints of a slice. Its ports are unchanged, and so are
+/// the other fields of an endpoint that stays.
 fn endpoints(
     object: &Value,
     addresses: &Addresses,
@@ -180,7 +223,15 @@ fn endpoints(
     let family = |ip: &IpAddr| if ip.is_ipv4() { "IPv4" } else { "IPv6" };
     let fitting =
         addresses.of(wanted, plane)?.into_iter().filter(|ip| object["addressType"] == family(ip));
-    let endpoint = |ip| json!({ "addresses": [ip], "conditions": { "ready": true } });
+    let endpoint = |ip: IpAddr| {
+        let own = json!([ip]);
+        let old = items(&object["endpoints"]).find(|(_, it)| it["addresses"] == own);
+        let mut endpoint = old.map_or_else(|| json!({ "addresses": own }), |(_, it)| it.clone());
+        if endpoint["conditions"]["ready"] != true {
+            endpoint["conditions"] = json!({ "ready": true });
+        }
+        endpoint
+    };
     let endpoints: Vec<Value> = fitting.map(endpoint).collect();
     if endpoints.is_empty() {
         return Err(Failure::Invalid(format!(
@@ -190,8 +241,8 @@ fn endpoints(
     Ok(Edit { guards: Vec::new(), values: vec![("/endpoints".to_owned(), endpoints.into())] })
 }
 
-/// Returns the edit that replaces the address records of one name. Other records of the object are
-/// unchanged.
+/// Returns the edit that sets the targets and the TTL of one name's address records. Their other
+/// fields, such as `providerSpecific`, and other records are unchanged.
 fn dns_records(
     object: &Value,
     records: &Addresses,
@@ -199,26 +250,37 @@ fn dns_records(
     plane: &PlaneName,
 ) -> Result<Edit, Failure> {
     let addresses = records.of(wanted, plane)?;
-    let own = |kind: &str| {
-        let targets: Vec<_> = addresses.iter().filter(|ip| record_type(ip) == kind).collect();
-        (!targets.is_empty()).then(|| {
-            json!({
-                "dnsName": records.name, "recordType": kind, "recordTTL": records.ttl, "targets": targets,
-            })
-        })
-    };
-    let (mut new, mut all) =
-        (BTreeMap::from(["A", "AAAA"].map(|kind| (kind, own(kind)))), Vec::new());
     let old = &object["spec"]["endpoints"];
-    for (_, record) in items(old) {
+    let is_own = |record: &Value| {
         let name = record["dnsName"].as_str().unwrap_or_default().trim_end_matches('.');
-        let slot = record["recordType"].as_str().and_then(|kind| new.get_mut(kind));
-        match slot.filter(|_| name.eq_ignore_ascii_case(&records.name)) {
-            Some(slot) => all.extend(slot.take()),
-            None => all.push(record.clone()),
+        name.eq_ignore_ascii_case(&records.name)
+            && (record["recordType"] == "A" || record["recordType"] == "AAAA")
+    };
+    let mut all: Vec<Value> = items(old).map(|(_, record)| record.clone()).collect();
+    // If the planes use different address families, the new record inherits the old one's settings.
+    let model = all.iter().find(|record| is_own(record)).cloned();
+    for kind in ["A", "AAAA"] {
+        let is_slot = |record: &Value| is_own(record) && record["recordType"] == kind;
+        if all.iter().filter(|record| is_slot(record)).count() > 1 {
+            return Err(Failure::Invalid(format!(
+                "the DNSEndpoint has several {kind} entries for {}: leave only the driver's in it",
+                records.name
+            )));
         }
+        let targets: Vec<_> = addresses.iter().filter(|ip| record_type(ip) == kind).collect();
+        if targets.is_empty() {
+            all.retain(|record| !is_slot(record));
+            continue;
+        }
+        let index = all.iter().position(is_slot).unwrap_or_else(|| {
+            all.push(model.clone().unwrap_or_else(|| json!({ "dnsName": records.name })));
+            all.len() - 1
+        });
+        let record = &mut all[index];
+        record["recordType"] = kind.into();
+        record["recordTTL"] = records.ttl.into();
+        record["targets"] = json!(targets);
     }
-    all.extend(new.into_values().flatten());
     let path = "/spec/endpoints".to_owned();
     let guards = Vec::from_iter(old.is_array().then(|| (path.clone(), old.clone())));
     let value = match object["spec"].is_object() {
@@ -267,5 +329,79 @@ mod tests {
             (&new[0]["targets"], &new[1], &new[2]),
             (&json!(["192.0.2.20"]), &old[2], &Value::Null)
         );
+    }
+
+    #[test]
+    fn dnsendpoint_keeps_provider_settings_also_in_another_address_family() {
+        let settings = json!([{ "name": "cloudflare-proxied", "value": "true" }]);
+        let old = json!({
+            "dnsName": "www.example", "recordType": "A", "targets": ["192.0.2.9"],
+            "setIdentifier": "shop", "providerSpecific": settings,
+        });
+        let records = Addresses { name: "www.example".to_owned(), ttl: 5, ..Addresses::default() };
+        for (plane, kind, target) in [("east", "A", "192.0.2.20"), ("west", "AAAA", "2001:db8::20")]
+        {
+            let route = wanted(1, plane, 0);
+            let edit = |all| {
+                dns_records(
+                    &json!({ "spec": { "endpoints": all } }),
+                    &records,
+                    &route,
+                    &route.plane,
+                )
+            };
+            let new = json!([{
+                "dnsName": "www.example", "recordType": kind, "targets": [target], "recordTTL": 5,
+                "setIdentifier": "shop", "providerSpecific": settings,
+            }]);
+            assert_eq!(edit(json!([old])).unwrap().values[0].1, new);
+            assert!(edit(json!([old, old])).is_err());
+        }
+    }
+
+    #[test]
+    fn endpoint_that_stays_keeps_its_fields() {
+        let kept =
+            json!([{ "addresses": ["192.0.2.20"], "conditions": { "ready": true }, "zone": "a" }]);
+        let slice = json!({ "addressType": "IPv4", "endpoints": kept });
+        let route = wanted(1, "east", 0);
+        let edit = endpoints(&slice, &Addresses::default(), &route, &route.plane);
+        assert_eq!(edit.unwrap().values[0].1, kept);
+    }
+
+    #[test]
+    fn backends_of_one_name_are_told_apart_by_namespace() {
+        let route = wanted(1, "west", 0);
+        let refs = json!([{ "name": "web" }, { "name": "web", "namespace": "far" }]);
+        let object = json!({ "metadata": { "namespace": "near" }, "spec": { "rules": [{ "backendRefs": refs }] } });
+        for east in ["web", "near/web"] {
+            let backends = route.weights.keys().cloned().zip([east, "far/web"].map(str::to_owned));
+            let edit = weights(&object, &route, &backends.collect()).unwrap();
+            let path = |index| format!("/spec/rules/0/backendRefs/{index}/weight");
+            assert_eq!(edit.values, [(path(0), json!(0)), (path(1), json!(100))]);
+        }
+    }
+
+    #[test]
+    fn refusal_by_admission_is_not_a_lost_race() {
+        assert!(is_failed_test(&json!({ "message": "the server rejected our request" })));
+        assert!(!is_failed_test(&json!({ "details": { "causes": [{ "message": "no label" }] } })));
+        assert!(!is_failed_test(
+            &json!({ "message": "admission webhook \"a\" denied the request" })
+        ));
+    }
+
+    #[test]
+    fn unresolved_backend_fails_the_check_only_for_an_attached_gateway() {
+        let condition =
+            json!({ "type": "ResolvedRefs", "status": "False", "reason": "BackendNotFound" });
+        let objection = |attached: &str| {
+            gateway_objection(&json!({
+                "spec": { "parentRefs": [{ "name": attached }] },
+                "status": { "parents": [{ "parentRef": { "name": "edge" }, "conditions": [condition] }] },
+            }))
+        };
+        assert!(objection("edge").unwrap().to_string().contains("BackendNotFound"));
+        assert_eq!(objection("other"), None);
     }
 }

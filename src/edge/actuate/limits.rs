@@ -28,5 +28,34 @@ pub const TEMPLATE_DEPTH: usize = 3;
 /// Maximum bytes of map entries in one command to HAProxy, whose buffer holds 16 KiB by default.
 /// More entries take more commands.
 pub const MAP_CHUNK_BYTES: usize = 8 << 10;
-/// Maximum number of record sets read for one name in Route 53.
-pub const RECORD_SETS: usize = 100;
+/// Maximum number of symbolic links that lead to the file of a target.
+pub const LINKS: usize = 8;
+/// Maximum number of further reads after a write that the target does not show yet. The pause
+/// before each doubles, from `READ_BACK_PAUSE`.
+pub const READ_BACKS: u32 = 4;
+/// Pause before the second read after a write.
+pub const READ_BACK_PAUSE: Duration = Duration::from_millis(25);
+/// Number of consecutive permission checks without a result that raises an alarm.
+pub const INCONCLUSIVE_CHECKS: u32 = 3;
+/// Number of repairs of one target within `REPAIRS_WINDOW` that raises an alarm.
+pub const REPAIRS: usize = 3;
+/// Time for which a repair is counted. It is at least four times the target's `interval`.
+pub const REPAIRS_WINDOW: Duration = Duration::from_secs(900);
+/// Time to wait for the other servers of a target after the first has answered.
+pub const REPLICA_WAIT: Duration = Duration::from_secs(2);
+/// Maximum number of record sets in one listing of Route 53.
+pub const RECORD_SETS: usize = 300;
+/// Maximum number of records in one change batch of Route 53. More take several batches.
+pub const BATCH_RECORDS: usize = 1_000;
+/// Maximum number of characters in the values of one change batch of Route 53.
+pub const BATCH_CHARS: usize = 32_000;
+/// Time for which a request to Route 53 waits for the call of another target in its zone.
+pub const BATCH_WINDOW: Duration = Duration::from_millis(25);
+/// Average time between a driver's routine requests to one Route 53 account. Three drivers then use
+/// at most 15 % of its 10 requests a second.
+pub const ROUTINE_REQUEST_EVERY: Duration = Duration::from_secs(2);
+/// Average time for each record change in a driver's permission checks. Three drivers then use at
+/// most 15 % of a Route 53 account's 100 changes a second.
+pub const ROUTINE_CHANGE_EVERY: Duration = Duration::from_millis(200);
+/// Maximum time that a call waits for its account's request budget.
+pub const BUDGET_WAIT: Duration = Duration::from_secs(900);

@@ -6,6 +6,7 @@
 
 mod addresses;
 mod aws;
+mod budget;
 mod command;
 mod disk;
 mod drive;
@@ -17,21 +18,25 @@ mod interface;
 mod kubernetes;
 pub mod limits;
 mod reconcile;
+mod replicas;
 mod rfc2136;
 mod route53;
 mod settings;
+mod standing;
 mod template;
 mod xml;
 
 pub use addresses::Addresses;
 pub use disk::{LockError, lock_data_dir};
-pub use drive::{Inspection, drive, inspect};
-pub use interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
+pub use drive::{Orders, drive, inspect};
+pub use interface::{ConfigVersion, Failure, Observed, Reply, Stamp, Target, Wanted};
 pub use reconcile::{
     Call, CallId, CallResult, ReconcileEvent, Reconciler, Request, State, Status, Timing,
 };
+pub use route53::Accounts;
 pub use settings::{
     FileSettings, HaproxySocket, Kind, KubernetesObject, KubernetesSettings, Rfc2136Settings,
     Route53Settings, TargetSettings, Transport,
 };
+pub use standing::Inspection;
 pub use template::{Template, TemplateError};

@@ -7,6 +7,8 @@
 //! A write always names the last observation as its precondition, and each observation allows one
 //! write. So a write is never repeated blindly: after any failure, the next call is an observation.
 
+mod repairs;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +16,8 @@ use biplane_kernel::domain::{Epoch, Moment, span_words};
 
 use super::interface::{Failure, Observed, Wanted};
 use super::limits;
+use super::standing::{Inspection, compare};
+use repairs::Repairs;
 
 /// The timers of one target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +53,8 @@ pub struct Call {
     pub request: Request,
     /// The route to pass to the method.
     pub wanted: Arc<Wanted>,
+    /// Whether this is a periodic call, which no write or confirmation waits for.
+    pub at_rest: bool,
 }
 
 /// The result of a call: an observation for [`Request::Observe`], and `None` for the others.
@@ -60,15 +66,37 @@ pub enum State {
     /// No route has been received from a controller.
     #[default]
     NoRoute,
+    /// The cluster has no usable route of this name, so the target is left alone.
+    RouteMissing(Failure),
     /// The route is being written or read back.
     Converging,
     /// The last observation showed the route.
     InSync,
+    /// The target serves the last route, but the driver reaches no controller.
+    CutOff,
+    /// Another writer keeps changing the target, and the driver keeps repairing it.
+    Contested,
     /// The target has this newer epoch, and is left alone.
     Ahead(Epoch),
     /// The last call failed.
     Failed(Failure),
 }
+
+impl State {
+    /// Returns why the target cannot be relied on to follow a switchover.
+    pub fn fault(&self) -> Option<String> {
+        match self {
+            Self::NoRoute | Self::Converging | Self::InSync => None,
+            Self::RouteMissing(failure) | Self::Failed(failure) => Some(failure.to_string()),
+            Self::CutOff => Some("the driver reaches no controller: see its log".to_owned()),
+            Self::Contested => Some(CONTESTED.to_owned()),
+            Self::Ahead(epoch) => Some(format!("it has the newer epoch {epoch}")),
+        }
+    }
+}
+
+pub(super) const CONTESTED: &str = "the target keeps losing the route after repairs: look for \
+    another tool that writes to it, or for a driver with other settings";
 
 /// The status of a target, as reported to operators and controllers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -77,8 +105,8 @@ pub struct Status {
     pub wanted: Option<Arc<Wanted>>,
     /// The target's state, or the failure of its permission check.
     pub state: State,
-    /// The epoch that the target was last seen to serve. `None` after a failure, including a failed
-    /// permission check.
+    /// The epoch that the target was last seen to serve. `None` after a failure, including a
+    /// refused permission check.
     pub confirmed: Option<Epoch>,
 }
 
@@ -89,6 +117,8 @@ pub enum ReconcileEvent {
     InSync,
     /// Another writer changed the target, and it is being repaired.
     Drift,
+    /// The repairs keep repeating.
+    Contested,
     /// The target has a newer epoch.
     Ahead(Epoch),
     /// An observation or a write failed.
@@ -118,14 +148,19 @@ pub struct Reconciler {
     differs: bool,
     /// The route of the write that the next observation reads back.
     written: Option<Arc<Wanted>>,
+    /// The number of observations that did not show that write.
+    early_reads: u32,
     due: Moment,
     /// The earliest time to call a busy target again, even for a new route.
     busy_until: Moment,
     /// Failures since the target was last in sync, or since the route changed.
     failures: u32,
     check_due: Moment,
-    /// The failure of the last permission check.
-    refusal: Option<Failure>,
+    /// Why the permission check does not pass. Only a lasting failure is a refusal.
+    check_failure: Option<Failure>,
+    /// Consecutive permission checks that neither passed nor were refused.
+    inconclusive_checks: u32,
+    repairs: Repairs,
     news: Vec<ReconcileEvent>,
 }
 
@@ -143,11 +178,14 @@ impl Reconciler {
             calls: 0,
             differs: false,
             written: None,
+            early_reads: 0,
             due: Moment::NEVER,
             busy_until: Moment::ZERO,
             failures: 0,
             check_due: Moment::ZERO,
-            refusal: None,
+            check_failure: None,
+            inconclusive_checks: 0,
+            repairs: Repairs::new(),
             news: Vec::new(),
         }
     }
@@ -159,8 +197,14 @@ impl Reconciler {
             Some(old) if old.group == new.group => {
                 let contradicts = old.epoch == new.epoch
                     && (&old.plane, &old.weights) != (&new.plane, &new.weights);
-                if *old == new || new.epoch < old.epoch || contradicts {
+                if new.epoch < old.epoch || contradicts {
                     return;
+                }
+                // A newer revision can end the state `stale`, so it then counts as a new route.
+                let is_blocked =
+                    matches!(self.state, State::RouteMissing(_) | State::Failed(Failure::Stale(_)));
+                if is_same_route(old, &new) && !is_blocked {
+                    return self.note_revision(new.revision);
                 }
             }
             _ => (self.highest, self.seen, self.confirmed) = (None, None, None),
@@ -169,9 +213,17 @@ impl Reconciler {
         // precondition.
         self.running.take_if(|(call, _)| !matches!(call.request, Request::Apply(_)));
         // The precondition makes a fresh read unnecessary, so a switchover takes one call.
-        self.differs = self.seen.is_some() && self.highest < Some(new.epoch);
+        self.differs = self.highest < Some(new.epoch)
+            && self.seen.as_ref().is_some_and(|seen| compare(&new, seen).is_ok());
+        self.repairs.restart();
         (self.wanted, self.state) = (Some(new), State::Converging);
         (self.failures, self.due) = (0, now.max(self.busy_until));
+    }
+
+    /// Stops all calls until the next [`Self::want`], because the cluster has no usable route.
+    pub fn withdraw(&mut self, why: Failure) {
+        (self.running, self.seen, self.written, self.confirmed) = (None, None, None, None);
+        (self.state, self.due) = (State::RouteMissing(why), Moment::NEVER);
     }
 
     /// Returns the next call, if one is due.
@@ -187,13 +239,20 @@ impl Reconciler {
         let request = if now >= self.due {
             let differs = std::mem::take(&mut self.differs);
             self.seen.take_if(|_| differs).map_or(Request::Observe, Request::Apply)
-        } else if self.state == State::InSync && now >= self.check_due {
+        } else if self.state == State::InSync && now >= self.check_due.max(self.busy_until) {
             Request::Check
         } else {
             return None;
         };
         self.calls += 1;
-        let call = Call { id: CallId(self.calls), request, wanted };
+        let at_rest = self.written.is_none()
+            && !matches!(request, Request::Apply(_))
+            && match &self.state {
+                State::InSync | State::Ahead(_) => true,
+                State::Failed(failure) => failure.is_lasting(),
+                _ => false,
+            };
+        let call = Call { id: CallId(self.calls), request, wanted, at_rest };
         self.running = Some((call.clone(), now + self.timing.timeout));
         Some(call)
     }
@@ -203,13 +262,20 @@ impl Reconciler {
         let Some((call, _)) = self.running.take_if(|(call, _)| call.id == id) else { return };
         match (call.request, answer) {
             (Request::Check, result) => self.checked(now, result.err()),
+            // A read that was turned away leaves the precondition as good as it was, and a
+            // switchover needs no further request to a busy target.
+            (Request::Observe, Err(failure @ Failure::Busy(..))) => {
+                let seen = self.seen.take();
+                self.failed(now, failure);
+                self.seen = seen;
+            }
             (_, Err(failure)) => self.failed(now, failure),
             (Request::Observe, Ok(seen)) => {
                 self.observed(now, &call.wanted, seen.expect("an observation answers a read"));
             }
             (Request::Apply(_), Ok(_)) => {
-                (self.written, self.due) = (Some(call.wanted), now);
-                if self.refusal.is_some() {
+                (self.written, self.early_reads, self.due) = (Some(call.wanted), 0, now);
+                if self.check_failure.is_some() {
                     self.check_due = now;
                 }
             }
@@ -220,7 +286,9 @@ impl Reconciler {
     pub fn wake_at(&self) -> Moment {
         match &self.running {
             Some((_, deadline)) => *deadline,
-            None if self.state == State::InSync => self.due.min(self.check_due),
+            None if self.state == State::InSync => {
+                self.due.min(self.check_due.max(self.busy_until))
+            }
             None => self.due,
         }
     }
@@ -231,11 +299,14 @@ impl Reconciler {
     }
 
     pub fn status(&self) -> Status {
-        let state = match (&self.state, &self.refusal) {
-            (State::InSync, Some(refusal)) => State::Failed(refusal.clone()),
+        let state = match (&self.state, &self.check_failure) {
+            (State::InSync, Some(failure)) => State::Failed(failure.clone()),
+            (State::InSync | State::Converging, _) if self.repairs.is_contested() => {
+                State::Contested
+            }
             (state, _) => state.clone(),
         };
-        let confirmed = self.confirmed.filter(|_| self.refusal.is_none());
+        let confirmed = self.confirmed.filter(|_| !self.is_refused());
         Status { wanted: self.wanted.clone(), state, confirmed }
     }
 
@@ -244,50 +315,90 @@ impl Reconciler {
         std::mem::take(&mut self.news)
     }
 
-    fn observed(&mut self, now: Moment, wanted: &Arc<Wanted>, seen: Observed) {
-        if let Some(failure) = foreign(wanted, &seen) {
-            return self.failed(now, failure);
+    fn is_refused(&self) -> bool {
+        self.check_failure.as_ref().is_some_and(Failure::is_lasting)
+    }
+
+    /// Records that the route had its present settings at `revision` too.
+    fn note_revision(&mut self, revision: u64) {
+        if let Some(wanted) = self.wanted.as_mut().filter(|it| it.revision < revision) {
+            Arc::make_mut(wanted).revision = revision;
         }
-        let epoch = seen.stamp.as_ref().map(|stamp| stamp.epoch);
-        let in_sync = seen.matches && epoch == Some(wanted.epoch);
-        let read_back = self.written.take().is_some_and(|written| written == *wanted);
+    }
+
+    fn observed(&mut self, now: Moment, wanted: &Wanted, seen: Observed) {
+        let standing = match compare(wanted, &seen) {
+            Ok(standing) => standing,
+            Err(failure) => return self.failed(now, failure),
+        };
+        let stamp = seen.stamp.as_ref().filter(|stamp| stamp.group == wanted.group.as_str());
+        let epoch = stamp.map(|stamp| stamp.epoch);
+        // A repair must not lower the stamp's revision, or an outdated driver could write again.
+        if let Some(config) = stamp.and_then(|stamp| stamp.config)
+            && epoch == Some(wanted.epoch)
+            && config.values == wanted.config().values
+        {
+            self.note_revision(config.revision);
+        }
+        let written = self.written.take().filter(|written| is_same_route(written, wanted));
         (self.highest, self.seen) = (self.highest.max(epoch), Some(seen));
         self.due = now + self.timing.interval;
         if let Some(highest) = self.highest.filter(|highest| *highest > wanted.epoch) {
             (self.confirmed, self.failures) = (Some(highest), 0);
             self.enter(State::Ahead(highest), ReconcileEvent::Ahead(highest));
-        } else if in_sync {
+        } else if standing == Inspection::InSync {
             (self.confirmed, self.failures) = (Some(wanted.epoch), 0);
+            self.repairs.held(now);
             self.enter(State::InSync, ReconcileEvent::InSync);
-        } else if read_back {
+        } else if written.is_some() && self.early_reads < limits::READ_BACKS {
+            // Some servers show a write a moment after they accept it, as BIND does while it signs.
+            self.due = now + limits::READ_BACK_PAUSE * (1 << self.early_reads);
+            (self.written, self.early_reads) = (written, self.early_reads + 1);
+        } else if written.is_some() {
             let text = "the target accepted the write, but does not show the route: \
                         look for another tool that writes to it";
             self.failed(now, Failure::Unknown(text.to_owned()));
         } else {
             if self.state == State::InSync {
-                self.confirmed = None;
-                self.enter(State::Converging, ReconcileEvent::Drift);
+                self.drifted(now);
             }
             (self.differs, self.due) = (true, now);
         }
     }
 
+    fn drifted(&mut self, now: Moment) {
+        self.confirmed = None;
+        self.enter(State::Converging, ReconcileEvent::Drift);
+        let was_contested = self.repairs.is_contested();
+        self.repairs.record(now, self.timing.interval);
+        if self.repairs.is_contested() && !was_contested {
+            self.news.push(ReconcileEvent::Contested);
+        }
+    }
+
     fn failed(&mut self, now: Moment, failure: Failure) {
         let doublings = self.failures.checked_sub(1).map(|doublings| 1 << doublings.min(16));
-        let backoff = (limits::BACKOFF_FIRST * doublings.unwrap_or(0)).min(limits::BACKOFF_MAX);
+        let backoff = limits::BACKOFF_FIRST * doublings.unwrap_or(0);
         let pause = match &failure {
-            Failure::Busy(_, after) => {
-                let pause = after.unwrap_or(backoff).clamp(limits::BACKOFF_FIRST, limits::BUSY_MAX);
+            Failure::Busy(_, Some(after)) => {
+                let pause = (*after).clamp(limits::BACKOFF_FIRST, limits::BUSY_MAX);
                 self.busy_until = now + pause;
                 pause
             }
+            // Without a stated delay, slow down to the regular reads, but try a new route soon.
+            Failure::Busy(_, None) => {
+                let pause = backoff.min(self.timing.interval).max(limits::BACKOFF_FIRST);
+                self.busy_until = now + pause.min(limits::BACKOFF_MAX);
+                pause.min(limits::BUSY_MAX)
+            }
             _ if failure.is_lasting() => self.timing.interval,
-            _ => backoff,
+            _ => backoff.min(limits::BACKOFF_MAX),
         };
         (self.seen, self.written, self.differs) = (None, None, false);
         (self.failures, self.due) = (self.failures.saturating_add(1), now + pause);
-        // Replicas of a driver race for each write, so one lost race is not reported as a failure.
-        if failure != Failure::Newer || self.failures > 1 {
+        // Drivers race for each write and share a provider's rate limit, so one lost race or one
+        // throttled call is not reported as a failure.
+        if !matches!(failure, Failure::Newer | Failure::Busy(..)) || self.failures > 1 {
             self.confirmed = None;
             self.enter(State::Failed(failure.clone()), ReconcileEvent::Failed(failure));
         }
@@ -297,14 +408,21 @@ impl Reconciler {
         let Timing { interval, permission_interval, .. } = self.timing;
         let pause = if failure.is_some() { interval } else { permission_interval };
         self.check_due = now + pause.min(permission_interval);
-        // A timeout says nothing about permissions, and the next observation detects an unreachable
-        // target.
-        if failure == self.refusal || failure.as_ref().is_some_and(|it| !it.is_lasting()) {
-            return;
+        // One timeout or lost race says nothing about permissions, but a check that never ends
+        // well must not pass for a good one.
+        if failure.as_ref().is_some_and(|it| !it.is_lasting()) {
+            self.inconclusive_checks = self.inconclusive_checks.saturating_add(1);
+            if self.inconclusive_checks < limits::INCONCLUSIVE_CHECKS || self.is_refused() {
+                return;
+            }
+        } else {
+            self.inconclusive_checks = 0;
         }
-        self.news
-            .push(failure.clone().map_or(ReconcileEvent::CheckPassed, ReconcileEvent::CheckFailed));
-        self.refusal = failure;
+        if failure != self.check_failure {
+            let news = failure.clone().map(ReconcileEvent::CheckFailed);
+            self.news.push(news.unwrap_or(ReconcileEvent::CheckPassed));
+            self.check_failure = failure;
+        }
     }
 
     fn enter(&mut self, state: State, news: ReconcileEvent) {
@@ -315,16 +433,9 @@ impl Reconciler {
     }
 }
 
-/// Returns a failure if the target's stamp belongs to another cluster or group.
-pub(super) fn foreign(wanted: &Wanted, seen: &Observed) -> Option<Failure> {
-    let stamp = seen.stamp.as_ref()?;
-    (stamp.owner != wanted.owner || stamp.group != wanted.group.as_str()).then(|| {
-        let stamp = super::interface::detail(&stamp.to_string());
-        Failure::Foreign(format!(
-            "the target belongs to another cluster or group ({stamp}): correct `owner` or \
-             `route` in driver.toml, or remove the target's epoch to take it over"
-        ))
-    })
+/// Returns whether two routes differ at most in their revision.
+fn is_same_route(a: &Wanted, b: &Wanted) -> bool {
+    Wanted { revision: b.revision, ..a.clone() } == *b
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::domain::Address;
 use domain::base::iana::{Class, Opcode, Rcode};
 use domain::base::message_builder::AdditionalBuilder;
 use domain::base::{Message, MessageBuilder, Name, Rtype, ToName as _, Ttl, UnknownRecordData};
@@ -22,9 +23,10 @@ use super::settings::Rfc2136Settings;
 use crate::identity::TsigKey;
 use crate::names::{Names, Octets};
 
-/// A DNS name that is changed by dynamic updates.
+/// A DNS name on one server, changed by dynamic updates.
 #[derive(Debug)]
 pub(super) struct Rfc2136 {
+    pub(super) server: Address,
     pub(super) settings: Rfc2136Settings,
     pub(super) names: Names,
     pub(super) timeout: Duration,
@@ -35,6 +37,7 @@ type Record<'a> = (&'a str, Class, u32, Rtype, Vec<u8>);
 
 /// One connection to the server.
 struct Session<'a> {
+    server: &'a Address,
     settings: &'a Rfc2136Settings,
     key: Arc<Key>,
     stream: TcpStream,
@@ -43,7 +46,7 @@ struct Session<'a> {
 impl Rfc2136 {
     async fn connect(&self) -> Result<Session<'_>, Failure> {
         let settings = &self.settings;
-        let server = &self.settings.server;
+        let server = &self.server;
         let key =
             TsigKey::read(&settings.key).map_err(|error| Failure::Denied(error.to_string()))?.key;
         let stream = self.names.reach(server, Instant::now() + self.timeout).await;
@@ -51,7 +54,7 @@ impl Rfc2136 {
             .map_err(|error| Failure::Unknown(format!("cannot connect to {server}: {error}")))?;
         // If this fails, a request only takes a little longer.
         let _ = stream.set_nodelay(true);
-        Ok(Session { settings, key, stream })
+        Ok(Session { server, settings, key, stream })
     }
 
     async fn read(&self, wanted: &Wanted) -> Result<Observed, Failure> {
@@ -78,7 +81,7 @@ impl Rfc2136 {
         let expected: BTreeSet<_> =
             addresses.iter().map(|ip| (records.ttl, data_of(*ip).1)).collect();
         let matches = found.into_iter().collect::<BTreeSet<_>>() == expected;
-        Ok(Observed { stamp, matches, version: version.unwrap_or_default() })
+        Ok(Observed { stamp, matches, version: version.unwrap_or_default(), replicas: Vec::new() })
     }
 
     async fn write(&self, wanted: &Wanted, expected: &Observed) -> Result<(), Failure> {
@@ -130,7 +133,7 @@ impl Target for Rfc2136 {
 impl Session<'_> {
     /// Returns the TTL and the data of each record.
     async fn query(&mut self, name: &str, rtype: Rtype) -> Result<Vec<(u32, Vec<u8>)>, Failure> {
-        let Rfc2136Settings { server, zone, .. } = self.settings;
+        let (server, zone) = (self.server, &self.settings.zone);
         let asked = dns_name(name)?;
         let mut question = MessageBuilder::new_vec().question();
         question.push((&asked, rtype, Class::IN)).map_err(malformed)?;
@@ -191,7 +194,7 @@ impl Session<'_> {
         &mut self,
         mut request: AdditionalBuilder<Vec<u8>>,
     ) -> Result<Octets, Failure> {
-        let server = &self.settings.server;
+        let server = self.server;
         // The signature binds the response to the request, so the ID need not be random.
         request.header_mut().set_id(1);
         let is_query = request.header().opcode() == Opcode::QUERY;
@@ -216,7 +219,7 @@ impl Session<'_> {
     }
 
     fn refusal(&self, rcode: Rcode, signature: Option<ValidationError>) -> Failure {
-        let Rfc2136Settings { server, zone, records, .. } = self.settings;
+        let (server, Rfc2136Settings { zone, records, .. }) = (self.server, self.settings);
         let key = self.key.name();
         let name = &records.name;
         match (rcode, signature) {

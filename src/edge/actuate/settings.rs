@@ -14,8 +14,9 @@ use super::http::Http;
 use super::interface::{Failure, Target};
 use super::kubernetes::Kubernetes;
 use super::reconcile::Timing;
+use super::replicas::{Replica, Replicas};
 use super::rfc2136::Rfc2136;
-use super::route53::Route53;
+use super::route53::Accounts;
 use super::template::Template;
 use crate::identity::TsigKey;
 use crate::names::Names;
@@ -56,8 +57,8 @@ pub enum Kind {
 /// The settings for `kind = "rfc2136"`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rfc2136Settings {
-    /// The primary server.
-    pub server: Address,
+    /// The servers that accept updates for the zone. There is at least one.
+    pub servers: Vec<Address>,
     /// The zone, without the final dot.
     pub zone: String,
     /// The file with the TSIG key.
@@ -128,7 +129,7 @@ pub struct KubernetesSettings {
 /// The objects that a driver can change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KubernetesObject {
-    /// Weights of the backends; the value is the name of each plane's backend.
+    /// Weights of the backends; the value is each plane's backend, as `NAME` or `NAMESPACE/NAME`.
     HttpRoute(BTreeMap<PlaneName, String>),
     /// The endpoints of a Service without a selector.
     EndpointSlice(Addresses),
@@ -149,12 +150,25 @@ pub struct Route53Settings {
     pub credentials: Option<PathBuf>,
     /// The profile in the credentials file.
     pub profile: String,
+    /// A label. Targets with the same one share a request budget.
+    pub account: Option<String>,
     pub records: Addresses,
 }
 
 impl TargetSettings {
-    /// Builds the target. Reads no file and opens no connection yet.
+    /// Builds the target with a request budget of its own.
     pub fn open(&self, data_dir: &Path, names: &Names) -> Box<dyn Target> {
+        self.open_in(&mut Accounts::for_inspection(), data_dir, names)
+    }
+
+    /// Builds the target. Reads no file and opens no connection yet. Open all targets of `accounts`
+    /// before the first call to any.
+    pub fn open_in(
+        &self,
+        accounts: &mut Accounts,
+        data_dir: &Path,
+        names: &Names,
+    ) -> Box<dyn Target> {
         let timeout = self.timing.timeout;
         let state = |ending: &str| data_dir.join(format!("{}.{ending}", self.name));
         let on_disk =
@@ -162,7 +176,18 @@ impl TargetSettings {
         let http = |ca: Option<PathBuf>| Http::new(names.clone(), ca, timeout);
         match self.kind.clone() {
             Kind::Rfc2136(settings) => {
-                Box::new(Rfc2136 { settings, names: names.clone(), timeout })
+                let open = |server: &Address| -> Box<dyn Target> {
+                    let (server, settings) = (server.clone(), settings.clone());
+                    Box::new(Rfc2136 { server, settings, names: names.clone(), timeout })
+                };
+                if let [server] = &settings.servers[..] {
+                    return open(server);
+                }
+                let replica = |it: &Address| Replica { name: it.to_string(), target: open(it) };
+                Box::new(Replicas {
+                    servers: settings.servers.iter().map(replica).collect(),
+                    timeout,
+                })
             }
             Kind::File(settings) => {
                 let pending = state("pending");
@@ -181,7 +206,7 @@ impl TargetSettings {
             Kind::Kubernetes(settings) => {
                 Box::new(Kubernetes { http: http(settings.ca.clone()), settings })
             }
-            Kind::Route53(settings) => Box::new(Route53 { http: http(None), settings }),
+            Kind::Route53(settings) => Box::new(accounts.open(settings, names, timeout)),
         }
     }
 

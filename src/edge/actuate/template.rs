@@ -25,8 +25,8 @@ const VARIABLES: [&str; 12] = [
     "slot",
     "weight",
 ];
-const SECTIONS: [&str; 9] =
-    ["active", "backup", "exclusive", "idle", "last", "off", "planes", "serving", "slots"];
+const SECTIONS: [&str; 10] =
+    ["active", "backup", "exclusive", "idle", "ip", "last", "off", "planes", "serving", "slots"];
 
 /// A syntax error in a template.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -125,6 +125,7 @@ impl<'a> Scope<'a> {
                 serving.into_iter().flat_map(slots).collect()
             }
             "exclusive" => return once(wanted.exclusive),
+            "ip" => return once(wanted.upstream[self.plane].ip().is_some()),
             "last" => return once(self.last),
             role => return once(self.role()? == role),
         };
@@ -318,6 +319,15 @@ mod tests {
     fn oversized_rendered_output_is_rejected() {
         let text = "{{#slots}}{{#slots}}{{#slots}}xx{{/slots}}{{/slots}}{{/slots}}";
         assert!(matches!(render(text, &wanted(1, "east", 0), ""), Err(Failure::Invalid(_))));
+    }
+
+    #[test]
+    fn nginx_template_does_not_depend_on_the_name_of_the_idle_plane() {
+        let text = include_str!("../../../config/drivers/nginx.conf.tmpl");
+        let mut route = wanted(7, "west", 0);
+        assert!(render(text, &route, "").unwrap().contains("192.0.2.20:443 backup;"));
+        route.upstream.get_mut("east").unwrap().host = "lb.east.example".to_owned();
+        assert!(!render(text, &route, "").unwrap().contains("lb.east.example"));
     }
 
     #[test]

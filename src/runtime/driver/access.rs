@@ -6,7 +6,7 @@ use std::sync::Arc;
 use biplane_config::DriverSettings;
 use biplane_edge::actuate::TargetSettings;
 use biplane_edge::api::PartyKind;
-use biplane_edge::api::client::{ApiClient, ClientTimes, NewestLog};
+use biplane_edge::api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog};
 use biplane_edge::identity::{Trust, trusting_client_tls};
 
 use crate::holder_client::credential;
@@ -32,12 +32,20 @@ pub(super) fn client(settings: &DriverSettings) -> Result<ApiClient, String> {
     Ok(client.with_times(times).with_credential(told).trusting(trust))
 }
 
+/// Returns the controllers' addresses from the file, and those that the driver has learned.
+pub(super) fn known_controllers(settings: &DriverSettings) -> KnownControllers {
+    KnownControllers::load(settings.controllers.clone(), Some(&settings.data_dir))
+}
+
 /// Returns one client per target, each under the target's gateway name.
-pub(super) fn clients(settings: &DriverSettings) -> Result<Vec<Arc<ApiClient>>, String> {
+pub(super) fn clients(
+    settings: &DriverSettings,
+    known: &KnownControllers,
+) -> Result<Vec<Arc<ApiClient>>, String> {
     let newest = NewestLog::default();
     let of = |target: &TargetSettings| {
         let client = client(settings)?.acting_as(PartyKind::Gateway, target.gateway.as_str());
-        Ok(Arc::new(client.sharing(&newest)))
+        Ok(Arc::new(client.sharing(&newest).learning(known)))
     };
     settings.targets.iter().map(of).collect()
 }

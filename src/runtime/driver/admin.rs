@@ -42,12 +42,15 @@ impl Pages {
         let mut targets = Map::new();
         for (target, status) in self.settings.targets.iter().zip(&self.statuses) {
             let Status { wanted, state, confirmed } = status.borrow().clone();
-            let (state, error) = match state {
-                State::NoRoute => ("no-route", None),
-                State::Converging => ("converging", None),
-                State::InSync => ("in-sync", None),
-                State::Ahead(_) => ("ahead", None),
-                State::Failed(failure) => (failure.word(), Some(failure.to_string())),
+            let error = state.fault();
+            let state = match state {
+                State::NoRoute | State::RouteMissing(_) => "no-route",
+                State::Converging => "converging",
+                State::InSync => "in-sync",
+                State::CutOff => "cut-off",
+                State::Contested => "contested",
+                State::Ahead(_) => "ahead",
+                State::Failed(failure) => failure.word(),
             };
             let shown = json!({
                 "route": target.route,

@@ -68,11 +68,9 @@ impl Carrier for TargetCarrier {
     }
 
     fn describe(&mut self) -> CarrierReport {
-        let fault = match &self.status.borrow().state {
-            State::Failed(failure) => Some(failure.to_string()),
-            State::Ahead(epoch) => Some(format!("it has the newer epoch {epoch}")),
-            State::NoRoute | State::Converging | State::InSync => None,
-        };
+        let state = &self.status.borrow().state;
+        // The report that says so arrives only when it is no longer true.
+        let fault = state.fault().filter(|_| *state != State::CutOff);
         CarrierReport { fault, ..self.blank.clone() }
     }
 

@@ -33,7 +33,7 @@ impl Target {
 
     pub(super) fn observe(&self, wanted: &Wanted) -> Observed {
         let matches = self.values.iter().all(|value| value.as_ref() == Some(&wanted.plane));
-        Observed { stamp: self.stamp.clone(), matches, version: String::new() }
+        Observed { stamp: self.stamp.clone(), matches, ..Observed::default() }
     }
 
     pub(super) fn serves(&self, wanted: &Wanted) -> bool {

@@ -32,11 +32,15 @@ fn dns(dir: &Path, port: u16, command: String) -> Box<dyn Server> {
 }
 
 pub(super) fn bind(path: &Path) -> Box<dyn Server> {
+    bind_at(path, 5301)
+}
+
+pub(super) fn bind_at(path: &Path, port: u16) -> Box<dyn Server> {
     let (dir, secret) = (path.display(), SECRETS[0]);
     write(path.join("zone"), &ZONE.replace("TXT \"v=spf1 -all\"", "CNAME shop"));
     let conf = format!(
         r#"key "biplane" {{ algorithm hmac-sha256; secret "{secret}"; }};
-        options {{ directory "{dir}"; listen-on port 5301 {{ 127.0.0.1; }}; listen-on-v6 {{ none; }};
+        options {{ directory "{dir}"; listen-on port {port} {{ 127.0.0.1; }}; listen-on-v6 {{ none; }};
             pid-file none; session-keyfile none; recursion no; dnssec-validation no; notify no; }};
         controls {{ }};
         zone "example.com" {{
@@ -49,7 +53,7 @@ pub(super) fn bind(path: &Path) -> Box<dyn Server> {
         }};"#
     );
     write(path.join("named.conf"), &conf);
-    dns(path, 5301, format!("named -g -n 1 -c {dir}/named.conf"))
+    dns(path, port, format!("named -g -n 1 -c {dir}/named.conf"))
 }
 
 pub(super) fn knot(path: &Path) -> Box<dyn Server> {

@@ -5,8 +5,10 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::server::{Server, find, plane_in, run, shipped, write};
-use crate::world::{EAST, PLANES};
+use super::server::{Daemon, LIMIT, Server, find, output, plane_in, run, shipped, write};
+use crate::process::until;
+use crate::room::in_own_namespaces;
+use crate::world::{EAST, PLANES, WEST};
 
 const SECRET: &str = "the secret of this test";
 const HOSTS: [&str; 2] = ["127.0.0.11", "127.0.0.12"];
@@ -100,8 +102,10 @@ impl Server for ExternalDns {
 
     fn targets(&self) -> Vec<String> {
         vec![
-            example("external-dns.py", "'http://127.0.0.1:8005', 'shop.example.com', '5'")
-                + "\nepoch = 'disk'",
+            example(
+                "external-dns.py",
+                "'--check-writes', 'http://127.0.0.1:8005', 'shop.example.com', '5'",
+            ) + "\nepoch = 'disk'",
         ]
     }
 
@@ -112,11 +116,21 @@ impl Server for ExternalDns {
     fn serves(&self) -> Result<usize, String> {
         let records = state(&self.0).to_string();
         assert!(records.contains("mail.example.com"), "another name was deleted: {records}");
+        assert_eq!(
+            records.matches("cloudflare-proxied").count(),
+            2,
+            "settings were lost: {records}"
+        );
         plane_in(&records, HOSTS)
     }
 
     fn change(&self, plane: usize) {
-        let record = |name, target| json!({ "dnsName": name, "recordType": "A", "recordTTL": 30, "targets": [target] });
+        let record = |name, target| {
+            json!({
+                "dnsName": name, "recordType": "A", "recordTTL": 30, "targets": [target],
+                "providerSpecific": [{ "name": "cloudflare-proxied", "value": "true" }],
+            })
+        };
         let records = json!([
             record("mail.example.com", "192.0.2.25"),
             record("shop.example.com", HOSTS[plane])
@@ -133,4 +147,31 @@ impl Server for ExternalDns {
     fn authorize(&self, allowed: bool) {
         write(format!("{}/allowed", self.0), &allowed.to_string());
     }
+}
+
+#[test]
+#[ignore = "needs namespaces and python3"]
+fn external_dns_program_does_not_overtake_the_write_of_a_killed_call() {
+    in_own_namespaces(|| {
+        let dir = tempfile::tempdir().unwrap();
+        let file = |name: &str| dir.path().join(name);
+        let server = external_dns(dir.path());
+        let _provider = Daemon::start(&server.command(), &file("log"));
+        until(LIMIT, || server.is_up());
+        let apply = |plane: usize| {
+            let call =
+                json!({ "plane": "it", "upstream": { "it": format!("{}:80", HOSTS[plane]) } });
+            write(file("call"), &call.to_string());
+            let program = shipped("config/drivers/external-dns.py");
+            format!("{program} http://127.0.0.1:8005 shop.example.com 5 apply <{:?}", file("call"))
+        };
+        write(file("hold"), "");
+        let killed = Daemon::start(&apply(WEST), &file("log"));
+        until(LIMIT, || std::fs::metadata(file("held")).map_err(|error| error.to_string()));
+        drop(killed);
+        assert!(output(&apply(EAST)).unwrap_err().contains("earlier change"));
+        std::fs::remove_file(file("hold")).unwrap();
+        until(LIMIT, || output(&apply(EAST)));
+        assert_eq!(server.serves(), Ok(EAST));
+    });
 }

@@ -189,6 +189,31 @@ impl Server for Kubernetes {
         write(format!("{}/token", self.dir), if allowed { "writer\n" } else { "reader\n" });
     }
 
+    /// Adds an admission policy that refuses the content for east, the idle plane.
+    fn mistype(&self) -> bool {
+        let api = "/apis/admissionregistration.k8s.io/v1";
+        let (groups, resources) = (KINDS.map(|kind| kind[0]), KINDS.map(|kind| kind[2]));
+        let rule = json!({ "apiGroups": groups, "apiVersions": ["*"], "operations": ["UPDATE"], "resources": resources });
+        let east = IPS[EAST];
+        let expression = format!(
+            "has(object.endpoints) ? object.endpoints[0].addresses[0] != \"{east}\" : \
+             has(object.spec.rules) ? object.spec.rules[0].backendRefs[0].weight == 0 : \
+             object.spec.endpoints[0].targets[0] != \"{east}\""
+        );
+        let policy = json!({ "matchConstraints": { "resourceRules": [rule] }, "validations": [{ "expression": expression }] });
+        let binding = json!({ "policyName": "west", "validationActions": ["Deny"] });
+        for (plural, spec) in [
+            ("validatingadmissionpolicies", policy),
+            ("validatingadmissionpolicybindings", binding),
+        ] {
+            self.create(
+                &format!("{api}/{plural}"),
+                &json!({ "metadata": { "name": "west" }, "spec": spec }),
+            );
+        }
+        true
+    }
+
     fn share(&self) -> Option<Result<u64, String>> {
         Some(self.objects().and_then(|objects| west_weight(&objects[0])))
     }

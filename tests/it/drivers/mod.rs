@@ -18,7 +18,9 @@ mod rig;
 mod route53;
 mod routers;
 mod server;
+mod several;
 mod suite;
+mod throttled;
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -74,9 +76,9 @@ fn chosen() -> Vec<&'static Entry> {
 fn with_groups(text: &str, names: &[&str]) -> String {
     let planes = text.lines().find_map(|line| line.strip_prefix("upstream = ")).unwrap();
     let upstreams: toml::Value = planes.parse().unwrap();
+    // Only the suite reads this, and it has a process of its own.
     proxies::UPSTREAMS
-        .set(PLANES.map(|plane| upstreams[plane].as_str().unwrap().to_owned()))
-        .unwrap();
+        .get_or_init(|| PLANES.map(|plane| upstreams[plane].as_str().unwrap().to_owned()));
     let mut text = text[..text.find("[timing]").unwrap()].replace("\"200ms\"", "\"1s\"");
     for name in names {
         let _ = writeln!(
@@ -87,6 +89,21 @@ fn with_groups(text: &str, names: &[&str]) -> String {
         );
     }
     text + "[timing]\nverify_timeout = '5m'\n"
+}
+
+/// Replaces a text in the cluster file, and applies the result.
+fn reconfigure(world: &World, from: &str, to: &str) {
+    let file = world.file("next.toml");
+    let last = if file.exists() { file.clone() } else { world.file("cluster.toml") };
+    let old = std::fs::read_to_string(last).unwrap();
+    assert!(old.contains(from), "{old}");
+    server::write(&file, &old.replace(from, to));
+    crate::process::until(server::LIMIT, || {
+        match world.biplane(&["config", "apply", file.to_str().unwrap()]) {
+            (Some(0), _) => Ok(()),
+            (_, said) => Err(said),
+        }
+    });
 }
 
 #[test]

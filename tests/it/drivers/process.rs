@@ -55,7 +55,8 @@ fn target_follows_route_while_another_hangs_and_controller_dies() {
     holds("west");
     until(LIMIT, || {
         let alarms = world.api().get("/v1/alarms")?.to_string();
-        let named = alarms.contains("gateway-behind") && alarms.contains("edge-a-hung");
+        let named = ["gateway-behind", "edge-a-hung", "edge-typo", "`sohp`"];
+        let named = named.iter().all(|text| alarms.contains(text));
         if named { Ok(()) } else { Err(alarms) }
     });
     assert!(!world.api().get("/v1/alarms").unwrap().to_string().contains("edge-file"));
@@ -63,4 +64,36 @@ fn target_follows_route_while_another_hangs_and_controller_dies() {
     assert!(!dir.path().join("never").exists());
     driver.signal(rustix::process::Signal::TERM);
     assert!(driver.ended(LIMIT).success());
+}
+
+#[test]
+fn target_of_a_renamed_route_raises_an_alarm_until_the_route_returns() {
+    let world = World::steady_of(|text| super::with_groups(&text, &["site"]));
+    let dir = tempfile::tempdir().unwrap();
+    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let file = dir.path().join("driver.toml").display().to_string();
+    let target =
+        "[targets.proxy]\nkind = 'file'\nroute = 'site'\ntemplate = 'template'\nfile = 'link'";
+    write(&file, &(head(&world.cluster_dir(), "edge", port) + target));
+    write(dir.path().join("template"), "{{plane}}");
+    std::os::unix::fs::symlink("real", dir.path().join("link")).unwrap();
+    let _driver = Running::biplane(&["driver", &file]);
+    let alarm_is_open = |open: bool| {
+        until(LIMIT, || {
+            let alarms = world.api().get("/v1/alarms")?.to_string();
+            let named = alarms.contains("edge-proxy is set up for the route `site`");
+            if named == open { Ok(()) } else { Err(alarms) }
+        });
+    };
+    until(LIMIT, || http(port, "GET", "/readyz", ""));
+    assert_eq!(std::fs::read_to_string(dir.path().join("real")).unwrap(), "east");
+
+    super::reconfigure(&world, "[routes.site]", "[routes.portal]");
+    alarm_is_open(true);
+    assert!(http(port, "GET", "/targets", "").unwrap().contains("no-route"));
+    assert!(http(port, "GET", "/readyz", "").is_err());
+
+    super::reconfigure(&world, "[routes.portal]", "[routes.site]");
+    alarm_is_open(false);
+    until(LIMIT, || http(port, "GET", "/readyz", ""));
 }

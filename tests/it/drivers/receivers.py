@@ -3,6 +3,8 @@
 webhook   a receiver of the driver's JSON, which checks the signature and the expected epoch
 provider  a webhook provider of external-dns
 aws       checks signatures with AWS's own library, and passes requests on to ministack at PORT + 1
+throttle  like aws, within Route 53's documented limits. It logs each request to DIRECTORY/requests, and
+          denies changes to names that begin with `denied.`
 """
 
 import hashlib
@@ -11,14 +13,15 @@ import http.client
 import json
 import re
 import sys
+import threading
 import time
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
 from pathlib import Path
 
 KIND, PORT, DIRECTORY = sys.argv[1], int(sys.argv[2]), Path(sys.argv[3])
 MEDIA = "application/external.dns.webhook+json;version=1"
 
-if KIND == "aws":
+if KIND in ("aws", "throttle"):
     from botocore.auth import SigV4Auth
     from botocore.awsrequest import AWSRequest
     from botocore.credentials import Credentials
@@ -43,7 +46,7 @@ def webhook(request, body):
     if call["action"] == "apply":
         if call["expected"] != state.get("epoch"):
             return 409, ""
-        store({key: call[key] for key in ("epoch", "owner", "group", "routes")})
+        store({key: call[key] for key in ("epoch", "config", "owner", "group", "routes")})
     return 200, json.dumps(state)
 
 
@@ -61,6 +64,9 @@ def provider(request, body):
     if request.command == "GET":
         return 200, json.dumps(records)
     changes = json.loads(body)
+    while (DIRECTORY / "hold").exists():
+        (DIRECTORY / "held").touch()
+        time.sleep(0.05)
     for old in changes["delete"] + changes["updateOld"]:
         records.remove(old)
     store(records + changes["create"] + changes["updateNew"])
@@ -83,10 +89,53 @@ def aws(request, body):
     return answer.status, answer.read().decode()
 
 
+class Bucket:
+    def __init__(self, size, rate):
+        self.size, self.rate, self.tokens, self.at = size, rate, size, time.monotonic()
+
+    def has(self, tokens):
+        now = time.monotonic()
+        self.tokens, self.at = min(self.size, self.tokens + (now - self.at) * self.rate), now
+        return self.tokens >= tokens
+
+
+# The account's buckets, from "Throttling for Amazon Route 53 API requests" in the Developer Guide.
+REQUESTS, CHANGES = Bucket(50, 10), Bucket(1500, 100)
+ACCOUNT, CHANGING = threading.Lock(), set()
+
+
+def throttle(request, body):
+    """A batch uses up its tokens even if it then fails."""
+    changes = body.count(b"<Action>") + body.count(b"<Action>UPSERT")
+    values = re.findall(b"<Value>(.*?)</Value>", body)
+    zone = request.path.split("/")[3]
+    with ACCOUNT:
+        if not (REQUESTS.has(1) and CHANGES.has(changes)):
+            refusal = "Throttling"
+        else:
+            REQUESTS.tokens -= 1
+            CHANGES.tokens -= changes
+            too_large = len(values) > 1000 or sum(map(len, values)) > 32000
+            refusal = "InvalidChangeBatch" if too_large else "PriorRequestNotComplete" if changes and zone in CHANGING else None
+        if changes and not refusal:
+            CHANGING.add(zone)
+        with open(DIRECTORY / "requests", "a") as log:
+            print(changes, refusal or "accepted", file=log)
+    if refusal:
+        return 400, f"<ErrorResponse><Error><Code>{refusal}</Code></Error></ErrorResponse>"
+    try:
+        if b">denied." in body:
+            return 403, "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>"
+        return aws(request, body)
+    finally:
+        if changes:
+            CHANGING.discard(zone)
+
+
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        status, text = {"webhook": webhook, "provider": provider, "aws": aws}[KIND](self, body)
+        status, text = {"webhook": webhook, "provider": provider, "aws": aws, "throttle": throttle}[KIND](self, body)
         self.send_response(status)
         self.send_header("Content-Type", MEDIA if KIND == "provider" else "text/plain")
         self.send_header("Content-Length", len(text.encode()))
@@ -96,4 +145,5 @@ class Handler(BaseHTTPRequestHandler):
     do_POST = do_GET
 
 
-HTTPServer(("127.0.0.1", PORT), Handler).serve_forever()
+HTTPServer.request_queue_size = 128
+(ThreadingHTTPServer if KIND == "throttle" else HTTPServer)(("127.0.0.1", PORT), Handler).serve_forever()

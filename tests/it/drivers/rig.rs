@@ -164,7 +164,7 @@ impl Rig {
         let table = until(LIMIT, || self.api.get("/v1/routes"));
         let table: RouteTable = serde_json::from_value(table).unwrap();
         let (name, entry) = table.routes.get_key_value(self.name).unwrap();
-        Wanted::of("world", name, entry).unwrap()
+        Wanted { revision: table.revision, ..Wanted::of("world", name, entry).unwrap() }
     }
 
     /// Opens the driver's targets in this process, to act as a competing writer.

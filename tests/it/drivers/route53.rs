@@ -22,48 +22,77 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
     Some(text.split_once(start)?.1.split_once(end)?.0)
 }
 
-pub(super) fn route53(path: &Path) -> Box<dyn Server> {
+pub(super) fn start_emulator(dir: &Path) -> Daemon {
     let command = format!("env BIND_HOST=127.0.0.1 GATEWAY_PORT={EMULATOR} ministack");
-    let emulator = Daemon::start(&command, &path.join("server.log"));
+    Daemon::start(&command, &dir.join("server.log"))
+}
+
+/// Creates a hosted zone, and returns its ID.
+pub(super) fn create_zone(name: &str) -> String {
     let zone = format!(
-        "<CreateHostedZoneRequest {XMLNS}><Name>example.com</Name><CallerReference>1</CallerReference>\
+        "<CreateHostedZoneRequest {XMLNS}><Name>{name}</Name><CallerReference>{name}</CallerReference>\
          </CreateHostedZoneRequest>"
     );
     let made = until(LIMIT, || http(EMULATOR, "POST", "/2013-04-01/hostedzone", &zone));
-    let zone = between(&made, "<Id>", "</Id>").unwrap().to_owned();
+    between(&made, "<Id>", "</Id>").unwrap().to_owned()
+}
+
+/// Lists a zone's records directly from the emulator.
+pub(super) fn records(zone: &str) -> Result<String, String> {
+    http(EMULATOR, "GET", &format!("/2013-04-01{zone}/rrset"), "")
+}
+
+/// Returns the command that runs this kind of proxy from `receivers.py`.
+pub(super) fn proxy_command(kind: &str, dir: &str) -> String {
+    // Use ministack's Python, which has botocore.
+    let python = find("ministack").unwrap().canonicalize().unwrap().with_file_name("python3");
+    format!("{python:?} {} {kind} {FRONT} {dir}", shipped("tests/it/drivers/receivers.py"))
+}
+
+/// Returns the settings of a target behind the proxy.
+pub(super) fn target(zone: &str, name: &str) -> String {
+    format!(
+        "kind = 'route53'\nurl = 'http://127.0.0.1:{FRONT}'\nzone_id = '{zone}'\nname = '{name}'\n\
+         credentials = 'credentials'\nprofile = 'dns'\n{ADDRESSES}"
+    )
+}
+
+pub(super) fn proxy_is_up() -> Result<(), String> {
+    std::net::TcpStream::connect(("127.0.0.1", FRONT)).map(drop).map_err(|it| it.to_string())
+}
+
+pub(super) fn write_credentials(dir: &str, valid: bool) {
+    let secret = if valid { "right" } else { "wrong" };
+    let text = format!(
+        "[dns]\r\naws_access_key_id = TESTKEY\r\naws_secret_access_key = {secret}\r\naws_session_token = a/b=\r\n"
+    );
+    write(format!("{dir}/credentials"), &text);
+}
+
+pub(super) fn route53(path: &Path) -> Box<dyn Server> {
+    let emulator = start_emulator(path);
+    let zone = create_zone("example.com");
     let server = Route53 { dir: path.display().to_string(), zone, _emulator: emulator };
     server.change(EAST);
     server.authorize(true);
     Box::new(server)
 }
 
-impl Route53 {
-    fn records(&self) -> Result<String, String> {
-        http(EMULATOR, "GET", &format!("/2013-04-01{}/rrset", self.zone), "")
-    }
-}
-
 impl Server for Route53 {
     fn command(&self) -> String {
-        // Use ministack's Python, which has botocore.
-        let python = find("ministack").unwrap().canonicalize().unwrap().with_file_name("python3");
-        format!("{python:?} {} aws {FRONT} {}", shipped("tests/it/drivers/receivers.py"), self.dir)
+        proxy_command("aws", &self.dir)
     }
 
     fn targets(&self) -> Vec<String> {
-        vec![format!(
-            "kind = 'route53'\nurl = 'http://127.0.0.1:{FRONT}'\nzone_id = '{}'\nname = 'shop.example.com'\n\
-             credentials = 'credentials'\nprofile = 'dns'\n{ADDRESSES}",
-            self.zone
-        )]
+        vec![target(&self.zone, "shop.example.com")]
     }
 
     fn is_up(&self) -> Result<(), String> {
-        std::net::TcpStream::connect(("127.0.0.1", FRONT)).map(drop).map_err(|it| it.to_string())
+        proxy_is_up()
     }
 
     fn serves(&self) -> Result<usize, String> {
-        plane_in(&self.records()?, IPS)
+        plane_in(&records(&self.zone)?, IPS)
     }
 
     fn change(&self, plane: usize) {
@@ -78,11 +107,7 @@ impl Server for Route53 {
     }
 
     fn authorize(&self, allowed: bool) {
-        let secret = if allowed { "right" } else { "wrong" };
-        let text = format!(
-            "[dns]\r\naws_access_key_id = TESTKEY\r\naws_secret_access_key = {secret}\r\naws_session_token = a/b=\r\n"
-        );
-        write(format!("{}/credentials", self.dir), &text);
+        write_credentials(&self.dir, allowed);
     }
 
     fn share(&self) -> Option<Result<u64, String>> {
@@ -91,10 +116,10 @@ impl Server for Route53 {
             Some(weight) => Ok(weight.rsplit('>').next().unwrap().parse().unwrap()),
             None => plane_in(&records, IPS).map(|plane| 100 * plane as u64),
         };
-        Some(self.records().and_then(share))
+        Some(records(&self.zone).and_then(share))
     }
 
     fn version(&self) -> Option<String> {
-        Some(self.records().unwrap())
+        Some(records(&self.zone).unwrap())
     }
 }

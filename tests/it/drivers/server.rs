@@ -45,9 +45,8 @@ pub(super) trait Server {
     fn reads_back(&self) -> bool {
         true
     }
-    /// Puts a typo into the target, so that it names something that the server lacks, and returns
-    /// `true`. Only servers that would silently accept such a typo implement this. The default does
-    /// nothing and returns `false`.
+    /// Introduces a mistake that only a switchover would reveal, such as a name that the server
+    /// lacks, and returns `true`. The default does nothing and returns `false`.
     fn mistype(&self) -> bool {
         false
     }

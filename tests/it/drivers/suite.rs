@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use biplane::edge::actuate::{Failure, Inspection, Wanted, inspect};
+use biplane::edge::actuate::{Failure, Inspection, Observed, Wanted, inspect};
 use rustix::process::Signal;
 use tokio::runtime::Runtime;
 
@@ -27,13 +27,20 @@ pub(super) fn run(rig: &mut Rig) {
     another_owner(rig, &runtime);
     shares_and_exclusive_groups(rig, &runtime);
     if rig.server.mistype() {
-        checks_as(rig, 1, "invalid");
+        until(LIMIT, || match rig.check() {
+            (Some(1), states) if states.iter().all(|state| state == "invalid") => Ok(()),
+            other => Err(format!("{other:?}")),
+        });
     }
 }
 
 fn checks_as(rig: &Rig, code: i32, state: &str) {
     let targets = rig.server.targets().len();
     assert_eq!(rig.check(), (Some(code), vec![state.to_owned(); targets]));
+}
+
+fn shows(seen: &Observed, route: &Wanted) -> bool {
+    seen.matches && seen.stamp.as_ref().is_some_and(|stamp| stamp.epoch == route.epoch)
 }
 
 fn adoption(rig: &mut Rig) {
@@ -53,7 +60,7 @@ fn switches_and_a_late_write(rig: &Rig, runtime: &Runtime) {
     let (writers, first) = (rig.second_writer(), rig.route());
     let read: Vec<_> =
         writers.iter().map(|it| runtime.block_on(it.observe(&first)).unwrap()).collect();
-    assert!(read.iter().all(|seen| seen.matches && seen.stamp == Some(first.stamp())), "{read:?}");
+    assert!(read.iter().all(|seen| shows(seen, &first)), "{read:?}");
     rig.begin_switch(WEST);
     rig.end_switch(WEST);
     let old = rig.route();
@@ -65,7 +72,7 @@ fn switches_and_a_late_write(rig: &Rig, runtime: &Runtime) {
     for (writer, expected) in writers.iter().zip(&read) {
         assert_eq!(runtime.block_on(writer.apply(&old, expected)), Err(Failure::Newer));
         let seen = runtime.block_on(writer.observe(&rig.route())).unwrap();
-        assert!(seen.matches && seen.stamp == Some(rig.route().stamp()), "{seen:?}");
+        assert!(shows(&seen, &rig.route()), "{seen:?}");
     }
     rig.serves(EAST);
     driver.signal(Signal::CONT);

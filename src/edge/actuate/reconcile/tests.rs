@@ -1,5 +1,6 @@
 //! Tests of the reconciler, one call at a time. `src/sim/drivers` runs it against faulty targets.
 
+use super::super::interface::Stamp;
 use super::super::interface::tests::wanted;
 use super::*;
 
@@ -16,7 +17,7 @@ struct Bench {
 }
 
 fn seen(counter: u64, matches: bool) -> Observed {
-    Observed { stamp: Some(wanted(counter, "east", 0).stamp()), matches, version: String::new() }
+    Observed { stamp: Some(wanted(counter, "east", 0).stamp()), matches, ..Observed::default() }
 }
 
 impl Bench {
@@ -96,8 +97,106 @@ fn drift_is_repaired_when_epoch_is_unchanged() {
     assert_eq!(bench.observes(seen(5, false)), TIMING.interval);
     assert_eq!((bench.machine.news(), bench.confirmed()), (vec![ReconcileEvent::Drift], None));
     bench.expect_call(&Request::Apply(seen(5, false)), Ok(None));
-    bench.observes(seen(5, false));
+    for _ in 0..=limits::READ_BACKS {
+        assert_eq!(bench.machine.status().state, State::Converging);
+        bench.observes(seen(5, false));
+    }
     assert!(matches!(bench.machine.status().state, State::Failed(Failure::Unknown(_))));
+}
+
+#[test]
+fn write_that_shows_a_moment_later_is_no_failure() {
+    let mut bench = Bench::steady();
+    bench.want(6, "west");
+    bench.expect_call(&Request::Apply(seen(5, true)), Ok(None));
+    bench.observes(seen(5, false));
+    assert_eq!(bench.observes(seen(6, true)), limits::READ_BACK_PAUSE);
+    assert_eq!(bench.machine.news(), [ReconcileEvent::InSync]);
+}
+
+#[test]
+fn repeated_repairs_are_a_fault_until_the_target_stays_in_sync() {
+    let mut bench = Bench::steady();
+    for _ in 0..limits::REPAIRS {
+        assert_eq!(bench.machine.status().state, State::InSync);
+        bench.observes(seen(5, false));
+        bench.expect_call(&Request::Apply(seen(5, false)), Ok(None));
+        bench.observes(seen(5, true));
+    }
+    for _ in 0..3 {
+        assert_eq!((bench.machine.status().state, bench.confirmed()), (State::Contested, Some(5)));
+        bench.observes(seen(5, true));
+    }
+    assert_eq!(bench.machine.status().state, State::InSync);
+}
+
+#[test]
+fn target_without_route_is_left_alone_until_the_route_returns() {
+    let mut bench = Bench::steady();
+    bench.machine.withdraw(Failure::Invalid("no route".to_owned()));
+    assert_eq!((bench.machine.wake_at(), bench.confirmed()), (Moment::NEVER, None));
+    assert_eq!(bench.machine.status().state.fault().unwrap(), "no route");
+    bench.want(5, "east");
+    bench.observes(seen(5, true));
+    assert_eq!(bench.confirmed(), Some(5));
+}
+
+#[test]
+fn driver_with_older_configuration_writes_nothing_until_it_has_the_newer_one() {
+    let mut bench = Bench::steady();
+    let mut newer = Wanted { revision: 20, ..wanted(5, "east", 0) };
+    newer.upstream.get_mut("east").unwrap().port = 8443;
+    let written = |matches| Observed { stamp: Some(newer.stamp()), matches, ..Observed::default() };
+    bench.observes(written(false));
+    assert_eq!(bench.observes(written(false)), TIMING.interval);
+    assert!(matches!(bench.machine.status().state, State::Failed(Failure::Stale(_))));
+    bench.machine.want(bench.now, Arc::new(newer.clone()));
+    assert_eq!((bench.observes(written(true)), bench.confirmed()), (Duration::ZERO, Some(5)));
+}
+
+#[test]
+fn repair_keeps_the_revision_of_the_stamp() {
+    let mut bench = Bench::steady();
+    let stamp = Wanted { revision: 30, ..wanted(5, "east", 0) }.stamp();
+    bench.observes(Observed { stamp: Some(stamp.clone()), ..Observed::default() });
+    assert_eq!(bench.machine.poll(bench.now).unwrap().wanted.stamp(), stamp);
+}
+
+#[test]
+fn throttled_read_keeps_confirmation_and_precondition() {
+    let mut bench = Bench::steady();
+    bench.expect_call(&Request::Observe, Err(Failure::Busy(String::new(), None)));
+    assert_eq!(bench.confirmed(), Some(5));
+    bench.want(6, "west");
+    bench.expect_call(&Request::Apply(seen(5, true)), Ok(None));
+}
+
+#[test]
+fn busy_target_is_read_no_more_often_than_usual() {
+    let mut bench = Bench::steady();
+    let busy = || Err(Failure::Busy(String::new(), None));
+    let pauses = [(); 12].map(|()| bench.expect_call(&Request::Observe, busy()));
+    assert_eq!(pauses[11], TIMING.interval);
+    bench.want(6, "west");
+    assert_eq!(bench.machine.wake_at().since(bench.now), limits::BACKOFF_MAX);
+}
+
+#[test]
+fn check_that_never_has_a_result_is_a_fault_but_holds_no_switchover() {
+    let mut bench = Bench::steady();
+    for _ in 0..5 {
+        bench.observes(seen(5, true));
+    }
+    for _ in 0..limits::INCONCLUSIVE_CHECKS {
+        assert_eq!(bench.machine.status().state, State::InSync);
+        bench.observes(seen(5, true));
+        bench.expect_call(&Request::Check, Err(Failure::Newer));
+    }
+    assert_eq!(bench.machine.status().state, State::Failed(Failure::Newer));
+    assert_eq!(bench.confirmed(), Some(5));
+    bench.observes(seen(5, true));
+    bench.expect_call(&Request::Check, Ok(None));
+    assert_eq!(bench.machine.status().state, State::InSync);
 }
 
 #[test]
@@ -116,7 +215,7 @@ fn newer_epoch_is_not_overwritten_after_stamp_is_removed() {
 fn target_of_other_owner_or_group_is_never_written() {
     let mut others = [seen(1, false), seen(1, false)];
     others[0].stamp.as_mut().unwrap().owner = "staging".to_owned();
-    others[1].stamp.as_mut().unwrap().group = "blog".to_owned();
+    others[1].stamp = Stamp::parse("owner=prod group=blog epoch=1.1", "x").ok();
     for other in others {
         let mut bench = Bench::steady();
         bench.observes(other.clone());

@@ -15,12 +15,14 @@
 //! | `verdict` | the result of a verification |
 //! | `readiness` | whether a group could fail over now |
 //! | `alarms` | the alarms `not-ready` and `path-broken` |
+//! | `not_following` | the alarm for a missing route, or a fault of a driver's target |
 
 pub(crate) mod alarms;
 mod carriers;
 mod dns;
 pub(crate) mod finding;
 mod location;
+pub(crate) mod not_following;
 pub(crate) mod readiness;
 pub(crate) mod received;
 pub(crate) mod registry;

@@ -7,6 +7,9 @@ catalogue! {
     address_of_other_plane(address, plane, other) = "the DNS address {address} of {plane} leads to {other}";
     address_plane_unknown(address, plane) = "the DNS address {address} answers, but no check shows that it leads to {plane}";
     address_unreachable(address, plane, why) = "the DNS address {address} of {plane} does not answer the controllers: {why}";
+    carrier_without_route(path, route) =
+        "{path} is set up for the route `{route}`, which the configuration lacks, so it follows no switchover: correct `route` \
+         in its file and restart it, or add the route to the cluster file";
     check_not_possible(path, plane, why) = "{path} could not check {plane}: {why}";
     controllers_apart(from, to, address, why) = "controller {from} cannot connect to controller {to} at {address}: {why}";
     controllers_too_few(site, left, needed) =
@@ -18,6 +21,7 @@ catalogue! {
     drill_verified(to) = "every path to {to} was verified";
     driver_failing(path, why) = "{path} cannot follow the route: {why}";
     driver_target(name) = "driver target {name}";
+    driver_target_failing(name, why) = "driver target {name} may not follow a switchover: {why}; `biplane driver --check driver.toml` tries it";
     endpoints_equal(service, endpoint) = "both planes of {service} are checked at {endpoint}";
     failover_done_broken(group, from, to, why) =
         "the route of {group} has moved from {from} to {to}, but not all users arrive: {why:clauses}; see `biplane explain {group}`";

@@ -1,0 +1,97 @@
+//! Tests two drivers that keep one name on two independent BIND servers.
+
+use std::time::Duration;
+
+use biplane::edge::dns::ask_addresses;
+use biplane_harness::wait::block_on;
+
+use super::rig::head;
+use super::server::{Daemon, LIMIT, http, write};
+use super::{dns, reconfigure, with_groups};
+use crate::process::{Running, until};
+use crate::room::in_own_namespaces;
+use crate::world::World;
+
+const PORTS: [u16; 2] = [5311, 5312];
+const ADMIN: [u16; 2] = [7501, 7502];
+
+fn answer(port: u16, address: &str) -> Result<(), String> {
+    let server = ([127, 0, 0, 1], port).into();
+    let found = block_on(ask_addresses(server, "shop.example.com", Duration::from_secs(5)))?;
+    let found = format!("{found:?}");
+    if found.contains(address) { Ok(()) } else { Err(found) }
+}
+
+fn wait_for_state(admin: u16, state: &str) {
+    until(LIMIT, || {
+        let shown = http(admin, "GET", "/targets", "")?;
+        if shown.contains(&format!("\"{state}\"")) { Ok(()) } else { Err(shown) }
+    });
+}
+
+#[test]
+#[ignore = "needs namespaces and BIND"]
+fn name_survives_a_cut_off_driver_and_a_lost_server() {
+    in_own_namespaces(|| {
+        let route = "[routes.site]\ngroup = 'site'\nupstream = { east = '127.0.0.21:80', west = '127.0.0.22:80' }\n";
+        let mut world = World::steady_of(|text| {
+            with_groups(&text, &["site"]).replace("[routes.site]", "[routes.other]") + route
+        });
+        let dirs = PORTS.map(|_| tempfile::tempdir().unwrap());
+        let servers = [0, 1].map(|index| dns::bind_at(dirs[index].path(), PORTS[index]));
+        let start = |index: usize| {
+            Daemon::start(&servers[index].command(), &dirs[index].path().join("log"))
+        };
+        let (first, _second) = (start(0), start(1));
+        let _drivers = [0, 1].map(|index| {
+            let mut text = head(&world.cluster_dir(), &format!("d{index}"), ADMIN[index]);
+            if index == 1 {
+                let all = text.lines().find(|line| line.starts_with("controllers")).unwrap();
+                text = text.replace(all, &format!("controllers = ['{}']", world.api_address(0)));
+            }
+            text += &format!(
+                "[targets.dns]\nkind = 'rfc2136'\nroute = 'site'\nzone = 'example.com'\nkey = 'key'\n\
+                 name = 'shop.example.com'\ninterval = '300ms'\npermission_interval = '300ms'\n\
+                 server = {:?}",
+                PORTS.map(|port| format!("127.0.0.1:{port}"))
+            );
+            let file = dirs[index].path().join("driver.toml");
+            write(&file, &text);
+            Running::biplane(&["driver", file.to_str().unwrap()])
+        });
+        let all_answer = |address| PORTS.map(|port| until(LIMIT, || answer(port, address)));
+        all_answer("127.0.0.21");
+        wait_for_state(ADMIN[1], "in-sync");
+
+        // A new upstream keeps the epoch, and the second driver does not learn of it.
+        world.kill_node(0);
+        reconfigure(&world, "127.0.0.21", "127.0.0.31");
+        wait_for_state(ADMIN[1], "stale");
+        all_answer("127.0.0.31");
+        world.start_node(0);
+        wait_for_state(ADMIN[1], "in-sync");
+
+        drop(first);
+        let switch = [
+            "switch",
+            "site",
+            "--to",
+            "west",
+            "--forced",
+            "--reason",
+            "test",
+            "--no-wait",
+            "--key",
+            "once",
+        ];
+        until(LIMIT, || match world.biplane(&switch) {
+            (Some(0), _) => Ok(()),
+            (_, said) => Err(said),
+        });
+        until(LIMIT, || answer(PORTS[1], "127.0.0.22"));
+        wait_for_state(ADMIN[0], "unknown");
+        let _first = start(0);
+        all_answer("127.0.0.22");
+        wait_for_state(ADMIN[0], "in-sync");
+    });
+}
