@@ -231,7 +231,6 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["driver"],
     &["config", "check"],
     &["certificate", "renew"],
-    &["notify", "test"],
     &["audit", "verify"],
     &["restore"],
     &["recover"],

@@ -1,25 +1,39 @@
-//! `biplane notify test`: sends a test alarm from this controller to a receiver.
+//! `biplane notify test`: has each controller send a test alarm to a receiver.
 
-use std::path::PathBuf;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use biplane_config::parse_node;
-use biplane_edge::notify::Notification;
-use biplane_kernel::domain::{EventId, NotifyName, whole_ms};
-use biplane_kernel::ledger::{Format, Notify, NotifyKind};
+use biplane_config::{parse_cluster, parse_node};
+use biplane_edge::api::client::{ApiError, ClientTimes};
+use biplane_edge::api::{ConfigBody, ReceiverTest};
+use biplane_kernel::controller::ReceiverStatus;
+use biplane_kernel::domain::{MemberName, NotifyName};
+use biplane_kernel::ledger::{Cluster, Format, Member, Notify};
 use biplane_runtime::node::parts::notifier;
+use biplane_runtime::node::test_alarm;
+use futures_util::future::join_all;
 use serde::Serialize;
-use serde_json::{Value, json};
 
-use crate::client::reach;
+use crate::client::reach::{self, Reach};
 use crate::exit::{Exit, Failure};
+use crate::output::render::printable;
 use crate::serve::node::read_cluster;
-use crate::{Context, block_on, print, print_json};
+use crate::setup::config::text_of;
+use crate::{Context, block_on, print, print_json, say};
+
+/// The configuration file of a controller that runs from the systemd unit.
+const INSTALLED: &str = "/etc/biplane/node.toml";
+/// The advice after a receiver did not accept a message.
+const GUIDE: &str = "docs/guides/alerting.md describes the formats, and what each receiver needs";
+/// Longest wait of `config apply` for the controllers' checks of the receivers.
+const LONGEST_CHECK: Duration = Duration::from_secs(3);
+/// Time between two requests for those checks.
+const POLL: Duration = Duration::from_millis(100);
 
 /// Commands on the receivers of alarms.
 #[derive(Debug, clap::Subcommand)]
 pub enum NotifyCommand {
-    /// Send a test alarm to a receiver, and show its answer
+    /// Have each controller send a test alarm to a receiver, and show its answers
     Test(TestArgs),
 }
 
@@ -29,9 +43,9 @@ pub struct TestArgs {
     /// Name of the receiver: a [notify] table in the cluster file
     #[arg(value_name = "NAME", value_parser = named)]
     name: NotifyName,
-    /// Configuration file of this controller. It names the cluster file and holds the receiver's secret
-    #[arg(long, value_name = "node.toml", default_value = "/etc/biplane/node.toml")]
-    node: PathBuf,
+    /// Send from this host instead, with the secrets and the cluster file that this controller's file names
+    #[arg(long, value_name = "node.toml")]
+    node: Option<PathBuf>,
 }
 
 /// The `--json` output of `notify test`.
@@ -40,6 +54,23 @@ struct NotifyTestResult<'a> {
     name: &'a NotifyName,
     format: &'a str,
     taken: bool,
+    controllers: &'a [ControllerResult],
+}
+
+/// The outcome of the test at one controller.
+#[derive(Serialize)]
+struct ControllerResult {
+    name: MemberName,
+    /// False for a witness, which has no API through which to ask it.
+    tested: bool,
+    /// Why the test failed, or why a witness could not deliver.
+    fault: Option<String>,
+}
+
+/// A finished test.
+struct Tested {
+    format: Format,
+    controllers: Vec<ControllerResult>,
 }
 
 fn named(text: &str) -> Result<NotifyName, String> {
@@ -53,60 +84,122 @@ pub(super) fn run(command: NotifyCommand, context: &Context) -> Result<Exit, Fai
 }
 
 fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, Failure> {
+    if let Some(node) = node {
+        return test_here(name, node, context);
+    }
+    let asked = Reach::open(&context.shared).and_then(|reach| block_on(ask_all(&reach, name))?);
+    let Tested { format, controllers } = match asked {
+        // A controller's host usually has no client directory.
+        Err(failure) if Path::new(INSTALLED).exists() => {
+            say(&format!("note: testing only from this host, with {INSTALLED}: {}", failure.what));
+            return test_here(name, Path::new(INSTALLED), context);
+        }
+        asked => asked?,
+    };
+    let format = word(&format);
+    let taken = controllers.iter().all(|it| it.fault.is_none());
+    if context.shared.json {
+        print_json(&NotifyTestResult { name, format, taken, controllers: &controllers })?;
+        return Ok(if taken { Exit::Done } else { Exit::Failed });
+    }
+    for ControllerResult { name: controller, tested, fault } in &controllers {
+        let outcome = match fault {
+            Some(why) => printable(why),
+            None if *tested => accepted(name, format),
+            None => {
+                "not tested, because a witness has no API: run this there with --node".to_owned()
+            }
+        };
+        print(&format!("{controller}: {outcome}\n"));
+    }
+    let failed = controllers.iter().filter(|it| it.fault.is_some()).map(|it| it.name.as_str());
+    let failed: Vec<&str> = failed.collect();
+    if taken {
+        return Ok(Exit::Done);
+    }
+    Err(Failure::failed(format!("the test of `{name}` failed at {}", failed.join(", ")), GUIDE))
+}
+
+/// Asks every controller of the active configuration. Fails if none of them ran the test.
+async fn ask_all(reach: &Reach, name: &NotifyName) -> Result<Tested, Failure> {
+    let (config, _) = reach.read::<ConfigBody>("/v1/config", false).await?;
+    let cluster = parse_cluster("the active configuration", &text_of(config)?)?.cluster;
+    let notify = receiver(&cluster, name, "the active configuration")?;
+    let members = || cluster.members.values();
+    let answers = join_all(members().map(|member| ask(reach, member, name, notify))).await;
+    if !answers.iter().flatten().any(Result::is_ok)
+        && let Some(Err(error)) = answers.iter().flatten().next()
+    {
+        return Err(error.clone().into());
+    }
+    let checks = statuses(reach).await.into_iter().filter(|it| it.name == *name);
+    let checks: Vec<_> = checks.flat_map(|it| it.controllers).collect();
+    let result = |(member, answer): (&Member, Option<Result<ReceiverTest, ApiError>>)| {
+        let tested = answer.is_some();
+        let fault = match answer {
+            Some(Ok(test)) => test.fault,
+            Some(Err(error)) => Some(format!("it gave no result: {error}")),
+            None => checks
+                .iter()
+                .find(|it| it.controller == member.name)
+                .and_then(|it| it.fault.clone()),
+        };
+        ControllerResult { name: member.name.clone(), tested, fault }
+    };
+    let controllers = members().zip(answers).map(result).collect();
+    Ok(Tested { format: notify.wording(name).format, controllers })
+}
+
+/// Asks one controller to send the test. Returns `None` for a witness.
+async fn ask(
+    reach: &Reach,
+    member: &Member,
+    name: &NotifyName,
+    notify: &Notify,
+) -> Option<Result<ReceiverTest, ApiError>> {
+    let usual = ClientTimes::default();
+    // The alarm and its end may each take the receiver's timeout.
+    let times = ClientTimes { answer: usual.answer + 2 * notify.timeout, ..usual };
+    let client = reach.client.of(member.api_address.clone()?).with_times(times);
+    let path = format!("/v1/receivers/{name}/test");
+    Some(client.post_json(&path, &serde_json::json!({}), None).await.map(|answer| answer.body))
+}
+
+fn test_here(name: &NotifyName, node: &Path, context: &Context) -> Result<Exit, Failure> {
     let settings = parse_node(node, &reach::read(node)?)?;
     let (cluster, _) = read_cluster(&settings.cluster)?;
-    let file = settings.cluster.display();
-    let Some(notify) = cluster.notify.get(name) else {
+    let notify = receiver(&cluster, name, &settings.cluster.display().to_string())?;
+    let notifier = notifier(&settings).map_err(|error| Failure::failed(error.to_string(), ""))?;
+    block_on(test_alarm::send(&notifier, &cluster, &settings.member, name, notify))?
+        .map_err(|error| Failure::failed(error.to_string(), GUIDE))?;
+    let format = word(&notify.wording(name).format);
+    if context.shared.json {
+        let controllers = &[ControllerResult { name: settings.member, tested: true, fault: None }];
+        print_json(&NotifyTestResult { name, format, taken: true, controllers })?;
+    } else {
+        print(&(accepted(name, format) + "\n"));
+    }
+    Ok(Exit::Done)
+}
+
+fn accepted(name: &NotifyName, format: &str) -> String {
+    format!("{name} accepted a test alarm and its end, in the format {format}")
+}
+
+/// Looks a receiver up in `cluster`, which was read from `source`.
+fn receiver<'a>(
+    cluster: &'a Cluster,
+    name: &NotifyName,
+    source: &str,
+) -> Result<&'a Notify, Failure> {
+    cluster.notify.get(name).ok_or_else(|| {
         let known: Vec<&str> = cluster.notify.keys().map(NotifyName::as_str).collect();
         let next = match &known[..] {
             [] => format!("add a table [notify.{name}]: docs/guides/alerting.md"),
             known => format!("use one of its receivers: {}", known.join(", ")),
         };
-        return Err(Failure::failed(format!("{file} has no receiver `{name}`"), next));
-    };
-    let notifier = notifier(&settings).map_err(|error| Failure::failed(error.to_string(), ""))?;
-    let format = notify.wording(name).format;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let controller = cluster.serving().min_by_key(|it| it.name != settings.member);
-    let console = controller.and_then(|it| notify.console_at(it));
-    for phase in ["raised", "cleared"] {
-        let text = format!(
-            "this is a test of `{name}` from controller {}: no action is needed",
-            settings.member
-        );
-        let (id, mut body) = message(cluster.name.as_str(), name, (phase, &text), now);
-        if let Some(console) = &console {
-            body["url"] = json!(format!("{console}/#/"));
-        }
-        let body = if has_own_json(notify, &format) { body } else { json!({ "messages": [body] }) };
-        let told = Notification {
-            target: name.clone(),
-            settings: notify.clone(),
-            id: Some(id),
-            body: body.to_string(),
-        };
-        let attempt = async { tokio::time::timeout(notify.timeout, notifier.tell(told)).await };
-        let why = match block_on(attempt)? {
-            Ok(Ok(())) => continue,
-            Ok(Err(why)) => why.to_string(),
-            Err(_) => format!("timed out after {} ms", notify.timeout.as_millis()),
-        };
-        return Err(Failure::failed(
-            format!("`{name}` did not accept the message ({phase}): {why}"),
-            "docs/guides/alerting.md describes the formats, and what each receiver needs",
-        ));
-    }
-    let format = word(&format);
-    if context.shared.json {
-        print_json(&NotifyTestResult { name, format, taken: true })?;
-    } else {
-        print(&format!("{name} accepted a test alarm and its end, in the format {format}\n"));
-    }
-    Ok(Exit::Done)
-}
-
-fn has_own_json(notify: &Notify, format: &Format) -> bool {
-    matches!(notify.kind, NotifyKind::Program {}) || *format == Format::Biplane
+        Failure::failed(format!("{source} has no receiver `{name}`"), next)
+    })
 }
 
 fn word(format: &Format) -> &'static str {
@@ -114,18 +207,31 @@ fn word(format: &Format) -> &'static str {
     named.map_or("template", |(word, _)| word)
 }
 
-/// Builds a message like the one that the leader sends for a real alarm, with a unique id.
-fn message(
-    cluster: &str,
-    name: &NotifyName,
-    (phase, text): (&str, &str),
-    now: Duration,
-) -> (EventId, Value) {
-    let id = EventId { index: now.as_secs(), nth: u32::from(phase == "cleared") };
-    let at = whole_ms(now);
-    let body = json!({
-        "id": id, "cluster": cluster, "phase": phase, "at": at, "alarm": format!("a{}-0", now.as_secs()), "kind": "notify",
-        "subject": format!("test of {name}"), "text": text, "raised_at": at,
-    });
-    (id, body)
+/// Returns the controllers' own checks of the receivers. Empty if they cannot be read, as with an
+/// older version.
+async fn statuses(reach: &Reach) -> Vec<ReceiverStatus> {
+    reach.client.get_json("/v1/receivers").await.unwrap_or_default()
+}
+
+/// Waits briefly until the controllers have checked the receivers of a new configuration, and names
+/// each controller that could not deliver.
+pub(crate) async fn warn_of_unusable_receivers(reach: &Reach) {
+    let mut receivers = Vec::new();
+    let poll = async {
+        loop {
+            receivers = statuses(reach).await;
+            if receivers.iter().flat_map(|it| &it.controllers).all(|it| it.checked) {
+                return;
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    };
+    if tokio::time::timeout(LONGEST_CHECK, poll).await.is_err() && !receivers.is_empty() {
+        say(
+            "note: some controllers still check the receivers; `biplane status` will show a failure",
+        );
+    }
+    for warning in receivers.iter().flat_map(ReceiverStatus::warnings) {
+        say(&format!("warning: {}", printable(&warning)));
+    }
 }

@@ -7,7 +7,7 @@ use biplane_edge::identity::{
 };
 
 use crate::clock::Clock;
-use crate::reload::{Reload, off_thread};
+use crate::reload::keep_loading;
 
 /// The current TLS settings. Clones share them.
 #[derive(Clone, Debug)]
@@ -55,13 +55,7 @@ impl Certificates {
 
     /// Reloads the files whenever they change. Runs until the future is dropped.
     pub(super) async fn keep_current(self) {
-        let mut reload = Reload::new();
-        loop {
-            reload.due().await;
-            let this = self.clone();
-            reload.record_result(off_thread(move || this.load()).await);
-            self.fault.set(reload.fault());
-        }
+        keep_loading(self.fault.clone(), move || self.load()).await;
     }
 
     /// Loads the files and replaces all settings. On an error, none is replaced.

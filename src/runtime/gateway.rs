@@ -1,6 +1,7 @@
 //! Connects a gateway to the cluster: it follows the route table of any live controller, and
 //! reports its observations to the controllers.
 
+pub(crate) mod files;
 pub(crate) mod lease;
 pub mod life;
 pub(crate) mod parts;
@@ -12,24 +13,26 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use self::files::FilesInUse;
+pub use self::files::watched_certificates;
 use self::lease::{GatewayLeases, GatewayLocation};
 use crate::clock::Clock;
 pub use crate::gateway::parts::{GatewayParts, GatewayStartError};
 use std::collections::BTreeSet;
 
 use biplane_edge::agent::AgentStoreError;
-use biplane_edge::api::client::{ApiClient, ClientTimes, NewestLog};
+use biplane_edge::api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog};
+use biplane_edge::identity::Current;
 use biplane_edge::kernel_gate::{GateError, KernelGate};
 use biplane_gateway::{Gateway, GatewayError, Sockets, Successor};
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::domain::{GroupName, Incarnation};
 
-use self::relay::{NameTableReceiver, Relay, relay_to_controller};
+use self::relay::{NameTableReceiver, Relay, relay_to_controllers};
 use self::stored as gateway_stored;
 use self::ties::{CancellableTask, follow, forward_hints, render, report, upkeep};
 use crate::holder_client::HolderClient;
@@ -39,7 +42,7 @@ use crate::limits::{
 };
 use crate::path_checks::carrier;
 use crate::path_checks::gateway::GatewayCarrier;
-use crate::{kernel_gate, service};
+use crate::{controller_addresses, kernel_gate, service};
 
 /// Free bytes that a gateway's data directory must have before a new process takes over.
 const MIN_FREE_BYTES: usize = 64 << 10;
@@ -49,6 +52,7 @@ const MIN_FREE_BYTES: usize = 64 << 10;
 pub struct RunningGateway {
     gateway: Arc<Gateway>,
     parts: GatewayParts,
+    files: Current<FilesInUse>,
     /// Cancels the tasks that run only while the gateway accepts connections: reports, hints and
     /// leases.
     stop: CancellationToken,
@@ -86,6 +90,7 @@ impl RunningGateway {
         given: &mut Sockets,
     ) -> Result<Self, GatewayStartError> {
         let newest = NewestLog::default();
+        let known = KnownControllers::load(parts.controllers.clone(), parts.data_dir.as_deref());
         let client = |answer| {
             let times = ClientTimes {
                 connect: REPORT_CONNECT,
@@ -93,7 +98,7 @@ impl RunningGateway {
                 silence: WATCH_SILENCE,
                 ..ClientTimes::default()
             };
-            Arc::new(parts.client().with_times(times).sharing(&newest))
+            Arc::new(parts.client().with_times(times).sharing(&newest).learning(&known))
         };
         let reports = client(REPORT_ANSWER);
         let watching = client(REPORT_ANSWER);
@@ -115,6 +120,7 @@ impl RunningGateway {
         let gateway = Gateway::prepare(settings, given, ways, render, || Clock.now())?;
         let gateway = Arc::new(gateway);
         gateway.told_by(source);
+        let files = Current::new(FilesInUse::read(&parts.settings.listeners));
 
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();
@@ -127,8 +133,13 @@ impl RunningGateway {
         let telling = relay_names_to_controllers(&reports, &parts, &names);
         let report = report(Arc::clone(&gateway), Arc::clone(&reports), path);
         tasks.spawn(stop.clone().run_until_cancelled_owned(report));
-        let checks = carrier::run(GatewayCarrier::new(Arc::clone(&gateway)), Arc::clone(&reports));
+        let checks = carrier::run(
+            GatewayCarrier::new(Arc::clone(&gateway), files.clone()),
+            Arc::clone(&reports),
+        );
         tasks.spawn(stop.clone().run_until_cancelled_owned(checks));
+        let addresses = controller_addresses::keep(known, Arc::clone(&reports), "gateway.toml");
+        tasks.spawn(stop.clone().run_until_cancelled_owned(addresses));
         let pass_on = forward_hints(hint_queue, Arc::clone(&hints));
         tasks.spawn(stop.clone().run_until_cancelled_owned(pass_on));
         tasks.spawn(stop.clone().run_until_cancelled_owned(upkeep(parts.metrics.clone())));
@@ -138,6 +149,7 @@ impl RunningGateway {
         Ok(Self {
             gateway,
             parts,
+            files,
             stop,
             tasks,
             following,
@@ -238,6 +250,7 @@ impl RunningGateway {
     /// Fails if a port cannot be bound. Nothing has changed in that case.
     pub(super) async fn change(&mut self, mut parts: GatewayParts) -> Result<(), GatewayError> {
         self.gateway.change(parts.settings.clone())?;
+        self.files.set(FilesInUse::read(&parts.settings.listeners));
         parts.settings.name = self.parts.settings.name.clone();
         let client = parts.client();
         self.clients.iter().for_each(|own| own.adopt(&client));
@@ -253,6 +266,11 @@ impl RunningGateway {
             self.keep_routes();
         }
         Ok(())
+    }
+
+    /// Tells the controllers why changed files are not in use, until a change succeeds.
+    pub(super) fn report_rejected(&self, why: String) {
+        self.files.set(FilesInUse { rejected: Some(why), ..self.files.get() });
     }
 
     pub fn gateway(&self) -> &Gateway {
@@ -340,18 +358,14 @@ impl RunningGateway {
     }
 }
 
-/// Starts relaying the DNS name table to each controller in `parts`.
+/// Starts relaying the DNS name table to each controller.
 fn relay_names_to_controllers(
-    reports: &ApiClient,
+    reports: &Arc<ApiClient>,
     parts: &GatewayParts,
     names: &NameTableReceiver,
 ) -> CancellableTask {
     let path = format!("/v1/gateways/{}/names", parts.settings.name);
-    let controllers = parts.controllers.iter().cloned();
-    let each =
-        controllers.map(|one| relay_to_controller(names.clone(), reports.of(one), path.clone()));
-    let mut telling: JoinSet<()> = each.collect();
-    CancellableTask::start(async move { while telling.join_next().await.is_some() {} })
+    CancellableTask::start(relay_to_controllers(names.clone(), Arc::clone(reports), path))
 }
 
 /// Returns the leases of these groups to the controllers.

@@ -15,6 +15,7 @@ pub mod effects;
 pub mod events;
 pub mod following;
 pub mod gauges;
+pub(crate) mod identity;
 pub mod inbox;
 pub mod journal_recorder;
 pub mod journal_thread;
@@ -31,16 +32,20 @@ pub(crate) mod raise_backup;
 pub mod replies;
 pub(crate) mod roster;
 pub(crate) mod routes;
+pub mod secrets;
 pub mod shell;
+pub mod test_alarm;
 pub(crate) mod upkeep;
 pub(crate) mod visitors;
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use biplane_edge::headers::HeaderError;
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -50,9 +55,11 @@ use tokio_util::task::AbortOnDropHandle;
 use self::api_threads::ApiThreads;
 use self::backend::NodeBackend;
 use self::boot::{boot, open_store};
+use self::credentials::Reloaded;
 use self::dns::{start_dns, stop_dns};
 use self::effects::{AskDns, Tools};
 use self::following::{Follower, ZonePublisher};
+use self::identity::IdentityChecks;
 use self::journal_thread::JournalSettings;
 use crate::clock::Clock;
 use crate::limits::{DESCRIPTORS, FULL_PAUSE, INCOMING, PROBED, WATCH_KEEP_ALIVE};
@@ -63,11 +70,11 @@ use biplane_edge::identity::{CompanyError, IdentityError, peer_observer, token_h
 use biplane_edge::names::Names;
 use biplane_edge::probe::ProbeRunner;
 use biplane_edge::probe::Programs;
-use biplane_edge::storage::{RedbStore, Store, StoreError};
+use biplane_edge::storage::{StoreError, WatchedStore};
 use biplane_edge::telemetry::Metrics;
 use biplane_edge::transport::{Transport, TransportSettings};
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Incarnation, Lineage, MemberName};
+use biplane_kernel::domain::{Incarnation, Lineage, MemberName, NotifyName};
 use biplane_kernel::ledger::{Cluster, Member};
 pub use listener::Listener;
 
@@ -99,6 +106,9 @@ pub enum NodeError {
     /// A certificate, key or token file cannot be used.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    /// A password or a header for a receiver of alarms cannot be used.
+    #[error("[notify.{name}] in node.toml: {error}")]
+    Receiver { name: NotifyName, error: HeaderError },
     /// The console's certificate cannot be used.
     #[error("{0}")]
     Console(CompanyError),
@@ -165,10 +175,25 @@ pub fn run(
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> crate::Process<'_, NodeError> {
-    Box::pin(run_until_stopped(settings, cluster, text, metrics, stop))
+    Box::pin(run_until_stopped(None, settings, cluster, text, metrics, stop))
+}
+
+/// Like [`run`], and reloads the `[notify]` tables of `file`, from which `settings` were read.
+pub fn run_from_file<'a>(
+    file: &'a Path,
+    settings: &'a NodeSettings,
+    cluster: Arc<Cluster>,
+    text: Arc<str>,
+    metrics: Option<Metrics>,
+    stop: CancellationToken,
+) -> crate::Process<'a, NodeError> {
+    // A pipe can be read only once.
+    let file = Some(file).filter(|file| file.is_file());
+    Box::pin(run_until_stopped(file, settings, cluster, text, metrics, stop))
 }
 
 async fn run_until_stopped(
+    node_file: Option<&Path>,
     settings: &NodeSettings,
     cluster: Arc<Cluster>,
     text: Arc<str>,
@@ -184,6 +209,10 @@ async fn run_until_stopped(
     let certificates = parts.certificates.clone();
     let console = parts.console.clone().map(|it| tokio::spawn(it.keep_current()));
     let _console = console.map(AbortOnDropHandle::new);
+    let secrets =
+        parts.secrets.clone().keep_current(node_file.map(Path::to_owned), parts.transfers.clone());
+    let _secrets = AbortOnDropHandle::new(tokio::spawn(secrets));
+    let reloaded = Reloaded::of(&parts);
     let node = match Node::start(parts).await {
         Err(NodeError::Store(error)) if error.is_full() => {
             tracing::error!("{error}");
@@ -195,11 +224,7 @@ async fn run_until_stopped(
     let views = node.shell.backend().view();
     let file = cluster_file::watch(settings.cluster.clone(), node.shell.inbox(), views);
     let _file = AbortOnDropHandle::new(tokio::spawn(file));
-    let told = credentials::tell_kernel(
-        certificates.clone(),
-        Arc::clone(&node.parties),
-        node.shell.backend(),
-    );
+    let told = credentials::tell_kernel(reloaded, Arc::clone(&node.parties), node.shell.backend());
     let _certificates =
         [tokio::spawn(certificates.keep_current()), tokio::spawn(told)].map(AbortOnDropHandle::new);
     service::ready();
@@ -252,6 +277,8 @@ impl Node {
         let tools = tools(&parts, &runner, &names);
         let incarnation = recovered.incarnation;
         let (told_full, full) = watch::channel(false);
+        let store = WatchedStore::new(store, &parts.data_dir)?;
+        let store_check = store.check();
         let shell = Shell::start(ShellParts {
             boot: boot(&parts, recovered, founders),
             clock,
@@ -266,7 +293,14 @@ impl Node {
             audit: (parts.audit_mib > 0).then(|| (parts.data_dir.clone(), parts.audit_mib << 20)),
             journal: JournalSettings::new(&parts.data_dir, parts.journal_mib),
         })?;
-        let beside = start_background_tasks(&parts, &shell, tools, joins);
+        let parties = Arc::new(Parties::new(&parts, shell.transport().guests()));
+        let identity = IdentityChecks {
+            name: member.name.clone(),
+            store: store_check,
+            clones: shell.transport().clones(),
+            parties: Arc::clone(&parties),
+        };
+        let beside = start_background_tasks(&parts, &shell, tools.clone(), identity, joins);
         let keeps = beside.chain([AbortOnDropHandle::new(keeps)]).collect();
         let stop = CancellationToken::new();
         let follower = Follower {
@@ -276,10 +310,15 @@ impl Node {
             names: names.clone(),
         };
         let follower = dns.is_some().then(|| AbortOnDropHandle::new(tokio::spawn(follower.run())));
-        let parties = Arc::new(Parties::new(&parts, shell.transport().guests()));
         let serve = async {
             let pull = node_pull::start(&parts, &shell, names)?;
-            Ok((pull, start_api(&parts, &shell, (desk, Arc::clone(&parties)), stop.clone()).await?))
+            let backend = NodeBackend {
+                desk: Some(desk),
+                parties: Some(Arc::clone(&parties)),
+                tools: Some(tools),
+                ..shell.backend()
+            };
+            Ok((pull, start_api(&parts, &shell, backend, stop.clone()).await?))
         };
         let (pull, api) = match serve.await {
             Ok(started) => started,
@@ -384,22 +423,23 @@ async fn start_transport(
 async fn start_api(
     parts: &NodeParts,
     shell: &Shell,
-    (desk, parties): (Arc<ZonePublisher>, Arc<Parties>),
+    backend: NodeBackend,
     stop: CancellationToken,
 ) -> Result<Option<Api>, NodeError> {
     let Some(address) = parts.api_listen else { return Ok(None) };
-    let tokens = Arc::clone(&parts.tokens);
+    let tokens = parts.secrets.tokens.clone();
     let settings = ApiSettings {
         listen: address,
         tls: Some(parts.certificates.api.clone()),
         company_tls: parts.console.as_ref().map(|console| console.tls.clone()),
-        check_token: Arc::new(move |token, now| tokens.check(token, now)),
+        check_token: Arc::new(move |token, now| tokens.get().check(token, now)),
         hash_token: token_hash,
         check_certificate: check_certificate_against_log(
             Arc::clone(&parts.check_certificate),
             shell.view(),
         ),
         read_config: Arc::new(read_config),
+        with_members_of: biplane_config::with_members_of,
         limits: api::Limits {
             keep_alive: parts.api_limits.keep_alive.min(WATCH_KEEP_ALIVE),
             ..parts.api_limits
@@ -407,7 +447,6 @@ async fn start_api(
     };
     let failed = |error| NodeError::Listen { listener: Listener::API, address, error };
     let threads = ApiThreads::start().map_err(failed)?;
-    let backend = NodeBackend { desk: Some(desk), parties: Some(parties), ..shell.backend() };
     let served = threads.handle().spawn(api::serve(settings, Arc::new(backend), stop));
     let served = served.await.unwrap_or_else(|panic| Err(io::Error::other(panic)));
     let (address, task) = served.map_err(failed)?;
@@ -420,6 +459,7 @@ fn start_background_tasks(
     parts: &NodeParts,
     shell: &Shell,
     tools: Tools,
+    identity: IdentityChecks,
     joins: bool,
 ) -> impl Iterator<Item = AbortOnDropHandle<()>> + use<> {
     let names = known_names::keep(tools.names.clone(), shell.backend().view());
@@ -427,7 +467,19 @@ fn start_background_tasks(
     let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
     let paths =
         ControllerChecks::new(shell.view(), tools, parts.transfers.clone(), parts.pull.is_some());
-    let tasks = [tokio::spawn(names), tokio::spawn(links), tokio::spawn(paths.run(shell.inbox()))];
+    let expiries = Reloaded::of(parts).report_expiries(
+        shell.transport().guests(),
+        shell.view(),
+        paths.report(),
+    );
+    let identity = identity.run(paths.report());
+    let tasks = [
+        tokio::spawn(identity),
+        tokio::spawn(expiries),
+        tokio::spawn(names),
+        tokio::spawn(links),
+        tokio::spawn(paths.run(shell.inbox())),
+    ];
     tasks.map(AbortOnDropHandle::new).into_iter().chain(upkeep::start(parts, shell))
 }
 
@@ -440,7 +492,7 @@ fn read_config(text: &str) -> Result<(Cluster, Vec<String>), String> {
 }
 
 /// Returns the function that writes batches to `store`. It sets `full` when the disk is full.
-fn writer(mut store: RedbStore, full: watch::Sender<bool>) -> shell::WriteBatch {
+fn writer(mut store: WatchedStore, full: watch::Sender<bool>) -> shell::WriteBatch {
     Box::new(move |batch| {
         store.persist(batch).map_err(|error| {
             if error.is_full() {
@@ -463,7 +515,8 @@ fn tools(parts: &NodeParts, runner: &ProbeRunner, names: &Names) -> Tools {
         query: Arc::new(move |target, labels| {
             with_error_text(queries.clone().query(target, labels))
         }),
-        notifier: parts.notifier.clone().with_names(names.clone()),
+        notifier: parts.secrets.notifier.clone(),
+        time: biplane_edge::identity::Current::new(Default::default()),
         programs: Programs::new(parts.probes.exec.clone()),
         devices: parts.devices.clone(),
     }

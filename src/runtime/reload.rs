@@ -1,5 +1,7 @@
-//! Schedules the checks of a process's certificate files, and reports files that cannot be used.
+//! Schedules the checks of a process's certificates, tokens and secrets, and reports files that
+//! cannot be used.
 
+use biplane_edge::identity::Current;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::limits::CERTIFICATE_FILES_EVERY;
@@ -49,7 +51,7 @@ impl Reload {
         let before = std::mem::replace(&mut self.found, result.err());
         let Some(why) = &self.found else {
             if self.fault.take().is_some() {
-                tracing::info!("the certificate files are in order again");
+                tracing::info!("the changed files are in order again");
                 service::status("");
             }
             return;
@@ -60,10 +62,19 @@ impl Reload {
             self.fault = Some(why.clone());
         }
     }
+}
 
-    /// Returns why the changed files are not in use, once that has been logged.
-    pub(super) fn fault(&self) -> Option<String> {
-        self.fault.clone()
+/// Runs `load` on a blocking thread whenever a check is due, until the future is dropped. `fault`
+/// says why the changed files are not in use, once that has been logged.
+pub(super) async fn keep_loading(
+    fault: Current<Option<String>>,
+    load: impl FnOnce() -> Result<(), String> + Clone + Send + 'static,
+) {
+    let mut reload = Reload::new();
+    loop {
+        reload.due().await;
+        reload.record_result(off_thread(load.clone()).await);
+        fault.set(reload.fault.clone());
     }
 }
 

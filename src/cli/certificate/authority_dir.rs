@@ -8,9 +8,12 @@ use std::path::{Path, PathBuf};
 use biplane_config::parse_cluster;
 use biplane_edge::identity::{Authority, IdentityError};
 use biplane_kernel::ledger::Cluster;
+use biplane_runtime::clock::Clock;
 
 use crate::client::reach;
 use crate::exit::Failure;
+use crate::say;
+use crate::token::day_of;
 
 /// The file with the CA certificates that every process and client must trust.
 pub(crate) const BUNDLE: &str = "ca.crt";
@@ -41,7 +44,20 @@ pub(crate) fn open(dir: &Path) -> Result<Authority, Failure> {
     };
     let bundle = read(BUNDLE)?;
     let key = read(KEY)?;
-    Ok(Authority::open(&bundle, &key)?)
+    Ok(Authority::open(&bundle, &key)?.issuing_at(Clock.wall()))
+}
+
+/// Returns the day on which a certificate expires that was asked for until `wanted`. Warns if the
+/// authority cuts it short.
+pub(crate) fn granted_until(authority: &Authority, wanted: (i32, u8, u8)) -> String {
+    let ends = authority.ends().filter(|ends| day_of(*ends) < wanted);
+    if let Some(ends) = ends {
+        say(&format!(
+            "warning: the authority is valid only until {ends}, so its certificates end then too"
+        ));
+    }
+    let (year, month, day) = ends.map_or(wanted, day_of);
+    format!("{year:04}-{month:02}-{day:02}")
 }
 
 /// Reads a cluster file.

@@ -58,6 +58,7 @@ pub(super) fn run(args: &ClientArgs, context: &Context) -> Result<Exit, Failure>
         }
     };
     let issued = issued?;
+    let until = authority_dir::granted_until(&authority, until);
     let files = [
         (format!("{name}.crt"), issued.certificate, 0o644),
         (format!("{name}.key"), issued.key, 0o600),
@@ -74,9 +75,8 @@ pub(super) fn run(args: &ClientArgs, context: &Context) -> Result<Exit, Failure>
         None => "observer.toml",
     };
     print(&format!(
-        "created {name}.crt and {name}.key, valid until {:04}-{:02}-{:02}\nadd to {place}:\n  \
-         certificate = \"{name}.crt\"\n  key = \"{name}.key\"\n",
-        until.0, until.1, until.2
+        "created {name}.crt and {name}.key, valid until {until}\nadd to {place}:\n  \
+         certificate = \"{name}.crt\"\n  key = \"{name}.key\"\n"
     ));
     Ok(Exit::Done)
 }

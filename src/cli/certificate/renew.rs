@@ -84,6 +84,7 @@ pub(super) fn renew(
 ) -> Result<Vec<Renewed>, Failure> {
     let authority = authority_dir::open(dir)?;
     let day = day_of(in_days(output.days));
+    let until = authority_dir::granted_until(&authority, day);
     let of = cluster.name.as_str();
     let mut renewed = Vec::new();
     for (id, name, _) in cluster.all_observers() {
@@ -112,7 +113,7 @@ pub(super) fn renew(
             host: member.map(|member| member.member_address.endpoint().host),
             certificate: place.join(certificate),
             key: place.join(key),
-            until: format!("{:04}-{:02}-{:02}", day.0, day.1, day.2),
+            until: until.clone(),
         });
     }
     Ok(renewed)

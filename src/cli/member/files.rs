@@ -3,11 +3,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use biplane_edge::identity::{OwnCertificate, TlsFiles};
+use biplane_edge::identity::{Issued, OwnCertificate, TlsFiles};
 use biplane_edge::storage::{BIRTH_TOKEN_FILE, join_token, with_lineage};
 use biplane_kernel::domain::{Lineage, MemberName};
 use biplane_kernel::ledger::{Cluster, Member};
 
+use super::outside::{self, OutsideArgs};
 use crate::Context;
 use crate::certificate::authority_dir::{self, BUNDLE, KEY, PUBLIC, SECRET};
 use crate::certificate::incompatible_controllers;
@@ -19,10 +20,15 @@ use crate::setup::init::{NO_TOKENS, hosts_of, node_toml};
 use crate::setup::new_cluster::entropy;
 use crate::token::{day_of, in_days};
 
+/// The controller's certificate, in the directory of its files.
+pub(super) const MEMBER_CERTIFICATE: &str = "member.crt";
+/// The controller's key, in the same directory.
+pub(super) const MEMBER_KEY: &str = "member.key";
+
 /// Where the files go, and who signs the certificate.
 #[derive(Debug, clap::Args)]
 pub(super) struct FileArgs {
-    /// Directory for the controller's files. It must be missing or empty
+    /// Directory for the controller's files. It must be missing or empty, except for the files of an outside CA
     #[arg(long, value_name = "DIR")]
     pub(super) out: PathBuf,
     /// Directory with ca.crt and ca.key, as `biplane init` wrote them [default: the current one, then the client's]
@@ -31,24 +37,44 @@ pub(super) struct FileArgs {
     /// Lifetime of the certificate in days
     #[arg(long, value_name = "N", default_value_t = 3650, value_parser = clap::value_parser!(u16).range(1..=36_500))]
     days: u16,
+    #[command(flatten)]
+    outside: OutsideArgs,
 }
 
 impl FileArgs {
-    /// Locates the CA's directory, and checks that its certificate and key can be read.
+    /// Locates the CA's directory, and checks that its certificate and key can be read. With an
+    /// outside CA, the directory only supplies defaults.
     pub(super) fn authority(&self, context: &Context) -> Result<PathBuf, Failure> {
         let client = DirSources::of_this_process(context.shared.dir.clone()).directory().ok();
+        if self.outside.is_used() {
+            return Ok(self.authority.clone().or(client).unwrap_or_else(|| PathBuf::from(".")));
+        }
         let mut usual = [PathBuf::from(".")].into_iter().chain(client);
         let dir = self.authority.clone().or_else(|| usual.find(|dir| dir.join(KEY).exists()));
         let dir = dir.ok_or_else(|| {
             Failure::failed(
                 "the controller needs a certificate, and ca.key is not in the current directory or the client's",
-                "name the directory that `biplane init` wrote: --authority DIR",
+                "name the directory that `biplane init` wrote: --authority DIR. With an outside CA, use --request or --certificate",
             )
         })?;
         authority_dir::open(&dir).map(|_| dir)
     }
 
-    /// Writes the cluster file, a new key and its certificate.
+    /// With `--request`, writes a key and its signing request. Returns whether it did.
+    pub(super) fn write_request(
+        &self,
+        cluster: &Cluster,
+        member: &Member,
+        context: &Context,
+    ) -> Result<bool, Failure> {
+        if self.outside.request {
+            self.check_empty()?;
+            outside::write_request(&self.out, cluster, member, context)?;
+        }
+        Ok(self.outside.request)
+    }
+
+    /// Writes the cluster file, the key and the certificate.
     pub(super) fn write(
         &self,
         authority: &Path,
@@ -56,22 +82,47 @@ impl FileArgs {
         member: &Member,
         text: &str,
     ) -> Result<(), Failure> {
-        if fs::read_dir(&self.out).is_ok_and(|mut entries| entries.next().is_some()) {
-            let what = format!("{} is not empty", self.out.display());
-            return Err(Failure::failed(what, "name a new directory with --out"));
-        }
+        self.check_empty()?;
+        let (bundle, issued) = match self.outside.files(&self.out, authority) {
+            Some(files) => {
+                outside::check(&files, cluster, member)?;
+                let certificate = reach::read(&files.certificate)?;
+                (reach::read(&files.ca)?, Issued { certificate, key: reach::read(&files.key)? })
+            }
+            None => self.issue(authority, cluster, member)?,
+        };
+        let files = [
+            ("cluster.toml", text, PUBLIC),
+            (BUNDLE, bundle.as_str(), PUBLIC),
+            (MEMBER_KEY, issued.key.as_str(), SECRET),
+            (MEMBER_CERTIFICATE, issued.certificate.as_str(), PUBLIC),
+        ];
+        authority_dir::replace(&self.out, &files)
+    }
+
+    /// Returns the authority's bundle, and a new key with its certificate.
+    fn issue(
+        &self,
+        authority: &Path,
+        cluster: &Cluster,
+        member: &Member,
+    ) -> Result<(String, Issued), Failure> {
         let authority = authority_dir::open(authority)?;
         let hosts = hosts_of(member.api_address.as_ref(), &member.member_address);
         let until = day_of(in_days(self.days));
         let issued =
             authority.issue_member(cluster.name.as_str(), member.name.as_str(), &hosts, until)?;
-        let files = [
-            ("cluster.toml", text, PUBLIC),
-            (BUNDLE, authority.issued.certificate.as_str(), PUBLIC),
-            ("member.key", issued.key.as_str(), SECRET),
-            ("member.crt", issued.certificate.as_str(), PUBLIC),
-        ];
-        authority_dir::replace(&self.out, &files)
+        authority_dir::granted_until(&authority, until);
+        Ok((authority.issued.certificate, issued))
+    }
+
+    fn check_empty(&self) -> Result<(), Failure> {
+        let mut entries = fs::read_dir(&self.out).into_iter().flatten().flatten();
+        if entries.all(|entry| self.outside.brought(&self.out, &entry.path())) {
+            return Ok(());
+        }
+        let what = format!("{} is not empty", self.out.display());
+        Err(Failure::failed(what, "name a new directory with --out"))
     }
 
     /// Checks that the other controllers would accept the written certificate, and removes the
@@ -83,7 +134,7 @@ impl FileArgs {
         old: &MemberName,
     ) -> Result<(), Failure> {
         let [ca, certificate, key] =
-            [BUNDLE, "member.crt", "member.key"].map(|name| self.out.join(name));
+            [BUNDLE, MEMBER_CERTIFICATE, MEMBER_KEY].map(|name| self.out.join(name));
         let own = OwnCertificate::read(&TlsFiles { ca, certificate, key })?;
         let mut strangers = incompatible_controllers(reach, &own).await;
         strangers.retain(|name| name != old.as_str());
@@ -91,6 +142,15 @@ impl FileArgs {
             return Ok(());
         }
         self.remove();
+        if self.outside.is_used() {
+            return Err(Failure::failed(
+                format!(
+                    "controller {} and the new certificate do not share a CA, so nothing was changed",
+                    strangers.join(", ")
+                ),
+                "add the outside CA to ca.crt of every controller, and pass that file with --ca; `biplane certificate list` shows what each trusts",
+            ));
+        }
         Err(Failure::failed(
             format!(
                 "the CA in {} is not that of controller {}, so nothing was changed",
@@ -118,15 +178,18 @@ impl FileArgs {
         authority_dir::replace(&self.out.join("data"), &[(BIRTH_TOKEN_FILE, &token, SECRET)])
     }
 
-    /// Removes the written files after the cluster has refused the change.
+    /// Removes the written files after the cluster has refused the change. The files of an outside
+    /// CA stay, because they cannot be made again.
     pub(super) fn remove(&self) {
         let data = self.out.join("data");
-        let names = ["cluster.toml", BUNDLE, "member.key", "member.crt", "node.toml", "tokens"];
+        let names = ["cluster.toml", BUNDLE, MEMBER_KEY, MEMBER_CERTIFICATE, "node.toml", "tokens"];
         for file in
             names.map(|name| self.out.join(name)).into_iter().chain([data.join(BIRTH_TOKEN_FILE)])
         {
-            // Errors are ignored, because leftover files are unusable.
-            let _ = fs::remove_file(file);
+            if !self.outside.brought(&self.out, &file) {
+                // Errors are ignored, because leftover files are unusable.
+                let _ = fs::remove_file(file);
+            }
         }
         let _ = (fs::remove_dir(data), fs::remove_dir(&self.out));
     }

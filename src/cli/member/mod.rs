@@ -4,6 +4,7 @@ mod edit;
 mod files;
 mod follow;
 mod list;
+mod outside;
 mod replace;
 
 use biplane_edge::api::ReasonBody;

@@ -187,7 +187,7 @@ impl ActiveConfig {
             old.api_address.as_ref().zip(new.api_address.as_ref()).filter(|(was, is)| was != is)
         {
             let line = format!(
-                "note: replace {was} by {is} under `controllers` in every client.toml, gateway.toml and agent.toml"
+                "note: replace {was} by {is} under `controllers` in every client.toml, gateway.toml, driver.toml and agent.toml"
             );
             told.push_str(&wrapped(&line, "  "));
         }
@@ -250,6 +250,9 @@ pub(super) async fn replace(
         ));
     }
     let text = active.with(&new)?;
+    if files.write_request(&active.cluster, &new, context)? {
+        return Ok(Exit::Done);
+    }
     let tokens = tokens(args.tokens.as_deref(), &authority, &active.cluster, &new)?;
     files.write(&authority, &active.cluster, &new, &text)?;
     files.check_trusted(reach, &authority, &active.member.name).await?;
@@ -290,6 +293,9 @@ pub(super) async fn relocate(
         return Err(Failure::usage(what, "name the new host with --address HOST"));
     }
     let text = active.with(&new)?;
+    if files.write_request(&active.cluster, &new, context)? {
+        return Ok(Exit::Done);
+    }
     files.write(&authority, &active.cluster, &new, &text)?;
     files.check_trusted(reach, &authority, &active.member.name).await?;
     let described = active.described(&text, &new);

@@ -33,14 +33,19 @@ pub(crate) fn run(args: &NodeArgs) -> Result<Exit, Failure> {
     let metrics = Metrics::install().map_err(|e| Failure::failed(e.to_string(), ""))?;
     on_runtime(async {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
-        outlive_hangups("reads its certificates again; node.toml is read only at the start")
+        outlive_hangups("reads its certificates, tokens, secrets and [notify] tables again")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
         tracing::info!(member = %settings.member, "starting");
-        node::run(&settings, cluster, text, Some(metrics), stop).await.map_err(|error| {
-            let exit =
-                if matches!(error, NodeError::Replaced) { Exit::Replaced } else { Exit::Failed };
-            Failure { exit, ..Failure::failed(error.to_string(), "") }
-        })
+        node::run_from_file(&args.file, &settings, cluster, text, Some(metrics), stop)
+            .await
+            .map_err(|error| {
+                let exit = if matches!(error, NodeError::Replaced) {
+                    Exit::Replaced
+                } else {
+                    Exit::Failed
+                };
+                Failure { exit, ..Failure::failed(error.to_string(), "") }
+            })
     })?;
     Ok(Exit::Done)
 }

@@ -17,6 +17,7 @@ use biplane_edge::identity::{Authority, IdentityError, new_token};
 use biplane_edge::storage::{BIRTH_TOKEN_FILE, birth_token};
 use biplane_kernel::domain::{Address, MemberId, MemberName, SiteName};
 use biplane_kernel::ledger::{Cluster, Member, Observer};
+use biplane_runtime::clock::Clock;
 
 /// A controller of the new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,7 +118,7 @@ pub fn init(options: &InitOptions) -> Result<InitReport, InitError> {
     let writer = Writer { dir: &options.dir };
     writer.claim()?;
     writer.public("cluster.toml", &text)?;
-    let authority = Authority::create(options.cluster.as_str())?;
+    let authority = Authority::create(options.cluster.as_str())?.issuing_at(Clock.wall());
     writer.public("ca.crt", &authority.issued.certificate)?;
     writer.secret("ca.key", &authority.issued.key)?;
     let admin = write_token(&writer, "token", &options.entropy[..32])?;

@@ -3,9 +3,12 @@
 pub(crate) mod check_files;
 pub(crate) mod config;
 pub(crate) mod config_check;
+mod config_endpoints;
+pub(crate) mod ignored;
 pub mod init;
 pub(crate) mod member_text;
 pub(crate) mod new_cluster;
 pub(crate) mod programs;
+pub(crate) mod start_check;
 pub(crate) mod tls_files;
 pub(crate) mod toml_values;

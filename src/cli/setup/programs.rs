@@ -8,26 +8,23 @@ use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use biplane_config::{AgentSettings, GatewaySettings, NodeSettings, line_of, parse_cluster};
-use biplane_edge::identity::{CompanyFiles, CompanyTls, site_ends};
+use biplane_config::{AgentSettings, NodeSettings, line_of, parse_cluster};
 use biplane_edge::probe::Programs;
-use biplane_gateway::{GatewayError, Listen, Tls};
 use biplane_kernel::domain::ProbeKind;
 use biplane_kernel::ledger::Cluster;
-use biplane_runtime::clock::Clock;
 
 use crate::client::reach;
 use crate::setup::check_files;
 
-/// A file that names programs, and its text.
-struct Source<'a> {
-    file: &'a Path,
-    text: &'a str,
+/// A configuration file and its text.
+pub(crate) struct Source<'a> {
+    pub(crate) file: &'a Path,
+    pub(crate) text: &'a str,
 }
 
 impl Source<'_> {
     /// Formats a problem at a key path, with the file name and line.
-    fn warning_at(&self, keys: &[&str], why: &str) -> String {
+    pub(crate) fn warning_at(&self, keys: &[&str], why: &str) -> String {
         let line = line_of(self.text, keys).map(|line| format!(":{line}")).unwrap_or_default();
         format!("{}{line}: `{}`: {why}", self.file.display(), keys.join("."))
     }
@@ -91,23 +88,6 @@ pub(crate) fn of_agent(file: &Path, text: &str, settings: &AgentSettings) -> Vec
     told
 }
 
-/// Returns warnings about listener certificates and CAs that are unusable or expired.
-pub(crate) fn of_gateway(file: &Path, settings: &GatewaySettings) -> Vec<String> {
-    let unusable = |listen: &Listen| {
-        let why = Tls::read(listen.http.as_ref()?).err()?;
-        Some(format!("{}: {}", file.display(), GatewayError::Tls { address: listen.address, why }))
-    };
-    let expired = |files: &CompanyFiles| {
-        let file = file.display();
-        let certificate = files.certificate.display();
-        (site_ends(files)? < Clock.wall())
-            .then(|| format!("{file}: {certificate} has expired, so clients reject it: renew it"))
-    };
-    let certificates =
-        settings.listen.iter().flat_map(|it| &it.http).flat_map(|it| &it.certificates);
-    settings.listen.iter().filter_map(unusable).chain(certificates.filter_map(expired)).collect()
-}
-
 /// Returns warnings about the programs and files named in `node.toml` and in its cluster file.
 pub(crate) fn of_node(file: &Path, text: &str, settings: &NodeSettings) -> Vec<String> {
     let source = Source { file, text };
@@ -121,32 +101,7 @@ pub(crate) fn of_node(file: &Path, text: &str, settings: &NodeSettings) -> Vec<S
             source.check_program(&[table, name, "program"], program)
         })
         .collect();
-    told.extend(files(&source, settings));
     told.extend(of_cluster(file, settings));
-    told
-}
-
-/// Returns warnings about files that the controller needs in order to start.
-fn files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
-    let NodeSettings { ca, certificate, key, tokens, .. } = settings;
-    let named = [("ca", ca), ("certificate", certificate), ("key", key), ("tokens", tokens)];
-    let lacks = |(name, path): (&str, &PathBuf)| {
-        let error = std::fs::File::open(path).err()?;
-        let why = format!("{} cannot be read on this machine: {error}", path.display());
-        Some(source.warning_at(&[name], &why))
-    };
-    let mut told: Vec<String> = named.into_iter().filter_map(lacks).collect();
-    if told.len() == named.len() {
-        // If all are missing, the file is being checked on another machine than the one that uses
-        // it.
-        told.clear();
-    }
-    let console = settings.console.as_ref().and_then(|files| CompanyTls::read(files).err());
-    told.extend(console.map(|error| source.warning_at(&["console"], &error.to_string())));
-    let notify = biplane_runtime::node::parts::notifier(settings).err();
-    let secondaries = biplane_runtime::node::dns::transfers(settings).err();
-    told.extend(secondaries.map(|error| source.warning_at(&["secondaries"], &error.to_string())));
-    told.extend(notify.map(|error| source.warning_at(&["notify"], &error.to_string())));
     told
 }
 

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use biplane_config::{NodeSettings, ObserverSettings, parse_cluster};
 use biplane_edge::identity::{OwnCertificate, TlsFiles, Trust, member_server_name, observer_name};
+use biplane_kernel::ledger::Cluster;
 use biplane_runtime::clock::Clock;
 
 use crate::client::reach;
@@ -16,7 +17,7 @@ use crate::client::reach;
 pub(crate) fn of_node(node: &NodeSettings) -> Option<String> {
     let NodeSettings { member, cluster, ca, certificate, key, .. } = node;
     let files = TlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
-    let name = cluster_name(cluster).map(|cluster| member_server_name(member.as_str(), &cluster));
+    let name = cluster_of(cluster).map(|it| member_server_name(member.as_str(), it.name.as_str()));
     fault(&files, name.as_deref(), true)
 }
 
@@ -24,7 +25,7 @@ pub(crate) fn of_node(node: &NodeSettings) -> Option<String> {
 pub(crate) fn of_observer(settings: &ObserverSettings) -> Option<String> {
     let ObserverSettings { observer, cluster, ca, certificate, key, .. } = settings;
     let files = TlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
-    let name = cluster_name(cluster).map(|cluster| observer_name(observer.as_str(), &cluster));
+    let name = cluster_of(cluster).map(|it| observer_name(observer.as_str(), it.name.as_str()));
     fault(&files, name.as_deref(), false)
 }
 
@@ -33,9 +34,9 @@ pub(crate) fn of_ca(ca: &Path) -> Option<String> {
     Trust::read(ca).err().filter(|_| !is_forbidden(ca)).map(|error| error.to_string())
 }
 
-fn cluster_name(file: &Path) -> Option<String> {
-    let checked = parse_cluster("cluster.toml", &reach::read(file).ok()?).ok()?;
-    Some(checked.cluster.name.to_string())
+/// Reads a cluster file, if it is valid.
+pub(crate) fn cluster_of(file: &Path) -> Option<Cluster> {
+    Some(parse_cluster("cluster.toml", &reach::read(file).ok()?).ok()?.cluster)
 }
 
 fn is_forbidden(file: &Path) -> bool {

@@ -32,6 +32,8 @@ use crate::identity::Fingerprint;
 pub(super) const NODE: &str = "biplane-node";
 /// The response header with the Raft index that the response reflects.
 pub(super) const APPLIED: &str = "biplane-applied";
+/// The response header that lists the API addresses of all controllers, separated by commas.
+pub(super) const CONTROLLERS: &str = "biplane-controllers";
 
 /// The route label for a path that the router does not know.
 const NO_ROUTE: &str = "none";
@@ -44,6 +46,8 @@ pub(super) struct Peer {
     pub(super) certified: Option<(Principal, Option<WallTime>)>,
     /// The authority that signed that certificate.
     pub(super) signer: Option<Fingerprint>,
+    /// When the expiry of that certificate's chain raises an alarm.
+    pub(super) alarm_from: Option<WallTime>,
 }
 
 /// The middleware around every route and the fallbacks.
@@ -70,6 +74,7 @@ pub(super) async fn admit(
     } else {
         enter(&state, &mut request, &route, is_console).await.map(Some)
     };
+    let authenticated = matches!(entered, Ok(Some(_)));
     let mut response = match entered {
         Err(problem) => problem.into_response(),
         Ok(entered) => {
@@ -85,6 +90,9 @@ pub(super) async fn admit(
     let view = state.backend.view().borrow().clone();
     if let Some(view) = view {
         add_node_headers(response.headers_mut(), &view);
+        if authenticated {
+            announce_controllers(response.headers_mut(), &view);
+        }
     }
     if is_console {
         console::protect(response.headers_mut());
@@ -367,6 +375,17 @@ pub(super) fn add_node_headers(headers: &mut HeaderMap, view: &View) {
         headers.insert(NODE, value);
     }
     headers.insert(APPLIED, HeaderValue::from(view.applied));
+}
+
+/// Tells the client where the controllers are. A node without a quorum may have missed a move, and
+/// says nothing.
+fn announce_controllers(headers: &mut HeaderMap, view: &View) {
+    let Some(cluster) = view.cluster.as_ref().filter(|_| view.in_quorum) else { return };
+    let addresses = cluster.members.values().filter_map(|member| member.api_address.as_ref());
+    let addresses: Vec<_> = addresses.map(ToString::to_string).collect();
+    if let Ok(value) = HeaderValue::from_str(&addresses.join(", ")) {
+        headers.insert(CONTROLLERS, value);
+    }
 }
 
 fn method_label(method: &Method) -> &'static str {

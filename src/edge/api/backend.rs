@@ -6,12 +6,13 @@ use biplane_kernel::controller::{
     Action, CarrierReport, DataPlaneHint, Explanation, GatewayReport, NameTable, Offer, Response,
     RouteTable, Status, SwitchoverRecord, View,
 };
-use biplane_kernel::domain::{GroupName, Lineage, Moment, WallTime};
+use biplane_kernel::domain::{GroupName, Lineage, Moment, NotifyName, WallTime};
 use biplane_kernel::ledger::AuditPage;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 
 use super::parties::{Party, Visit};
+use super::receivers::ReceiverTest;
 
 /// The node behind the API. The runtime implements it with channels to the kernel's thread.
 pub trait Backend: Send + Sync + 'static {
@@ -84,6 +85,12 @@ pub trait Backend: Send + Sync + 'static {
     /// and clients that connect to controllers).
     fn parties(&self, _view: &View) -> Vec<Party> {
         Vec::new()
+    }
+
+    /// Sends a test alarm and its end to a receiver. Returns `None` if the active configuration has
+    /// no such receiver.
+    fn test_receiver(&self, _name: NotifyName) -> Option<BoxFuture<'static, ReceiverTest>> {
+        None
     }
 
     /// Returns the metrics in the Prometheus text format.

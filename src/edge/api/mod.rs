@@ -37,6 +37,7 @@ mod paths;
 mod problem;
 mod read;
 mod reauthorize;
+mod receivers;
 mod relayed;
 mod response_memory;
 mod roles;
@@ -76,6 +77,7 @@ pub use member::{MoveBody, ReplaceBody};
 pub use parties::{PartiesBody, Party, PartyKind, Visit};
 pub use problem::{Problem, ProblemKind};
 pub use read::ServiceInGroup;
+pub use receivers::ReceiverTest;
 pub use relayed::{NamesBody, NamesWanted};
 pub use roles::page as roles_page;
 pub use route::Route;
@@ -116,6 +118,8 @@ pub struct ApiSettings {
     pub check_certificate: CheckCertificate,
     /// Parses a cluster file that a client sends.
     pub read_config: ReadConfig,
+    /// Returns the text of a cluster file with the controllers of another one.
+    pub with_members_of: fn(&str, &str) -> Option<String>,
     pub limits: Limits,
 }
 
@@ -136,6 +140,7 @@ struct ApiState {
     hash_token: HashToken,
     login_limiter: login_rate::LoginLimiter,
     read_config: ReadConfig,
+    with_members_of: fn(&str, &str) -> Option<String>,
     /// Ensures that only one configuration is parsed at a time.
     configuring: Semaphore,
     limits: Limits,
@@ -158,6 +163,7 @@ impl ApiState {
             hash_token: settings.hash_token,
             login_limiter: login_rate::LoginLimiter::new(limits.failed_logins),
             read_config: Arc::clone(&settings.read_config),
+            with_members_of: settings.with_members_of,
             configuring: Semaphore::new(1),
             limits,
             requests: Arc::new(Semaphore::new(limits.requests)),

@@ -20,6 +20,8 @@ use crate::identity::{AUTHORITIES_MAX, Fingerprint};
 pub(super) const TRUSTS: &str = "biplane-trusts";
 /// The request header in which a process names itself: `gateway NAME` or `agent NAME`.
 pub(super) const PARTY: &str = "biplane-party";
+/// The request header with which a process says that its file has old addresses of controllers.
+pub(super) const OUTDATED: &str = "biplane-outdated";
 /// Maximum length of the name in [`PARTY`], in characters.
 const NAME_CHARS: usize = 128;
 
@@ -56,7 +58,7 @@ pub struct Party {
     pub trusts: Option<Vec<Fingerprint>>,
     /// The authority that signed its certificate. Null if it uses a token.
     pub signer: Option<Fingerprint>,
-    /// The expiry of its certificate or token. Null if there is none, or it is unknown.
+    /// The expiry of its certificate chain or token. Null if there is none, or it is unknown.
     pub expires: Option<WallTime>,
     /// The reason why the party has not loaded its changed certificate files. A controller reports
     /// this only for itself.
@@ -87,6 +89,10 @@ pub struct Visit {
     pub party: Party,
     /// The name of the sender's token or certificate.
     pub login: PrincipalName,
+    /// Whether the sender is a gateway or an agent whose file has old addresses of controllers.
+    pub outdated: bool,
+    /// When the expiry of the sender's certificate raises an alarm. `None` for a token.
+    pub alarm_from: Option<WallTime>,
 }
 
 impl Visit {
@@ -107,7 +113,9 @@ impl Visit {
             expires: certified.and_then(|peer| peer.certified.as_ref()?.1),
             ..Party::unheard(kind, name)
         };
-        Self { party, login: principal.name.clone() }
+        let alarm_from = certified.and_then(|peer| peer.alarm_from);
+        let outdated = named.is_some() && headers.contains_key(OUTDATED);
+        Self { party, login: principal.name.clone(), outdated, alarm_from }
     }
 }
 

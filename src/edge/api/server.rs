@@ -122,7 +122,7 @@ impl ApiListener {
         // Best effort: the socket works without these options.
         let _ = socket.set_tcp_nodelay(true);
         let _ = socket.set_tcp_user_timeout(Some(PEER_DEAD));
-        let stranger = Peer { address, certified: None, signer: None };
+        let stranger = Peer { address, certified: None, signer: None, alarm_from: None };
         let Some(tls) = self.tls.clone() else {
             return self.http(Box::new(stream), stranger, seat).await;
         };
@@ -139,11 +139,15 @@ impl ApiListener {
                     return self.http(Box::new(stream), stranger, seat).await;
                 };
                 let certified = (self.check_certificate)(&chain);
-                let signer = tls.get().trust.signer(&chain);
+                let trust = tls.get().trust;
+                let signer = trust.signer(&chain);
+                let first_to_end = trust.expiries(&chain).into_iter().min_by_key(|it| it.until);
+                let alarm_from = first_to_end.map(|it| it.alarm_from);
+                let peer = Peer { address, certified, signer, alarm_from };
                 let distrusted =
                     async { while reloads.next().await.trust.signer(&chain).is_some() {} };
                 tokio::select! {
-                    () = self.http(Box::new(stream), Peer { address, certified, signer }, seat) => {}
+                    () = self.http(Box::new(stream), peer, seat) => {}
                     () = distrusted => tracing::info!(
                         %address,
                         "a connection to the API was closed: ca.crt no longer has the authority of its certificate"

@@ -2,9 +2,11 @@
 //! certificates.
 
 use std::path::Path;
+use std::time::Duration;
 
+use biplane_kernel::controller::Expiry;
 use biplane_kernel::domain::bits::hex;
-use biplane_kernel::domain::{AccessRole, PrincipalName};
+use biplane_kernel::domain::{AccessRole, PrincipalName, WallTime};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, date_time_ymd,
@@ -12,7 +14,12 @@ use rcgen::{
 use rustls::pki_types::CertificateDer;
 
 use super::IdentityError;
+use super::chain::Link;
 use super::pem::{certificates_in, without_marks};
+
+/// A short-lived certificate is valid from this long before it was issued, for hosts whose clocks
+/// are behind.
+const BACKDATED: Duration = Duration::from_hours(24);
 
 /// A certificate and its key, as PEM.
 #[derive(Clone)]
@@ -27,9 +34,61 @@ impl std::fmt::Debug for Issued {
     }
 }
 
+/// A new key, and the request (PKCS #10) from which an outside authority makes its certificate.
+pub struct SigningRequest {
+    /// The request, as PEM.
+    pub request: String,
+    /// The private key, as PEM.
+    pub key: String,
+}
+
+impl std::fmt::Debug for SigningRequest {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("SigningRequest(…)")
+    }
+}
+
+impl SigningRequest {
+    /// Asks for the names and usages that [`Authority::issue_member`] gives a member.
+    pub fn for_member(
+        cluster: &str,
+        member: &str,
+        hosts: &[String],
+    ) -> Result<Self, IdentityError> {
+        let key = KeyPair::generate().map_err(issue)?;
+        let request = member_params(cluster, member, hosts)?.serialize_request(&key);
+        Ok(Self {
+            request: request.and_then(|it| it.pem()).map_err(issue)?,
+            key: key.serialize_pem(),
+        })
+    }
+}
+
+fn member_params(
+    cluster: &str,
+    member: &str,
+    hosts: &[String],
+) -> Result<CertificateParams, IdentityError> {
+    let name = member_server_name(member, cluster);
+    // A host that is an IP address becomes an IP entry in the certificate.
+    let names = [&[name.clone(), member.to_owned()], hosts].concat();
+    let mut params = CertificateParams::new(names).map_err(issue)?;
+    params.distinguished_name.push(DnType::CommonName, name);
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages =
+        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    Ok(params)
+}
+
 /// A certificate authority with its private key.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
+    /// When the authority or one above it expires. `None` for a new one, which lasts for centuries.
+    ends: Option<WallTime>,
+    /// The certificates between an issued one and the root, as PEM.
+    intermediates: String,
+    /// The time of issue, if it is known.
+    now: Option<WallTime>,
     /// The authority's own certificate and key.
     pub issued: Issued,
 }
@@ -82,7 +141,8 @@ impl Authority {
         params.distinguished_name.push(DnType::CommonName, subject);
         let certificate = params.self_signed(&key).map_err(issue)?.pem();
         let issued = Issued { certificate, key: key.serialize_pem() };
-        Ok(Self { issuer: Issuer::new(params, key), issued })
+        let issuer = Issuer::new(params, key);
+        Ok(Self { issuer, ends: None, intermediates: String::new(), now: None, issued })
     }
 
     /// Loads an existing authority from PEM text. From a bundle, it takes the certificate that
@@ -90,19 +150,70 @@ impl Authority {
     pub fn open(certificate: &str, key: &str) -> Result<Self, IdentityError> {
         let issued = Issued { certificate: certificate.to_owned(), key: key.to_owned() };
         let key = KeyPair::from_pem(&without_marks(key.as_bytes())).map_err(issue)?;
-        let has_key = |der: &&CertificateDer<'_>| {
+        let has_key = |der: &CertificateDer<'_>| {
             x509_parser::parse_x509_certificate(der).is_ok_and(|(_, parsed)| {
                 *parsed.public_key().subject_public_key.data == *key.public_key_raw()
             })
         };
         let bundle = certificates_in(Path::new("ca.crt"), certificate.as_bytes())?;
-        let own = bundle.iter().find(has_key).ok_or_else(|| {
+        let own = bundle.iter().position(has_key).ok_or_else(|| {
             let why =
                 "ca.key belongs to no certificate in ca.crt: take both from the same directory";
             IdentityError::Issue(why.to_owned())
         })?;
-        let issuer = Issuer::from_ca_cert_der(own, key).map_err(issue)?;
-        Ok(Self { issuer, issued })
+        let issuer = Issuer::from_ca_cert_der(&bundle[own], key).map_err(issue)?;
+        let links = Link::all(&bundle);
+        let own = links.iter().filter(|link| link.position == own);
+        let path: Vec<&Link> = own.flat_map(|own| own.path(&links)).collect();
+        let sections = pem_sections(certificate);
+        let below_root = path.iter().filter(|link| !link.is_root());
+        let intermediates =
+            below_root.filter_map(|link| sections.get(link.position)).map(String::as_str).collect();
+        let ends = path.iter().map(|link| link.until).min();
+        Ok(Self { issuer, ends, intermediates, now: None, issued })
+    }
+
+    /// Sets the time of issue. Short-lived certificates then state when they begin, from which
+    /// alarms learn their lifetime. Long-lived ones begin in 1975, so no wrong clock rejects them.
+    #[must_use]
+    pub fn issuing_at(self, now: WallTime) -> Self {
+        Self { now: Some(now), ..self }
+    }
+
+    /// Returns when this authority or one above it expires. No certificate that it issues lasts
+    /// longer.
+    pub const fn ends(&self) -> Option<WallTime> {
+        self.ends
+    }
+
+    /// Signs a certificate for a new key. It expires at the start of the day `until`, or with the
+    /// authority if that is earlier.
+    fn sign(
+        &self,
+        mut params: CertificateParams,
+        until: (i32, u8, u8),
+    ) -> Result<Issued, IdentityError> {
+        let date = |at: WallTime| date_time_ymd(1970, 1, 1) + Duration::from_secs(at.0 / 1000);
+        params.use_authority_key_identifier_extension = true;
+        params.not_after = date_time_ymd(until.0, until.1, until.2);
+        if let Some(ends) = self.ends {
+            if self.now.is_some_and(|now| ends <= now) {
+                return Err(IdentityError::Issue(format!(
+                    "the authority in ca.crt was valid until {ends}: renew it, or replace it with `biplane certificate rotate-ca`"
+                )));
+            }
+            params.not_after = params.not_after.min(date(ends));
+        }
+        // A certificate that the authority cuts short must raise its alarm like a long-lived one.
+        let wanted = date_time_ymd(until.0, until.1, until.2);
+        let begins = self.now.map(|now| date(now) - BACKDATED);
+        if let Some(begins) = begins.filter(|at| *at < wanted && wanted < *at + 4 * Expiry::NOTICE)
+        {
+            params.not_before = begins;
+        }
+        let key = KeyPair::generate().map_err(issue)?;
+        let certificate = params.signed_by(&key, &self.issuer).map_err(issue)?.pem();
+        Ok(Issued { certificate: certificate + &self.intermediates, key: key.serialize_pem() })
     }
 
     /// Issues a client certificate, whose name holds the client's name and role. It expires at the
@@ -129,15 +240,11 @@ impl Authority {
 
     /// Issues a certificate for client authentication only.
     fn issue_caller(&self, full: String, until: (i32, u8, u8)) -> Result<Issued, IdentityError> {
-        let key = KeyPair::generate().map_err(issue)?;
         let mut params = CertificateParams::new(vec![full.clone()]).map_err(issue)?;
         params.distinguished_name.push(DnType::CommonName, full);
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        params.use_authority_key_identifier_extension = true;
-        params.not_after = date_time_ymd(until.0, until.1, until.2);
-        let certificate = params.signed_by(&key, &self.issuer).map_err(issue)?.pem();
-        Ok(Issued { certificate, key: key.serialize_pem() })
+        self.sign(params, until)
     }
 
     /// Issues a member's certificate, for use as server and as client. It covers the member's full
@@ -150,18 +257,15 @@ impl Authority {
         hosts: &[String],
         until: (i32, u8, u8),
     ) -> Result<Issued, IdentityError> {
-        let key = KeyPair::generate().map_err(issue)?;
-        let name = member_server_name(member, cluster);
-        // A host that is an IP address becomes an IP entry in the certificate.
-        let names = [&[name.clone(), member.to_owned()], hosts].concat();
-        let mut params = CertificateParams::new(names).map_err(issue)?;
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        params.use_authority_key_identifier_extension = true;
-        params.not_after = date_time_ymd(until.0, until.1, until.2);
-        let certificate = params.signed_by(&key, &self.issuer).map_err(issue)?.pem();
-        Ok(Issued { certificate, key: key.serialize_pem() })
+        self.sign(member_params(cluster, member, hosts)?, until)
     }
+}
+
+/// Returns the PEM text of each certificate in a bundle.
+fn pem_sections(bundle: &str) -> Vec<String> {
+    let section = |part: &str| {
+        let text = &part[part.find("-----BEGIN CERTIFICATE-----")?..];
+        Some(text.replace('\r', "") + "\n")
+    };
+    bundle.split_inclusive("-----END CERTIFICATE-----").filter_map(section).collect()
 }

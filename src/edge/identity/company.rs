@@ -1,16 +1,19 @@
 //! A certificate from the company's own authority, which browsers already trust.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_kernel::controller::WatchedCertificate;
 use biplane_kernel::domain::WallTime;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
 
-use super::IdentityError;
+use super::chain::{Link, chain_ends, expiries, watched};
 use super::own::covers;
-use super::pem::{certificate_ends, certificates, key};
+use super::pem::{certificates, key};
+use super::sites::dns_names;
 use super::tls::{ApiTls, provider};
+use super::{IdentityError, OwnCertificate};
 
 /// `[console]` of `node.toml`, or one of the `certificates` of a listener in `gateway.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,9 +67,19 @@ impl CompanyTls {
         Ok(Self { server: Arc::new(server), chain })
     }
 
-    /// Returns the certificate's expiry, if it can be parsed.
+    /// Returns when the certificate or one of its intermediates expires, if they can be parsed.
     pub fn until(&self) -> Option<WallTime> {
-        self.chain.first().and_then(certificate_ends)
+        chain_ends(&self.chain)
+    }
+
+    /// Returns the certificates to watch. `file` is where they were read from.
+    pub fn watched(&self, file: &Path) -> Vec<WatchedCertificate> {
+        watched("console", file, expiries(&Link::all(&self.chain)))
+    }
+
+    /// Returns whether there is a name for which [`Self::for_name`] selects this certificate.
+    pub fn is_shown_beside(&self, own: &OwnCertificate) -> bool {
+        dns_names(&self.chain).iter().any(|name| !own.is_for(name))
     }
 
     /// Returns these settings if they apply to the SNI name `name`. A name that the controller's

@@ -5,11 +5,13 @@
 //! or another member is rejected.
 
 mod authority;
+mod chain;
 mod company;
 mod current;
 mod own;
 mod pem;
 mod sites;
+mod system;
 mod tls;
 mod token;
 mod trust;
@@ -18,13 +20,17 @@ mod tsig;
 #[cfg(test)]
 mod tests;
 
-pub use authority::{Authority, Issued, client_name, member_server_name, observer_name};
+pub use authority::{
+    Authority, Issued, SigningRequest, client_name, member_server_name, observer_name,
+};
+pub use chain::{chain_ends, watch_bundle, watch_listener};
 pub use company::{CompanyError, CompanyFiles, CompanyTls};
 pub use current::{Changes, Current};
 pub use own::{CertificateError, OwnCertificate, OwnTls};
 pub use pem::certificate_ends;
 pub(crate) use pem::certificates;
-pub use sites::{SiteError, site_ends, sites_tls};
+pub use sites::{SiteError, site_ends, sites_tls, unused_sites};
+pub(crate) use system::SYSTEM_ROOTS;
 pub use tls::{
     ALPN, ApiTls, MemberTls, TlsFiles, api_client_tls, certified_client_tls, key_is_exposed,
     member_tls, peer_client, peer_member, peer_observer, read_secret, read_token,
@@ -74,6 +80,12 @@ pub enum IdentityError {
         /// The expected cluster.
         cluster: String,
     },
+    /// The file that `SSL_CERT_FILE` names cannot be used.
+    #[error(
+        "SSL_CERT_FILE names {}, which cannot be read or holds no certificate: correct the variable, or unset it",
+        path.display()
+    )]
+    SystemRoots { path: std::path::PathBuf },
     /// A certificate could not be issued.
     #[error("cannot make a certificate: {0}")]
     Issue(String),

@@ -4,12 +4,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use biplane_kernel::controller::Expiry;
 use biplane_kernel::domain::WallTime;
 use rustls::ClientConfig;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use webpki::{EndEntityCert, Error, KeyUsage};
 
-use super::pem::{certificate_ends, certificates, key};
+use super::pem::{certificates, key};
 use super::tls::{self, ApiTls, MemberTls, TlsFiles};
 use super::{Fingerprint, IdentityError, Trust};
 
@@ -37,6 +38,11 @@ pub struct OwnTls {
 pub enum CertificateError {
     #[error("{} has expired: replace it with `biplane certificate renew`", certificate.display())]
     Expired { certificate: PathBuf },
+    #[error(
+        "the authority `{authority}`, which issued {}, has expired: renew it, and put its new certificate into that file",
+        certificate.display()
+    )]
+    IssuerExpired { certificate: PathBuf, authority: String },
     #[error("{} is not valid yet: check the clock of this host", certificate.display())]
     NotValidYet { certificate: PathBuf },
     #[error(
@@ -49,6 +55,22 @@ pub enum CertificateError {
         certificate.display()
     )]
     Invalid { certificate: PathBuf, error: Error },
+}
+
+impl CertificateError {
+    /// Formats the error without the advice to renew, for a certificate from an outside authority.
+    pub fn without_advice(&self) -> String {
+        match self {
+            Self::Expired { certificate } => format!("{} has expired", certificate.display()),
+            Self::UnknownIssuer { certificate, ca } => {
+                format!("no authority in {} signed {}", ca.display(), certificate.display())
+            }
+            Self::Invalid { certificate, error } => {
+                format!("{} is not valid for this process ({error})", certificate.display())
+            }
+            Self::IssuerExpired { .. } | Self::NotValidYet { .. } => self.to_string(),
+        }
+    }
 }
 
 impl OwnCertificate {
@@ -81,9 +103,14 @@ impl OwnCertificate {
         self.trust.signer(&self.chain)
     }
 
-    /// Returns the certificate's expiry, if it can be parsed.
+    /// Returns when the certificate or one of its issuers expires, if they can be parsed.
     pub fn until(&self) -> Option<WallTime> {
-        self.chain.first().and_then(certificate_ends)
+        self.expiries().iter().map(|it| it.until).min()
+    }
+
+    /// Returns the expiry of the certificate, followed by those of its issuers.
+    pub fn expiries(&self) -> Vec<Expiry> {
+        self.trust.expiries(&self.chain)
     }
 
     /// Returns whether the certificate covers this DNS name or IP address.
@@ -108,7 +135,13 @@ impl OwnCertificate {
             uses.try_for_each(|usage| self.trust.verify(&self.chain, now, usage).map(drop));
         let certificate = files.certificate.clone();
         checked.map_err(|error| match error {
-            Error::CertExpired { .. } => CertificateError::Expired { certificate },
+            Error::CertExpired { .. } => {
+                let expired = self.expiries().into_iter().find(|it| it.until < now);
+                match expired.and_then(|it| it.authority) {
+                    Some(authority) => CertificateError::IssuerExpired { certificate, authority },
+                    None => CertificateError::Expired { certificate },
+                }
+            }
             Error::CertNotValidYet { .. } => CertificateError::NotValidYet { certificate },
             Error::UnknownIssuer | Error::InvalidSignatureForPublicKey => {
                 CertificateError::UnknownIssuer { certificate, ca: files.ca.clone() }

@@ -1,19 +1,21 @@
 //! The certificates of a gateway's `http` listener. The name that a client asks for (SNI) selects
 //! one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use biplane_kernel::domain::WallTime;
 use rustls::ServerConfig;
+use rustls::pki_types::CertificateDer;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use webpki::EndEntityCert;
 
 use super::IdentityError;
+use super::chain::chain_ends;
 use super::company::CompanyFiles;
-use super::pem::{certificate_ends, certificates, key};
+use super::pem::{certificates, key};
 use super::tls::provider;
 
 #[derive(Debug, Default)]
@@ -74,10 +76,8 @@ pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, SiteError>
             }
         })?;
         let certified = Arc::new(certified);
-        let leaf = certified.cert.first().and_then(|leaf| EndEntityCert::try_from(leaf).ok());
-        for name in leaf.iter().flat_map(|leaf| leaf.valid_dns_names()) {
-            let known = by_name.named.entry(name.to_ascii_lowercase());
-            known.or_insert_with(|| Arc::clone(&certified));
+        for name in dns_names(&certified.cert) {
+            by_name.named.entry(name).or_insert_with(|| Arc::clone(&certified));
         }
         by_name.first.get_or_insert_with(|| Arc::clone(&certified));
     }
@@ -90,7 +90,30 @@ pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, SiteError>
     Ok(Arc::new(server))
 }
 
-/// Returns the expiry of the certificate in these files, if it can be read.
+/// Returns when the certificate in these files or one of its intermediates expires, if they can be
+/// read.
 pub fn site_ends(files: &CompanyFiles) -> Option<WallTime> {
-    certificate_ends(certificates(&files.certificate).ok()?.first()?)
+    chain_ends(&certificates(&files.certificate).ok()?)
+}
+
+/// Returns the certificates that no client would get, because earlier ones have all of their names.
+pub fn unused_sites(sites: &[CompanyFiles]) -> Vec<&CompanyFiles> {
+    let mut taken = BTreeSet::new();
+    let mut unused = Vec::new();
+    for (position, files) in sites.iter().enumerate() {
+        let Ok(chain) = certificates(&files.certificate) else { continue };
+        let before = taken.len();
+        taken.extend(dns_names(&chain));
+        // The first certificate also serves all other names.
+        if position > 0 && taken.len() == before {
+            unused.push(files);
+        }
+    }
+    unused
+}
+
+/// Returns the DNS names of a chain's first certificate, in lower case.
+pub(super) fn dns_names(chain: &[CertificateDer<'_>]) -> Vec<String> {
+    let leaf = chain.first().and_then(|leaf| EndEntityCert::try_from(leaf).ok());
+    leaf.iter().flat_map(|leaf| leaf.valid_dns_names()).map(str::to_ascii_lowercase).collect()
 }

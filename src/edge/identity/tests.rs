@@ -123,3 +123,123 @@ fn token_count_limit_is_exact() {
     let refused = Tokens::parse(&file(most + 1)).unwrap_err().to_string();
     assert_eq!(refused, format!("more than {most} tokens"));
 }
+
+/// Signs a certificate that is valid from one day to another. `by` is `None` for a root.
+fn signed(name: &str, by: Option<&Issued>, from: (i32, u8, u8), until: (i32, u8, u8)) -> Issued {
+    use rcgen::{
+        BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd,
+    };
+
+    let is_leaf = name.contains('.');
+    let mut params =
+        CertificateParams::new(Vec::from_iter(is_leaf.then(|| name.to_owned()))).unwrap();
+    params.distinguished_name.push(DnType::CommonName, name);
+    params.is_ca = if is_leaf { IsCa::NoCa } else { IsCa::Ca(BasicConstraints::Unconstrained) };
+    params.use_authority_key_identifier_extension = true;
+    params.not_before = date_time_ymd(from.0, from.1, from.2);
+    params.not_after = date_time_ymd(until.0, until.1, until.2);
+    let key = KeyPair::generate().unwrap();
+    let certificate = match by {
+        None => params.self_signed(&key),
+        Some(by) => {
+            let issuer =
+                Issuer::from_ca_cert_pem(&by.certificate, KeyPair::from_pem(&by.key).unwrap());
+            params.signed_by(&key, &issuer.unwrap())
+        }
+    };
+    Issued { certificate: certificate.unwrap().pem(), key: key.serialize_pem() }
+}
+
+fn day(text: &str) -> WallTime {
+    WallTime::of_date(text).unwrap()
+}
+
+/// Writes the three files of a process, and reads them as it would.
+fn own(ca: &str, certificate: &str, key: &str) -> (OwnCertificate, TlsFiles) {
+    let dir = tempfile::tempdir().unwrap();
+    let [ca, certificate, key] =
+        [("ca", ca), ("crt", certificate), ("key", key)].map(|(name, text)| {
+            fs::write(dir.path().join(name), text).unwrap();
+            dir.path().join(name)
+        });
+    let files = TlsFiles { ca, certificate, key };
+    (OwnCertificate::read(&files).unwrap(), files)
+}
+
+#[test]
+fn chain_ends_with_its_intermediate_and_ignores_certificates_off_its_path() {
+    let root = signed("root", None, (2020, 1, 1), (2040, 1, 1));
+    let retired = signed("issuing", Some(&root), (2020, 1, 1), (2021, 1, 1));
+    let issuing = signed("issuing", Some(&root), (2030, 1, 1), (2030, 3, 3));
+    let successor = signed("issuing", Some(&root), (2030, 1, 1), (2039, 1, 1));
+    let leaf = signed("a.shop.biplane", Some(&issuing), (2030, 1, 1), (2031, 1, 1));
+    let chain = [&leaf, &retired, &issuing, &successor].map(|it| it.certificate.as_str()).concat();
+    let (own, _) = own(&root.certificate, &chain, &leaf.key);
+    assert_eq!(own.until(), Some(day("2030-03-03")));
+    let found = own.expiries();
+    let names: Vec<_> = found.iter().map(|it| it.authority.as_deref()).collect();
+    assert_eq!(names, [None, Some("issuing"), Some("root")]);
+    assert_eq!(found[1].alarm_from, day("2030-02-01"), "as early as for the certificate itself");
+    assert!(own.signer().is_some());
+}
+
+#[test]
+fn expired_intermediate_is_named() {
+    let root = signed("root", None, (2020, 1, 1), (2040, 1, 1));
+    let issuing = signed("issuing", Some(&root), (2030, 1, 1), (2030, 3, 3));
+    let leaf = signed("a.shop.biplane", Some(&issuing), (2030, 1, 1), (2031, 1, 1));
+    let (own, files) =
+        own(&root.certificate, &(leaf.certificate + &issuing.certificate), &leaf.key);
+    let error = own.check(&files, true, day("2030-04-01")).unwrap_err().to_string();
+    assert!(error.contains("the authority `issuing`, which issued"), "{error}");
+}
+
+#[test]
+fn issued_certificate_has_its_intermediate_and_never_outlives_it() {
+    let root = signed("root", None, (2020, 1, 1), (2040, 1, 1));
+    let issuing = signed("issuing", Some(&root), (2030, 1, 1), (2035, 1, 1));
+    let bundle =
+        format!("\u{feff}{}{}", root.certificate, issuing.certificate).replace('\n', "\r\n");
+    let issue = |now| {
+        let authority = Authority::open(&bundle, &issuing.key).unwrap().issuing_at(day(now));
+        authority.issue_member("shop", "a", &[], (2045, 1, 1))
+    };
+    let issued = issue("2030-06-01").unwrap();
+    let (own, files) = own(&root.certificate, &issued.certificate, &issued.key);
+    own.check(&files, true, day("2030-06-01")).unwrap();
+    assert_eq!(own.expiries()[0].until, day("2035-01-01"));
+    let refused = issue("2035-01-02").unwrap_err().to_string();
+    assert!(refused.contains("was valid until 2035-01-01"), "{refused}");
+}
+
+#[test]
+fn only_short_lived_certificate_states_when_it_begins() {
+    let authority = Authority::create("shop").unwrap().issuing_at(day("2030-01-02"));
+    for (until, alarm_from, valid_in_2000) in
+        [((2030, 1, 17), "2030-01-13", false), ((2031, 1, 31), "2031-01-01", true)]
+    {
+        let issued = authority.issue_member("shop", "a", &[], until).unwrap();
+        let (own, files) = own(&authority.issued.certificate, &issued.certificate, &issued.key);
+        assert_eq!(own.expiries()[0].alarm_from, day(alarm_from));
+        assert_eq!(own.check(&files, true, day("2000-01-01")).is_ok(), valid_in_2000);
+    }
+}
+
+#[test]
+fn bundle_is_watched_by_its_last_authority() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let [old, new] = [("old", 2021), ("new", 2040)]
+        .map(|(name, year)| signed(name, None, (2020, 1, 1), (year, 1, 1)).certificate);
+    fs::write(&file, new + &old).unwrap();
+    let watched = watch_bundle("receiver pager", file.path());
+    assert_eq!(watched.iter().map(|it| it.expiry.until).collect::<Vec<_>>(), [day("2040-01-01")]);
+}
+
+#[test]
+fn tokens_file_may_have_bom_and_reports_overridden_lines() {
+    let hash = token_hash("bp_a");
+    let tokens =
+        Tokens::parse(&format!("\u{feff}ann admin {hash}\r\nbob viewer {hash}\r\n")).unwrap();
+    assert_eq!(tokens.overridden(), [&PrincipalName::new("ann").unwrap()]);
+    assert_eq!(tokens.check("bp_a", WallTime(0)).unwrap().name.as_str(), "bob");
+}

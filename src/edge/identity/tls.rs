@@ -6,14 +6,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use biplane_kernel::domain::{MemberId, MemberName, Principal, PrincipalName};
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::WebPkiClientVerifier;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{ClientConfig, ServerConfig};
 
 use super::authority::{member_server_name, observer_name};
 use super::pem::{certificates, key};
-use super::{IdentityError, OwnCertificate, Trust};
+use super::{IdentityError, OwnCertificate, Trust, system};
 
 /// Minimum size of a signing secret, in bytes.
 const SECRET_BYTES_MIN: usize = 16;
@@ -142,23 +141,13 @@ pub(super) fn client(trust: &Trust, own: Option<Own>) -> Result<Arc<ClientConfig
     Ok(Arc::new(client))
 }
 
-/// The usual paths of the system's CA bundle.
-const SYSTEM_ROOTS: [&str; 3] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
-
 /// Builds TLS settings for third-party servers, trusting `ca` or else the system's authorities.
 /// Returns `None` if the system has none.
 pub fn webhook_tls(ca: Option<&Path>) -> Result<Option<Arc<ClientConfig>>, IdentityError> {
     if let Some(ca) = ca {
         return api_client_tls(ca).map(Some);
     }
-    let bundle = SYSTEM_ROOTS.iter().find_map(|path| {
-        let mut roots = RootCertStore::empty();
-        // A bundle may hold certificates that this library cannot parse. The others are enough.
-        roots.add_parsable_certificates(CertificateDer::pem_file_iter(path).ok()?.flatten());
-        (!roots.is_empty()).then_some(roots)
-    });
-    let Some(roots) = bundle else { return Ok(None) };
+    let Some(roots) = system::roots()? else { return Ok(None) };
     let mut client = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .map_err(tls)?

@@ -77,7 +77,7 @@ impl Tokens {
     /// Parses the text of a tokens file.
     pub fn parse(text: &str) -> Result<Self, TokenFileError> {
         let mut entries = Vec::new();
-        for (number, line) in text.lines().enumerate() {
+        for (number, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
             let line = line.trim();
             if line.is_empty() || line.starts_with('#') {
                 continue;
@@ -93,6 +93,13 @@ impl Tokens {
             return Err(TokenFileError::Empty);
         }
         Ok(Self { entries })
+    }
+
+    /// Returns the names of the lines that have no effect, because a later line has the same hash.
+    pub fn overridden(&self) -> Vec<&PrincipalName> {
+        let mut later = BTreeSet::new();
+        let overridden = self.entries.iter().rev().filter(|entry| !later.insert(&entry.hash));
+        overridden.map(|entry| &entry.principal.name).collect()
     }
 
     /// Returns the latest expiry of the tokens with this name. `None` if one never expires, or

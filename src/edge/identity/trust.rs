@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::controller::Expiry;
 use biplane_kernel::domain::WallTime;
 use biplane_kernel::domain::bits::hex;
 use rustls::RootCertStore;
@@ -14,7 +15,8 @@ use sha2::{Digest as _, Sha256};
 use webpki::{EndEntityCert, KeyUsage};
 
 use super::IdentityError;
-use super::pem::{certificate_ends, certificates_in, file, read};
+use super::chain::{Link, chain_ends, expiries};
+use super::pem::{certificates_in, file, read};
 
 /// Maximum number of authorities that a process lists when it reports which it trusts.
 pub const AUTHORITIES_MAX: usize = 8;
@@ -49,7 +51,16 @@ impl fmt::Display for Fingerprint {
 
 /// A bundle of authorities. The default is empty. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Trust(Arc<[(Fingerprint, TrustAnchor<'static>)]>);
+pub struct Trust(Arc<[Trusted]>);
+
+/// One authority of a bundle.
+#[derive(Debug, PartialEq, Eq)]
+struct Trusted {
+    fingerprint: Fingerprint,
+    anchor: TrustAnchor<'static>,
+    /// The whole certificate, because an anchor has no expiry.
+    certificate: CertificateDer<'static>,
+}
 
 impl Trust {
     /// Reads a bundle.
@@ -62,16 +73,17 @@ impl Trust {
 
     /// Parses a bundle from `pem`, the content of the file at `path`.
     pub fn parse(path: &Path, pem: &[u8]) -> Result<Self, IdentityError> {
-        let one = |der: &CertificateDer<'_>| {
+        let one = |der: &CertificateDer<'static>| {
             let anchor = webpki::anchor_from_trusted_cert(der).map_err(|why| file(path, why))?;
-            Ok((Fingerprint::of(der), anchor.to_owned()))
+            let fingerprint = Fingerprint::of(der);
+            Ok(Trusted { fingerprint, anchor: anchor.to_owned(), certificate: der.clone() })
         };
         certificates_in(path, pem)?.iter().map(one).collect::<Result<_, _>>().map(Self)
     }
 
     /// Returns the fingerprints of the first [`AUTHORITIES_MAX`] authorities, in file order.
     pub fn fingerprints(&self) -> Vec<Fingerprint> {
-        self.0.iter().take(AUTHORITIES_MAX).map(|(name, _)| name.clone()).collect()
+        self.0.iter().take(AUTHORITIES_MAX).map(|it| it.fingerprint.clone()).collect()
     }
 
     /// Returns whether this bundle has every authority of `other`.
@@ -81,8 +93,14 @@ impl Trust {
 
     /// Returns the authority that signed this chain, even if the chain has expired.
     pub fn signer(&self, chain: &[CertificateDer<'_>]) -> Option<Fingerprint> {
-        let ends = chain.iter().filter_map(certificate_ends).min()?;
-        self.verify(chain, ends, KeyUsage::client_auth()).ok()
+        self.verify(chain, chain_ends(chain)?, KeyUsage::client_auth()).ok()
+    }
+
+    /// Returns the expiry of a chain's first certificate, followed by those of its issuers in the
+    /// chain and in this bundle. Biplane accepts a trusted authority after its expiry, but other
+    /// clients of the API do not.
+    pub fn expiries(&self, chain: &[CertificateDer<'static>]) -> Vec<Expiry> {
+        expiries(&Link::all(chain.iter().chain(self.0.iter().map(|it| &it.certificate))))
     }
 
     /// Verifies a chain at this time and for this use, and returns its authority.
@@ -98,11 +116,11 @@ impl Trust {
         let at = UnixTime::since_unix_epoch(Duration::from_millis(at.0));
         let algorithms = webpki::ALL_VERIFICATION_ALGS;
         let path = leaf.verify_for_usage(algorithms, &anchors, rest, at, usage, None, None)?;
-        let found = self.0.iter().find(|(_, anchor)| anchor == path.anchor());
-        found.map(|(name, _)| name.clone()).ok_or(webpki::Error::UnknownIssuer)
+        let found = self.0.iter().find(|it| it.anchor == *path.anchor());
+        found.map(|it| it.fingerprint.clone()).ok_or(webpki::Error::UnknownIssuer)
     }
 
     pub(super) fn roots(&self) -> RootCertStore {
-        self.0.iter().map(|(_, anchor)| anchor.clone()).collect()
+        self.0.iter().map(|it| it.anchor.clone()).collect()
     }
 }

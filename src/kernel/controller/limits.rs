@@ -87,6 +87,14 @@ pub const LAG_KEPT: Duration = Duration::from_secs(60);
 pub const LAG_FAILURES: u32 = 3;
 /// An older gateway process is ignored if a newer one with the same name reported within this time.
 pub const GATEWAY_SILENCE: Duration = Duration::from_secs(3);
+/// Two processes that both report under one name for this time are two gateways or drivers. A
+/// takeover is shorter.
+pub const TWIN_OVERLAP: Duration = Duration::from_secs(10);
+/// The same time for drivers whose target is on their own host. They have no takeover, so this only
+/// allows for delayed reports.
+pub const LOCAL_TWIN_OVERLAP: Duration = Duration::from_millis(500);
+/// Maximum number of further processes that are remembered under one gateway's name.
+pub const GATEWAY_TWINS: usize = 4;
 /// A gateway that is silent for this time is forgotten when its slot is needed. The alarm about it
 /// remains.
 pub const GATEWAY_FORGOTTEN: Duration = Duration::from_secs(300);
@@ -122,6 +130,8 @@ pub const ALARM_REWORDED: Duration = Duration::from_secs(5);
 /// An alarm is cleared when its condition is absent for this time. Alarms about approval requests
 /// are cleared at once.
 pub const ALARM_CLEARS: Duration = Duration::from_secs(6);
+/// Number of failed logins at one controller that raise an alarm. A mistyped token causes fewer.
+pub const FAILED_LOGINS_FOR_ALARM: u64 = 10;
 /// Failed logins remain an alarm for this time after the last one.
 pub const FAILED_LOGIN_ALARM_LIFE: Duration = Duration::from_secs(300);
 /// Connections that gateways lost this long before a switchover count towards it. Their cause may
@@ -215,13 +225,25 @@ pub const HOLDERS_HEARD: usize = 10_000;
 /// Time between two status messages of a controller, which contain its clock and its certificate's
 /// expiry.
 pub const CARD: Duration = Duration::from_secs(5);
+/// Time for which another controller's clock counts towards the cluster time after its last status
+/// message.
+pub const CLOCK_READING_LIFE: Duration = Duration::from_secs(15);
+/// Maximum time for which a new leader delays its proposals until it has heard the clocks of a
+/// majority. Only a process that has just started needs it.
+pub const CLOCKS_AWAITED: Duration = Duration::from_secs(1);
+/// Time for which the log's wall time must be ahead of the clocks of a majority before it is set
+/// back. A late message looks like a clock that is behind.
+pub const REWIND_AFTER: Duration = Duration::from_secs(10);
 /// Number of [`CARD`] intervals over which a controller's clock is judged. The smallest difference
 /// counts, because a late message looks like a clock difference.
 pub const CLOCK_SPANS: usize = 4;
 /// A clock difference above this many milliseconds is reported to operators.
 pub const CLOCK_DIFFERENCE_MS: i64 = 1_000;
-/// A certificate that expires within this many days is reported to operators.
+/// A certificate raises an alarm at most this many days before it expires.
 pub const CERTIFICATE_DAYS: i64 = 30;
+/// Maximum number of certificates of listeners, consoles and receivers that one process reports.
+/// It reports those whose alarms begin first.
+pub const CERTIFICATES_REPORTED: usize = 16;
 /// Maximum number of logins that a controller reports for expiry alarms.
 pub const LOGINS_REPORTED: usize = 1_000;
 /// A controller's report of certificates and tokens counts for this long, unless it is repeated.

@@ -24,6 +24,7 @@ mod drill;
 mod events;
 mod following;
 mod gateway;
+mod identity_report;
 mod ids;
 mod input;
 mod lead;
@@ -61,12 +62,13 @@ pub use compare::shown::{
     Measurement, ServiceMeasured,
 };
 pub(crate) use context::Context;
-pub use credential_report::{CredentialReport, Login};
+pub use credential_report::{CredentialReport, Expiry, Login, WatchedCertificate};
 pub use digest::OutputDigest;
 pub use drill::next::NextDrill;
 pub use drill::report::{DrillPlan, DrillReport};
 pub use following::{Following, Offer, SerialQuestion, ServedZones};
 pub use gateway::shown::GatewaysShown;
+pub use identity_report::{IdentityReport, StoreTrouble};
 pub use ids::{EffectId, RequestId};
 pub use input::{
     Action, ClientRequest, ConfigRequest, DataPlaneHint, DrillRequest, GatewayReport, Input,
@@ -94,6 +96,7 @@ pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
 pub use versions::{Raise, UpgradeShown};
 pub use view::distance::{RoundTrips, SiteRoundTrip};
+pub use view::gauges::FurtherGroups;
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};
 pub use view::members::{MemberChanges, ReplacementStatus};
 pub use view::names::NameTable;
@@ -101,6 +104,7 @@ pub use view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
 pub use view::published::{MemberHealth, ReadDetails, RouteEntry, RouteTable, View};
+pub use view::receivers::{ReceiverCheck, ReceiverStatus};
 pub use view::status::{
     DecisionRecord, Explanation, GatewayStatus, GroupStatus, GuardStatus, HandoverRecord,
     HookRecord, ImpactRecord, LagStatus, MemberStatus, ObserverExplained, PlaneStatus,
@@ -116,6 +120,7 @@ use std::time::Duration;
 use compare::part::Comparing;
 use leader::Leader;
 use member::agreement::Agreement;
+use member::clock::Clocks;
 use member::distances::Distances;
 use member::participation::Participation;
 use member::proposals::Committed;
@@ -234,11 +239,11 @@ impl Controller {
         };
         let consensus = Consensus::start(settings, &recovered)?;
         let incarnation = recovered.incarnation;
-        let wall = (WallTime::default(), now);
+        let clocks = Clocks::default();
         let file = cluster;
         let distances = Distances::default();
         let mut controller = Self {
-            cx: Context { me, incarnation, file, started: now, now, wall, ledger, distances },
+            cx: Context { me, incarnation, file, started: now, now, clocks, ledger, distances },
             out: Sink::default(),
             consensus,
             participation: Participation::default(),

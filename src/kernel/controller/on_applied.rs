@@ -121,7 +121,9 @@ impl Controller {
             return;
         }
         let before = self.cx.ledger.time();
-        self.cx.ledger.stand(self.cx.me.0 + self.cx.incarnation.0, self.cx.wall_now());
+        self.cx
+            .ledger
+            .stand(self.cx.me.0 + self.cx.incarnation.0, self.cx.own_wall().unwrap_or_default());
         let applied = self.cx.ledger.apply(index, term, data);
         self.out.view_changed();
         self.update_leader_role();
@@ -191,7 +193,7 @@ impl Controller {
             Applied::Waits(group, index) => self.soft.waits.on_waits(&self.cx, group, *index),
             Applied::Ask(id) => tell_ask(&self.cx.ledger, &mut self.out, *id),
             Applied::Alarm(id, phase) => tell_alarm(&self.cx.ledger, &mut self.out, *id, *phase),
-            Applied::Logins(member) => self.logins.on_logged(&self.cx, *member),
+            Applied::Logins(member, _) => self.logins.on_logged(&self.cx, *member),
             Applied::GatewayRemoved(name) => {
                 self.soft.gateways.remove(name);
                 self.soft.losses.forget(name);

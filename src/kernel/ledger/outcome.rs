@@ -205,6 +205,10 @@ pub enum RefusalReason {
     NoWayBack(PlaneName),
     /// A group cannot change between exclusive and shared while the named operation is moving it.
     KindHeld(GroupName, Reason),
+    /// A group cannot be renamed while the named operation is in progress. Since ruleset 12.
+    RenameHeld(GroupName, Reason),
+    /// A group cannot be renamed in one step if it is exclusive before or after. Since ruleset 12.
+    RenameExclusive(GroupName),
     /// A switchover of this group needs two operators.
     TwoPersons(GroupName),
     /// The safety rule does not exist.
@@ -225,6 +229,7 @@ impl RefusalReason {
         | Self::WouldMove { what: why, .. }
         | Self::TargetNotUp(why)
         | Self::Behind(why)
+        | Self::RenameHeld(_, why)
         | Self::KindHeld(_, why) = self
         {
             form.convert(why);
@@ -298,8 +303,8 @@ pub enum Applied {
     Shift(ShiftId),
     /// An evacuation started, advanced or ended.
     Evacuation(EvacuationId),
-    /// Logins failed at this controller.
-    Logins(MemberId),
+    /// This many logins failed at this controller.
+    Logins(MemberId, u64),
     /// An operator removed a gateway.
     GatewayRemoved(GatewayName),
     /// A client request has its outcome.
@@ -411,6 +416,8 @@ impl Field for RefusalReason {
             Self::MayHaveWritten(plane) => reasons::may_have_written(&plane),
             Self::NoWayBack(plane) => reasons::no_way_back(&plane),
             Self::KindHeld(group, why) => reasons::group_kind_locked(&group, &why),
+            Self::RenameHeld(group, why) => reasons::rename_held(&group, &why),
+            Self::RenameExclusive(group) => reasons::rename_exclusive(&group),
             Self::TwoPersons(group) => reasons::two_persons(&group),
             Self::Members(why) | Self::Proposer(why) => why.clone(),
             Self::NoSuchRule(rule) => reasons::no_such_rule(&rule),

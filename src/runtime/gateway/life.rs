@@ -56,7 +56,8 @@ async fn run_until_stopped(
     // Resolve the path now, before an upgrade replaces the executable.
     let program = own_program();
     // Any later change of these files triggers a reload.
-    let seen = stamps(&file_names(&begin.file, &settings)).await;
+    let watched = file_names(&begin.file, &settings);
+    let seen = stamps(&watched).await;
     let parts = GatewayParts::read(&settings, Some(metrics.clone()))?;
     let needed = u64::try_from(settings.connections).unwrap_or(u64::MAX).saturating_mul(2);
     descriptors::raise_limit("this gateway", needed.saturating_add(GATEWAY_DESCRIPTORS));
@@ -64,8 +65,16 @@ async fn run_until_stopped(
     let running = start(takeover, given, parts).await?;
     let desk = settings.data_dir.as_deref().and_then(open_desk);
     service::ready();
-    let life =
-        GatewayProcess { file, program, metrics, settings, running, seen, distrusted: false };
+    let life = GatewayProcess {
+        file,
+        program,
+        metrics,
+        settings,
+        running,
+        watched,
+        seen,
+        distrusted: false,
+    };
     life.until(stop, signals, desk).await;
     Ok(())
 }
@@ -245,6 +254,9 @@ struct GatewayProcess {
     /// The settings in effect.
     settings: config::GatewaySettings,
     running: RunningGateway,
+    /// The files that the last readable `gateway.toml` names. If it was rejected because one of
+    /// them is missing, the arrival of that file must cause another attempt.
+    watched: Vec<PathBuf>,
     /// The stamps of the configuration files when they were last read.
     seen: Vec<Stamp>,
     /// Whether the last reload failed because no controller could be reached with the changed `ca`
@@ -270,14 +282,14 @@ impl GatewayProcess {
                 _ = alive.tick() => service::alive(),
                 Some(()) = signals.reload.recv() => {
                     tracing::info!(signal = "SIGHUP", "reads {} again", self.file.display());
-                    self.seen = stamps(&file_names(&self.file, &self.settings)).await;
+                    self.seen = stamps(&self.watched).await;
                     service::reloading();
                     self.distrusted = false;
                     self.reload().await;
                     service::ready();
                 }
                 _ = look.tick() => {
-                    let now = stamps(&file_names(&self.file, &self.settings)).await;
+                    let now = stamps(&self.watched).await;
                     if now != self.seen {
                         (self.seen, self.distrusted) = (now, false);
                         self.reload().await;
@@ -314,6 +326,7 @@ impl GatewayProcess {
         let told = std::mem::take(&mut self.distrusted);
         let read = match read {
             Ok((settings, parts)) => {
+                self.watched = file_names(&self.file, &settings);
                 let tried = self.running.may_trust(&parts).await;
                 self.distrusted = tried.is_err();
                 tried.map(|()| (settings, parts))
@@ -365,6 +378,8 @@ impl GatewayProcess {
             Err(why) => {
                 service::status(&format!("{file} is not used: {why}"));
                 tracing::error!("{file} is not used, and nothing has changed: {why}");
+                // Further lines quote the file, which does not belong in an alarm.
+                self.running.report_rejected(why.lines().next().unwrap_or_default().to_owned());
             }
         }
     }

@@ -5,28 +5,39 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use biplane_edge::api::{Backend, Party, Visit};
+use biplane_edge::api::{Backend, Party, ReceiverTest, Visit};
 use biplane_edge::audit::page;
 use biplane_edge::telemetry::Metrics;
 use biplane_kernel::controller::{
     Action, CarrierReport, ClientRequest, DataPlaneHint, GatewayReport, NameTable, Offer, Refusal,
     RefusalKind, Response, View,
 };
-use biplane_kernel::domain::{Lineage, Moment, WallTime};
+use biplane_kernel::domain::{Lineage, Moment, NotifyName, WallTime, whole_ms};
 use biplane_kernel::ledger::AuditPage;
 use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use tokio::sync::{Semaphore, watch};
 
 use crate::clock::Clock;
 use crate::limits::AUDIT_READS;
+use crate::node::effects::Tools;
 use crate::node::following::ZonePublisher;
 use crate::node::inbox::Inbox;
 use crate::node::parties::Parties;
 use crate::node::replies::Replies;
+use crate::node::test_alarm;
 
 /// Returns the semaphore that limits concurrent reads of the audit log.
 pub fn audit_reads() -> Arc<Semaphore> {
     Arc::new(Semaphore::new(AUDIT_READS))
+}
+
+/// Returns the cluster time, or the host's clock until the kernel has published a view.
+pub(crate) fn cluster_time(views: &watch::Receiver<Option<Arc<View>>>, clock: Clock) -> WallTime {
+    let published = views.borrow().as_ref().map(|view| (view.wall, view.made));
+    match published.filter(|(wall, _)| *wall != WallTime::default()) {
+        Some((wall, at)) => WallTime(wall.0.saturating_add(whole_ms(clock.now().since(at)))),
+        None => clock.wall(),
+    }
 }
 
 /// The API's channels to the kernel's thread.
@@ -56,6 +67,8 @@ pub struct NodeBackend {
     pub desk: Option<Arc<ZonePublisher>>,
     /// Tracks which client uses which certificate or token, if this process serves the API.
     pub parties: Option<Arc<Parties>>,
+    /// Sends test alarms, if this process serves the API.
+    pub tools: Option<Tools>,
     /// The history (lineage) that this controller's store belongs to.
     pub lineage: Lineage,
 }
@@ -138,7 +151,7 @@ impl Backend for NodeBackend {
     }
 
     fn wall(&self) -> WallTime {
-        self.clock.wall()
+        cluster_time(&self.view, self.clock)
     }
 
     fn now(&self) -> Moment {
@@ -185,6 +198,18 @@ impl Backend for NodeBackend {
 
     fn parties(&self, view: &View) -> Vec<Party> {
         self.parties.as_ref().map(|parties| parties.list(view)).unwrap_or_default()
+    }
+
+    fn test_receiver(&self, name: NotifyName) -> Option<BoxFuture<'static, ReceiverTest>> {
+        let view = self.view.borrow().clone()?;
+        let cluster = view.cluster.clone()?;
+        let notify = cluster.notify.get(&name)?.clone();
+        let me = cluster.name_of(view.member)?.clone();
+        let notifier = self.tools.as_ref()?.notifier();
+        Some(Box::pin(async move {
+            let sent = test_alarm::send(&notifier, &cluster, &me, &name, &notify).await;
+            ReceiverTest { fault: sent.err().map(|error| error.to_string()) }
+        }))
     }
 
     fn metrics(&self) -> String {
@@ -240,6 +265,7 @@ mod tests {
             caught_up: Arc::default(),
             desk: None,
             parties: None,
+            tools: None,
             lineage: Lineage::default(),
             data_dir: None,
             audit_reads: audit_reads(),

@@ -1,15 +1,18 @@
 //! The certificate that a controller presents to browsers, reloaded when its files change.
 
 use biplane_edge::identity::{CompanyError, CompanyFiles, CompanyTls, Current};
+use biplane_kernel::controller::WatchedCertificate;
 
 use crate::clock::Clock;
-use crate::reload::{Reload, off_thread};
+use crate::reload::keep_loading;
 
 /// The console's current TLS settings. Clones share them.
 #[derive(Clone, Debug)]
 pub struct ConsoleCertificate {
     files: CompanyFiles,
     pub(crate) tls: Current<CompanyTls>,
+    /// The reason why changed files were rejected, if they were.
+    pub(crate) fault: Current<Option<String>>,
 }
 
 impl ConsoleCertificate {
@@ -24,25 +27,26 @@ impl ConsoleCertificate {
             let file = files.certificate.display();
             tracing::error!("{file} has expired: browsers will warn until you replace it");
         }
-        Ok(Self { files, tls: Current::new(tls) })
+        Ok(Self { files, tls: Current::new(tls), fault: Current::new(None) })
     }
 
     /// Reloads the files whenever they change. Runs until the future is dropped.
     pub(crate) async fn keep_current(self) {
-        let mut reload = Reload::new();
-        loop {
-            reload.due().await;
-            let files = self.files.clone();
-            let read =
-                off_thread(move || CompanyTls::read(&files).map_err(|error| error.to_string()))
-                    .await;
-            reload.record_result(read.map(|tls| {
-                if tls != self.tls.get() {
-                    let until = tls.until().map(tracing::field::display);
-                    self.tls.set(tls);
-                    tracing::info!(until, "console certificate reloaded");
-                }
-            }));
+        keep_loading(self.fault.clone(), move || self.load()).await;
+    }
+
+    fn load(&self) -> Result<(), String> {
+        let tls = CompanyTls::read(&self.files).map_err(|error| error.to_string())?;
+        if tls != self.tls.get() {
+            let until = tls.until().map(tracing::field::display);
+            self.tls.set(tls);
+            tracing::info!(until, "console certificate reloaded");
         }
+        Ok(())
+    }
+
+    /// Returns the certificates of the chain in use.
+    pub(crate) fn watched(&self) -> Vec<WatchedCertificate> {
+        self.tls.get().watched(&self.files.certificate)
     }
 }

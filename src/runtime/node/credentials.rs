@@ -2,25 +2,89 @@
 
 use std::sync::Arc;
 
-use biplane_kernel::controller::CredentialReport;
+use biplane_edge::transport::ConnectedPeers;
+use biplane_kernel::controller::{ControllerReport, CredentialReport, View, WatchedCertificate};
+use tokio::sync::watch;
 
 use crate::certificates::Certificates;
 use crate::limits::CERTIFICATE_FILES_EVERY;
 use crate::node::backend::NodeBackend;
+use crate::node::console_certificate::ConsoleCertificate;
 use crate::node::parties::Parties;
+use crate::node::parts::NodeParts;
+use crate::node::secrets::Secrets;
+
+/// Everything that a controller reloads.
+#[derive(Clone, Debug)]
+pub(crate) struct Reloaded {
+    certificates: Certificates,
+    console: Option<ConsoleCertificate>,
+    secrets: Secrets,
+}
+
+impl Reloaded {
+    pub(crate) fn of(parts: &NodeParts) -> Self {
+        let NodeParts { certificates, console, secrets, .. } = parts.clone();
+        Self { certificates, console, secrets }
+    }
+
+    /// Returns why changed files are not in use.
+    fn fault(&self) -> Option<String> {
+        let console = self.console.as_ref().and_then(|console| console.fault.get());
+        let all = self.certificates.fault.get().into_iter().chain(console);
+        let all: Vec<String> = all.chain(self.secrets.faults()).collect();
+        (!all.is_empty()).then(|| all.join("; "))
+    }
+
+    /// Keeps the expiries of all certificates that this controller has or sees in `report`. Runs
+    /// until the future is dropped.
+    pub(crate) async fn report_expiries(
+        self,
+        peers: ConnectedPeers,
+        mut views: watch::Receiver<Option<Arc<View>>>,
+        report: watch::Sender<ControllerReport>,
+    ) {
+        // Until the first report, the kernel would judge a short-lived certificate by its end alone.
+        let _ = views.wait_for(Option::is_some).await.map(drop);
+        loop {
+            let view = views.borrow().clone();
+            let own = self.certificates.own.get();
+            let mut chains = report.borrow().member_chains.clone();
+            if let Some(view) = view {
+                let members = view.cluster.iter().flat_map(|config| config.all_observers());
+                let joining = view.ledger.members().change.as_ref().map(|change| change.new.id);
+                let ids: Vec<_> = members.map(|(id, ..)| id).chain(joining).collect();
+                chains.retain(|id, _| ids.contains(id));
+                // A member that is not connected keeps its last chain: it may be away because that
+                // has expired.
+                for id in ids {
+                    let shown = peers.shown_by(id);
+                    chains.extend(shown.map(|shown| (id, own.trust().expiries(&shown.chain))));
+                }
+                chains.insert(view.member, own.expiries());
+            }
+            let mut certificates = self.secrets.authorities.get();
+            certificates.extend(self.console.iter().flat_map(ConsoleCertificate::watched));
+            WatchedCertificate::keep_most_urgent(&mut certificates);
+            report.send_if_modified(|report| {
+                let changed = report.member_chains != chains || report.certificates != certificates;
+                (report.member_chains, report.certificates) = (chains, certificates);
+                changed
+            });
+            tokio::time::sleep(CERTIFICATE_FILES_EVERY).await;
+        }
+    }
+}
 
 /// Polls for changes and reports each to the kernel. Runs until the future is dropped.
-pub(crate) async fn tell_kernel(
-    certificates: Certificates,
-    parties: Arc<Parties>,
-    kernel: NodeBackend,
-) {
+pub(crate) async fn tell_kernel(reloaded: Reloaded, parties: Arc<Parties>, kernel: NodeBackend) {
+    let certificates = &reloaded.certificates;
     let mut told = (certificates.own.get().until(), CredentialReport::default());
     loop {
         tokio::time::sleep(CERTIFICATE_FILES_EVERY).await;
         let view = kernel.view.borrow().clone();
         let logins = view.map(|view| parties.logins(&view)).unwrap_or_default();
-        let report = CredentialReport { fault: certificates.fault.get(), logins };
+        let report = CredentialReport { fault: reloaded.fault(), logins };
         let now = (certificates.own.get().until(), report);
         if now != told {
             kernel.inbox.credentials(now.0, now.1.clone());

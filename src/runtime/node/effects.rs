@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use biplane_edge::device::Devices;
 use biplane_edge::dns::QueryError;
+use biplane_edge::identity::Current;
 use biplane_edge::names::Names;
-use biplane_edge::notify::{DeliveryError, Notification, Notifier};
+use biplane_edge::notify::{DeliveryError, Notification, Notifier, TimeSource};
 use biplane_edge::probe::Programs;
 use biplane_edge::telemetry::names::QUEUE_DROPPED;
 use biplane_kernel::controller::{Effect, EffectOrder, HookOrder, Receipt, ReceiptOutcome};
@@ -57,12 +58,21 @@ pub struct Tools {
     pub front_door: RunCheck,
     /// Runs queries for the plane comparison.
     pub query: RunQuery,
-    /// Delivers notifications.
-    pub notifier: Notifier,
+    /// Delivers notifications. It is replaced when the receivers' files change.
+    pub notifier: Current<Notifier>,
+    /// The time for notifications. It becomes the cluster time when the kernel starts.
+    pub time: Current<TimeSource>,
     /// Runs the hooks of switchovers.
     pub programs: Programs,
     /// Drives fencing devices.
     pub devices: Devices,
+}
+
+impl Tools {
+    /// Returns the current notifier, which shares the controller's cache of host names.
+    pub(crate) fn notifier(&self) -> Notifier {
+        self.notifier.get().with_names(self.names.clone()).with_time(self.time.get())
+    }
 }
 
 impl fmt::Debug for Tools {
@@ -178,7 +188,7 @@ async fn perform(
             }
         }
         Effect::Notify { target, settings, id, body } => {
-            match tools.notifier.tell(Notification { target, settings, id, body }).await {
+            match tools.notifier().tell(Notification { target, settings, id, body }).await {
                 Ok(()) => Ok(ReceiptOutcome::Told),
                 Err(DeliveryError::Refused(why)) => Ok(ReceiptOutcome::Refused(why)),
                 Err(DeliveryError::Busy { why, after }) => {
@@ -247,7 +257,8 @@ mod tests {
                 Box::pin(async { Err("the test has no front door".to_owned()) })
             }),
             query: Arc::new(|_, _| Box::pin(async { Ok(Vec::new()) })),
-            notifier: Notifier::default(),
+            notifier: Current::new(Notifier::default()),
+            time: Current::new(TimeSource::default()),
             programs: Programs::new(Vec::new()),
             devices: Devices::default(),
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_edge::api::{Party, PartyKind, Visit};
-use biplane_edge::identity::{Tokens, certificate_ends};
+use biplane_edge::identity::{Current, Tokens};
 use biplane_edge::transport::ConnectedPeers;
 use biplane_kernel::controller::limits::CERTIFICATE_DAYS;
 use biplane_kernel::controller::{Login, View};
@@ -20,7 +20,7 @@ use crate::limits::PROCESS_SILENCE;
 use crate::node::parts::NodeParts;
 use crate::node::visitors::Visitors;
 
-/// Time before a certificate or token expires at which its alarm begins, in milliseconds.
+/// Longest time before a token expires at which its alarm begins, in milliseconds.
 const NOTICE_MS: u64 = CERTIFICATE_DAYS.unsigned_abs() * 86_400_000;
 
 /// The sources of information about certificates and tokens: the controller's own files, its peer
@@ -30,14 +30,14 @@ pub struct Parties {
     certificates: Certificates,
     guests: ConnectedPeers,
     /// The tokens from the local token file.
-    tokens: Arc<Tokens>,
+    tokens: Current<Arc<Tokens>>,
     visitors: Visitors,
 }
 
 impl Parties {
     pub(crate) fn new(parts: &NodeParts, guests: ConnectedPeers) -> Self {
         let certificates = parts.certificates.clone();
-        let tokens = Arc::clone(&parts.tokens);
+        let tokens = parts.secrets.tokens.clone();
         Self { certificates, guests, tokens, visitors: Visitors::default() }
     }
 
@@ -84,7 +84,7 @@ impl Parties {
             age_ms: Some(0),
             trusts: shown.trusts.clone(),
             signer: own.trust().signer(&shown.chain),
-            expires: shown.chain.first().and_then(certificate_ends),
+            expires: own.trust().expiries(&shown.chain).iter().map(|it| it.until).min(),
             ..party
         }
     }
@@ -111,17 +111,27 @@ impl Parties {
             return visit.party.expires;
         }
         let stored = ledger.tokens().get(&visit.login);
-        stored.map_or_else(|| self.tokens.expires(&visit.login), |token| token.expires)
+        stored.map_or_else(|| self.tokens.get().expires(&visit.login), |token| token.expires)
+    }
+
+    /// Returns the gateways and agents that currently say that their files are outdated.
+    pub(crate) fn with_outdated_files(&self) -> BTreeSet<String> {
+        let visits = self.visitors.recent(Clock.now()).into_iter();
+        let outdated = visits.filter(|(age, visit)| visit.outdated && *age <= PROCESS_SILENCE);
+        outdated.map(|(_, Visit { party, .. })| format!("{} {}", party.kind, party.name)).collect()
     }
 
     /// Returns the last login of each party, for expiry alarms.
     pub(crate) fn logins(&self, view: &View) -> Vec<Login> {
         let login = |(_, visit): (Duration, Visit)| {
             let expiry = self.expiry(&visit, &view.ledger).and_then(|until| {
-                let notice = notice_ms(&visit, until, &view.ledger)?;
-                Some((WallTime(until.0.saturating_sub(notice)), until))
+                let of_token = || {
+                    let notice = notice_ms(&visit, until, &view.ledger)?;
+                    Some(WallTime(until.0.saturating_sub(notice)))
+                };
+                Some((visit.alarm_from.or_else(of_token)?, until))
             });
-            let Visit { party: Party { kind, name, signer, .. }, login } = visit;
+            let Visit { party: Party { kind, name, signer, .. }, login, .. } = visit;
             Login {
                 party: format!("{kind} {name}"),
                 name: login,

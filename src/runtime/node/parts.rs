@@ -10,9 +10,10 @@ use biplane_config::{BackupSettings, NodeSettings, PullSettings};
 use biplane_edge::api::{self, CheckCertificate};
 use biplane_edge::device::Devices;
 use biplane_edge::dns::Transfers;
+use biplane_edge::headers::RequestHeaders;
 use biplane_edge::identity::{
-    IdentityError, TlsFiles, Tokens, certificate_ends, member_server_name, peer_client,
-    peer_member, read_secret, read_token, webhook_tls,
+    IdentityError, TlsFiles, chain_ends, member_server_name, peer_client, peer_member, read_secret,
+    read_token, webhook_tls,
 };
 use biplane_edge::notify::{self, Notifier};
 use biplane_edge::probe::ProbeSettings;
@@ -28,6 +29,7 @@ use crate::limits::PROBES;
 use crate::node::NodeError;
 use crate::node::console_certificate::ConsoleCertificate;
 use crate::node::dns::transfers;
+use crate::node::secrets::Secrets;
 
 /// Everything that [`crate::node::Node::start`] needs.
 #[derive(Clone)]
@@ -52,12 +54,10 @@ pub struct NodeParts {
     pub console: Option<ConsoleCertificate>,
     /// Maps a certificate to its member.
     pub identify: Identify,
-    /// The tokens from the local token file.
-    pub tokens: Arc<Tokens>,
+    /// The tokens from the local token file, and the secrets for receivers of alarms.
+    pub secrets: Secrets,
     /// Authenticates API clients by certificate.
     pub check_certificate: CheckCertificate,
-    /// Delivers notifications of alarms.
-    pub notifier: Notifier,
     /// The fencing devices.
     pub devices: Devices,
     pub api_limits: api::Limits,
@@ -129,11 +129,6 @@ impl NodeParts {
                 );
             }
         }
-        // Without an API, no tokens are needed.
-        let tokens = match member.api_address {
-            Some(_) => Tokens::load(&settings.tokens)?,
-            None => Tokens::default(),
-        };
         Ok(Self {
             data_dir: settings.data_dir.clone(),
             member_listen: settings
@@ -145,9 +140,8 @@ impl NodeParts {
             console: (settings.console.clone().map(ConsoleCertificate::read).transpose())
                 .map_err(NodeError::Console)?,
             identify: identify(Arc::clone(&cluster)),
-            tokens: Arc::new(tokens),
+            secrets: Secrets::read(settings, member.api_address.is_some())?,
             check_certificate: check_certificate(&cluster),
-            notifier: notifier(settings)?,
             devices: Devices::new(settings.devices.clone()),
             api_limits: api::Limits::default(),
             dns_threads: settings.dns_threads,
@@ -179,15 +173,21 @@ fn listens_at(address: &Address) -> SocketAddr {
 
 /// Reads this controller's local settings and secrets for notification targets.
 pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
+    // A wrong `SSL_CERT_FILE` must not stop a controller. The check of each `https` receiver tells
+    // that it has no authorities.
+    let system = webhook_tls(None).unwrap_or_default();
     let mut all = BTreeMap::new();
     for (name, local) in &settings.notify {
         let secret = local.secret.as_deref().map(read_secret).transpose()?;
         let token = local.token.as_deref().map(read_token).transpose()?;
-        let tls = webhook_tls(local.ca.as_deref())?;
+        let tls =
+            local.ca.as_deref().map_or_else(|| Ok(system.clone()), |ca| webhook_tls(Some(ca)))?;
         let program = local.program.clone();
-        all.insert(name.clone(), notify::Local { secret, token, tls, program });
+        let headers = RequestHeaders::read(&local.fields)
+            .map_err(|error| NodeError::Receiver { name: name.clone(), error })?;
+        all.insert(name.clone(), notify::Local { secret, token, tls, program, headers });
     }
-    Ok(Notifier::new(all).with_tls(webhook_tls(None)?))
+    Ok(Notifier::new(all).with_tls(system))
 }
 
 /// Reads the certificates and checks that they are this member's. With another member's, the
@@ -215,7 +215,7 @@ fn certificates(
 fn check_certificate(cluster: &Arc<Cluster>) -> CheckCertificate {
     let cluster = Arc::clone(cluster);
     Arc::new(move |shown| {
-        let until = shown.first().and_then(certificate_ends);
+        let until = chain_ends(shown);
         let of = cluster.name.as_str();
         let member = || {
             let members = cluster.members.values().map(|member| (member.id, &member.name));

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_edge::notify::TimeSource;
 use biplane_edge::telemetry::Metrics;
 use biplane_edge::transport::{Incoming, Transport};
 use biplane_kernel::consensus::PersistBatch;
@@ -125,6 +126,8 @@ impl Shell {
         let replies = Replies::default();
         let transport = Arc::new(transport);
         let (view_sender, view) = watch::channel(None);
+        let views = view.clone();
+        tools.time.set(TimeSource::new(move || super::backend::cluster_time(&views, clock)));
         let (queue, persist) = PersistThread::start(inbox.clone(), write)?;
         let hands = NodeOutputs {
             persist: queue,
@@ -187,6 +190,7 @@ impl Shell {
             caught_up: Arc::default(),
             desk: None,
             parties: None,
+            tools: None,
             lineage: self.transport().lineage(),
         }
     }

@@ -54,7 +54,15 @@ mod tests {
         for number in 0..=LOGINS_REPORTED {
             now = now + Duration::from_secs(1);
             let party = Party::unheard(PartyKind::Client, &format!("c{number}"));
-            visitors.note(now, Visit { party, login: PrincipalName::new("ann").unwrap() });
+            visitors.note(
+                now,
+                Visit {
+                    party,
+                    login: PrincipalName::new("ann").unwrap(),
+                    outdated: false,
+                    alarm_from: None,
+                },
+            );
         }
         let recent = visitors.recent(now);
         assert_eq!(recent.len(), LOGINS_REPORTED);

@@ -53,6 +53,11 @@ impl ControllerChecks {
         Self { views, tools, transfers, report }
     }
 
+    /// Returns the report, so that other tasks can add to it.
+    pub(crate) fn report(&self) -> watch::Sender<ControllerReport> {
+        self.report.clone()
+    }
+
     /// Runs all checks and reports to the kernel until the future is dropped.
     pub(crate) async fn run(self, inbox: Inbox) {
         tokio::join!(
@@ -274,7 +279,7 @@ impl ControllerChecks {
     async fn receivers(&self) {
         loop {
             let (view, config) = self.configured().await;
-            let notifier = &self.tools.notifier;
+            let notifier = &self.tools.notifier();
             let each = config.notify.iter().map(|(name, settings)| {
                 confirmed(move || notifier.preflight(name, settings))
                     .map(move |fault| (name.clone(), fault.err().map(|error| error.to_string())))
@@ -282,6 +287,7 @@ impl ControllerChecks {
             let faults: BTreeMap<_, _> = join_all(each).await.into_iter().collect();
             let pause = pause_after(faults.values());
             self.set(|report| &mut report.receivers, faults);
+            self.set(|report| &mut report.receivers_version, view.ledger.config_version());
             self.pause(&view, pause).await;
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_edge::identity::Current;
 use biplane_edge::probe::local_addresses;
 use biplane_gateway::Gateway;
 use biplane_kernel::controller::limits::LISTENERS_REPORTED;
@@ -15,10 +16,12 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::carrier::{Carrier, Checked, FollowedRoute};
+use crate::gateway::files::FilesInUse;
 use crate::limits::{PATH_CHECK_EVERY, USERS_RECENT};
 
 pub(crate) struct GatewayCarrier {
     gateway: Arc<Gateway>,
+    files: Current<FilesInUse>,
     changes: watch::Receiver<u64>,
     activity: BTreeMap<GroupName, Activity>,
     /// The cached listen addresses and their expiry time.
@@ -61,8 +64,9 @@ impl Activity {
 }
 
 impl GatewayCarrier {
-    pub(crate) fn new(gateway: Arc<Gateway>) -> Self {
+    pub(crate) fn new(gateway: Arc<Gateway>, files: Current<FilesInUse>) -> Self {
         Self {
+            files,
             changes: gateway.changes(),
             gateway,
             activity: BTreeMap::new(),
@@ -149,8 +153,11 @@ impl Carrier for GatewayCarrier {
                 users.insert(group.clone(), of_group);
             }
         }
+        let FilesInUse { certificates, rejected } = self.files.get();
         CarrierReport {
             users,
+            certificates,
+            rejected_files: rejected,
             listeners: self.listeners(),
             ..CarrierReport::new(report.gateway, report.incarnation, CarrierKind::Gateway)
         }

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::time::Duration;
 
-use biplane::edge::identity::api_client_tls;
+use biplane::edge::identity::{Authority, api_client_tls};
+use biplane::kernel::domain::WallTime;
+use biplane::runtime::clock::Clock;
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -36,10 +38,24 @@ const BY_LOAD: &[&str] =
 /// The index of node `c`, into which most faults are injected.
 const C: usize = 2;
 
+/// Gives each controller a long-lived certificate that has five days left.
+fn certificates_expire_soon(world: &World) {
+    let read = |name| std::fs::read_to_string(world.file(name)).unwrap();
+    let authority = Authority::open(&read("ca.crt"), &read("ca.key")).unwrap();
+    let day = WallTime(Clock.wall().0 + 5 * 86_400_000).to_string();
+    let until = (day[..4].parse().unwrap(), day[5..7].parse().unwrap(), day[8..10].parse().unwrap());
+    for node in NODES {
+        let issued = authority.issue_member("world", node, &["127.0.0.1".to_owned()], until).unwrap();
+        std::fs::write(world.file(&format!("{node}/member.crt")), issued.certificate).unwrap();
+        std::fs::write(world.file(&format!("{node}/member.key")), issued.key).unwrap();
+    }
+}
+
 /// Starts a cluster with three groups: one with automatic failover and a small budget, one that
 /// needs approval because it was never drilled, and an exclusive one whose fencing device fails.
 fn world() -> World {
-    World::steady_prepared(&["--certificate-days", "5"], |world| {
+    World::steady_prepared(&[], |world| {
+        certificates_expire_soon(world);
         let file = world.file("cluster.toml");
         let mut text = std::fs::read_to_string(&file).unwrap();
         for (from, to) in [

@@ -211,7 +211,7 @@ fn certificate_from_foreign_ca_counts_as_failed_login() {
 }
 
 #[test]
-fn status_warns_of_each_expiring_member_certificate() {
+fn status_shows_days_of_fresh_short_lived_certificates_without_warning() {
     let _turn = alone();
     let world = World::steady_with(&["--certificate-days", "20"]);
     until(LIMIT, || {
@@ -224,7 +224,7 @@ fn status_warns_of_each_expiring_member_certificate() {
         let clocks = members
             .iter()
             .all(|member| member["clock_ms"].as_i64().is_some_and(|ms| ms.abs() < 1_000));
-        if members.len() == 3 && members.iter().all(soon) && warned == 3 && clocks {
+        if members.len() == 3 && members.iter().all(soon) && warned == 0 && clocks {
             return Ok(());
         }
         Err(status.to_string())

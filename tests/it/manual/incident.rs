@@ -23,17 +23,17 @@ const CLUSTER: &[Step] = &[
     Do("biplane gateway prod/gateway.toml 2> gateway.log &"),
 ];
 
-/// Adds two receivers to the configuration files. The running controllers do not reread the files,
+/// Adds two receivers to the configuration files. They are not applied to the cluster,
 /// so these receivers get only the alarms from `notify test`.
 const RECEIVERS: &[Step] = &[
     Until("healthy 1"),
     InputOf("chat.example", "cat >> prod/cluster.toml"),
     InputOf("tickets.example/api", "cat >> prod/cluster.toml"),
-    Do("echo T0/B0 > prod/a/chat.token"),
+    Do("echo T0/B0 | tee prod/a/chat.token prod/b/chat.token prod/c/chat.token"),
     Do("printf '[notify.chat]\\ntoken = \"chat.token\"' | add_receiver"),
     Do("echo [notify.tickets] | add_receiver"),
     Replace("/etc/biplane", "prod/a"),
-    Replace("test tickets", "test tickets --node prod/a/node.toml; [ $? = 1 ]"),
+    Replace("--node node.toml", "--node prod/a/node.toml; [ $? = 1 ]"),
     Run("notify test"),
 ];
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::controller::{
     AlarmStatus, CarrierChecks, CarrierReport, Explanation, GatewayStatus, MemberChanges,
-    MemberStatus, Overview, RouteTable, UpgradeStatus,
+    MemberStatus, Overview, ReceiverStatus, RouteTable, UpgradeStatus,
 };
 use biplane_kernel::domain::PrincipalName;
 use biplane_kernel::ledger::{AuditHead, AuditPage};
@@ -21,6 +21,7 @@ use crate::api::member::{self, MoveBody, ReplaceBody};
 use crate::api::parties::{self, PartiesBody};
 use crate::api::paths;
 use crate::api::read;
+use crate::api::receivers::{self, ReceiverTest};
 use crate::api::relayed::{self, NamesBody, NamesWanted};
 use crate::api::route::{Route, delete, get, post, put};
 use crate::api::token::{self, NewToken, TokenShown};
@@ -160,6 +161,12 @@ pub(super) fn records() -> Vec<Route> {
             .may_take::<ReasonBody>()
             .done()
             .problems(COMMAND),
+        get("/v1/receivers", READ, receivers::list)
+            .about("The receivers of alarms, and whether each controller has what it needs to reach them")
+            .gives::<Vec<ReceiverStatus>>(200, "The receivers."),
+        post("/v1/receivers/{name}/test", OPERATE, receivers::test)
+            .about("Send a test alarm and its end from this controller")
+            .gives::<ReceiverTest>(200, "Whether the receiver accepted them."),
         get("/v1/explain/{group}", READ, read::explain)
             .about("Why a group is where it is; `last` is the group of the newest switchover")
             .gives::<Explanation>(200, "The explanation."),

@@ -60,7 +60,7 @@ impl Leader {
             }
             Applied::Ask(id) => self.on_ask(cx, out, id),
             Applied::Alarm(..) => self.notifying.wake(cx),
-            Applied::Logins(member) => self.alarming.on_logins(cx, member),
+            Applied::Logins(member, count) => self.alarming.on_logins(cx, member, count),
             Applied::Drill(id) => {
                 if let Some(drill) = cx.ledger.drills().kept.get(&id)
                     && cx.ledger.rehearsed(&drill.group).is_some()

@@ -2,11 +2,14 @@
 //! log.
 
 pub(super) mod agreement;
+pub(super) mod clock;
 pub(super) mod cluster_file;
 pub(super) mod credentials;
 pub(super) mod distances;
 pub(super) mod echo;
+pub(super) mod expiries;
 pub(super) mod health;
+pub(super) mod identity;
 pub(super) mod participation;
 pub(super) mod peers;
 pub(super) mod proposals;

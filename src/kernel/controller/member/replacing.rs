@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::expiries::Expiries;
 use super::health::card_warnings;
 use super::peers::Peers;
 use crate::consensus::Membership;
-use crate::controller::{Context, MemberHealth, Sink, limits};
+use crate::controller::{Context, MemberHealth, PathReports, Sink, limits};
 use crate::domain::{MemberId, Moment, Reason, WallTime, reasons};
 use crate::ledger::{
     Cluster, Command, Ledger, MemberCommand, Replacement, ReplacementStep as Step, Transition,
@@ -25,6 +26,8 @@ pub(crate) struct PeerStatus<'a> {
     pub(crate) apart: &'a BTreeSet<MemberId>,
     pub(crate) applied: &'a BTreeMap<MemberId, u64>,
     pub(crate) cards: &'a BTreeMap<MemberId, MemberHealth>,
+    /// The source of certificates' lifetimes. Without it, a certificate is judged by its end alone.
+    pub(crate) reports: Option<&'a PathReports>,
 }
 
 impl<'a> PeerStatus<'a> {
@@ -36,7 +39,11 @@ impl<'a> PeerStatus<'a> {
         let at = peers.heard();
         let apart = peers.apart();
         let applied = peers.applied();
-        Self { me: cx.me, now: cx.now, wall: cx.wall_now(), at, apart, applied, cards }
+        Self { me: cx.me, now: cx.now, wall: cx.wall_now(), at, apart, applied, cards, reports: None }
+    }
+
+    pub(crate) const fn with_reports(self, reports: &'a PathReports) -> Self {
+        Self { reports: Some(reports), ..self }
     }
 
     fn runs(&self, id: MemberId) -> bool {
@@ -76,7 +83,12 @@ impl<'a> PeerStatus<'a> {
             return Some(reasons::waits_for_person(&new.name));
         }
         let warnings = card_warnings(&new.name, self.cards.get(&new.id), self.wall);
-        let warning = warnings.clock.or(warnings.certificate).filter(|_| !change.promoted);
+        let Self { reports, me, now, wall, .. } = *self;
+        let certificate = match reports.map(|reports| Expiries { config, reports, me, now, wall }) {
+            Some(expiries) => expiries.of_member(new.id, &new.name, warnings.certificate),
+            None => warnings.certificate,
+        };
+        let warning = warnings.clock.or(certificate).filter(|_| !change.promoted);
         warning.map(|why| reasons::waits_for_warning(&why, &new.name))
     }
 

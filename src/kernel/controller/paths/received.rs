@@ -28,7 +28,7 @@ pub struct PathReports {
 
 impl PathReports {
     /// Returns the unexpired reports of gateways and drivers.
-    pub(super) fn carriers(&self, now: Moment) -> impl Iterator<Item = &CarrierReport> {
+    pub(crate) fn carriers(&self, now: Moment) -> impl Iterator<Item = &CarrierReport> {
         self.carriers.values().filter_map(move |it| it.current(now))
     }
 
@@ -51,7 +51,7 @@ impl PathReports {
     }
 
     /// Returns the unexpired reports of controllers.
-    pub(super) fn controllers(
+    pub(crate) fn controllers(
         &self,
         now: Moment,
     ) -> impl Iterator<Item = (MemberId, &ControllerReport)> {

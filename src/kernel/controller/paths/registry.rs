@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::received::{PathReports, Received};
 use super::report::{CarrierReport, ControllerReport, PathResult};
 use super::wiring::Wiring;
+use crate::controller::credential_report::WatchedCertificate;
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
@@ -155,6 +156,11 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
     }
     report.users.retain(|group, _| config.groups.contains_key(group));
     report.users.values_mut().for_each(|users| users.planes.retain(|plane, _| is_plane(plane)));
+    WatchedCertificate::keep_most_urgent(&mut report.certificates);
+    for WatchedCertificate { used_by, file, expiry } in &mut report.certificates {
+        [used_by, file].into_iter().chain(&mut expiry.authority).for_each(shorten);
+    }
+    report.rejected_files.iter_mut().for_each(shorten);
     report.listeners.truncate(limits::LISTENERS_REPORTED);
     report.addresses.truncate(limits::LISTENERS_REPORTED);
     report.controllers.retain(|name| config.members.values().any(|member| member.name == *name));

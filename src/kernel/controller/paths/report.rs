@@ -7,6 +7,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::controller::credential_report::{Expiry, WatchedCertificate};
+use crate::controller::identity_report::IdentityReport;
 use crate::domain::{
     Endpoint, Epoch, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
     PlaneName, ServiceName,
@@ -171,6 +173,12 @@ pub struct CarrierReport {
     /// The controllers that accepted the sender's last report.
     #[serde(default)]
     pub controllers: BTreeSet<MemberName>,
+    /// The certificates of a gateway's listeners and upstreams.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub certificates: Vec<WatchedCertificate>,
+    /// Why a gateway does not use its changed files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejected_files: Option<String>,
     /// Why a driver cannot write to its target.
     #[serde(default)]
     pub fault: Option<String>,
@@ -189,6 +197,8 @@ impl CarrierReport {
             listeners: Vec::new(),
             addresses: Vec::new(),
             controllers: BTreeSet::new(),
+            certificates: Vec::new(),
+            rejected_files: None,
             fault: None,
         }
     }
@@ -266,10 +276,19 @@ pub struct ControllerReport {
     pub secondaries: Vec<SecondaryChecked>,
     /// The result for each alarm receiver: why this controller could not deliver to it, or `None`.
     pub receivers: BTreeMap<NotifyName, Option<String>>,
+    /// The version of the configuration for which `receivers` were checked.
+    pub receivers_version: u64,
+    /// The certificate chains of this controller, and of those that have connected to it.
+    pub member_chains: BTreeMap<MemberId, Vec<Expiry>>,
+    /// The certificates of the controller's console and receivers.
+    pub certificates: Vec<WatchedCertificate>,
     /// The result of connecting to each other controller's member address: the error, or `None`.
     pub controllers: BTreeMap<MemberId, Option<String>>,
     /// The gateways that have signed off, and whose address accepts connections again.
     pub unreported: BTreeMap<GatewayName, Endpoint>,
     /// Whether the controller serves pull interfaces, whose clients Biplane does not know.
     pub serves_pull: bool,
+    /// The controller's findings about its store, clones and outdated files.
+    #[serde(skip_serializing_if = "IdentityReport::is_empty")]
+    pub identity: IdentityReport,
 }

@@ -370,8 +370,10 @@ fn failed_logins_are_logged_once_and_raise_alarm() {
     let failed = || Input::LoginsFailed { count: 4, from: "192.0.2.9".to_owned() };
     let other = trio.nodes.keys().copied().find(|id| Some(*id) != trio.leader()).expect("three");
     trio.feed(other, failed());
+    trio.run(Duration::from_secs(30));
+    assert!(alarm_of(&trio, AlarmKind::Logins).is_none(), "a person mistypes this often");
+    trio.feed(other, Input::LoginsFailed { count: 6, from: "192.0.2.9".to_owned() });
     trio.run_until("an alarm", |t| alarm_of(t, AlarmKind::Logins).is_some());
-    trio.feed(other, failed());
     trio.run(Duration::from_secs(60));
     let view = trio.view(1);
     let logins = view.ledger.events().kept.iter().filter(|e| e.kind.as_str() == "login");
@@ -386,7 +388,7 @@ fn early_failed_login_is_reported_once_all_members_joined() {
     trio.kill(MemberId(3));
     trio.run_until("a leader", |t| t.leader().is_some() && t.configured());
     let leader = trio.leader().expect("there is one");
-    trio.feed(leader, Input::LoginsFailed { count: 1, from: "192.0.2.9".to_owned() });
+    trio.feed(leader, Input::LoginsFailed { count: 10, from: "192.0.2.9".to_owned() });
     trio.run(Duration::from_secs(30));
     assert!(alarm_of(&trio, AlarmKind::Logins).is_none(), "the rules of then know no alarms");
     trio.restart(MemberId(3));

@@ -86,6 +86,7 @@ impl View {
             apart: &self.apart,
             applied: &self.applied_by,
             cards: &self.cards,
+            reports: Some(&self.paths),
         };
         let lag = self.applied_by.get(&change.new.id).map(|at| self.applied.saturating_sub(*at));
         Some(ReplacementStatus {

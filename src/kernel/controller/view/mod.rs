@@ -3,6 +3,7 @@
 pub(super) mod agent_problems;
 pub(super) mod distance;
 pub(super) mod explain;
+pub(super) mod gauges;
 pub(super) mod guards;
 pub(super) mod leases;
 pub(super) mod members;
@@ -10,6 +11,7 @@ pub(super) mod names;
 pub(super) mod overview;
 pub(super) mod published;
 mod readiness;
+pub(super) mod receivers;
 pub(super) mod show;
 pub(super) mod status;
 pub(super) mod upgrade;

@@ -14,6 +14,7 @@ use super::status::{
 };
 use crate::controller::drill::next::next_drill;
 use crate::controller::lease::heard::HolderLiveness;
+use crate::controller::member::expiries::Expiries;
 use crate::controller::member::health::{CardWarnings, card_warnings, days_left};
 use crate::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::controller::paths::readiness::Inspector;
@@ -56,7 +57,7 @@ impl View {
 
     /// Returns the status without groups and gateways, and with only the warnings about
     /// controllers.
-    fn summary(&self, now: Moment) -> Status {
+    pub(super) fn summary(&self, now: Moment) -> Status {
         let ledger = &self.ledger;
         let name = |id: MemberId| self.member_name(id);
         let mut status = Status {
@@ -102,6 +103,9 @@ impl View {
         }
         status.planes = config.planes.iter().map(|plane| plane_status(ledger, plane)).collect();
         status.members = self.member_statuses(config, now, &mut status.warnings);
+        for receiver in self.receivers(now) {
+            status.warnings.extend(receiver.warnings());
+        }
         status.warnings.extend(self.replacement(now).map(|it| {
             format!("controller {} is joining ({}): {}", it.name, it.step.as_str(), it.waits_for)
         }));
@@ -163,6 +167,9 @@ impl View {
         now: Moment,
         warnings: &mut Vec<String>,
     ) -> Vec<MemberStatus> {
+        let expiries =
+            Expiries { config, reports: &self.paths, me: self.member, now, wall: self.wall };
+        warnings.extend(expiries.others().into_values().map(|it| it.to_string()));
         let mut members = Vec::new();
         for (id, name, site) in config.all_observers() {
             let member = config.members.get(&id);
@@ -171,6 +178,7 @@ impl View {
             let card = self.cards.get(&id);
             let days = card.and_then(|card| days_left(self.wall, card.certificate_until?));
             let CardWarnings { clock, certificate } = card_warnings(name, card, self.wall);
+            let certificate = expiries.of_member(id, name, certificate);
             warnings.extend(clock.into_iter().chain(certificate).map(|it| it.to_string()));
             let state = self.ledger.observers().get(&id);
             let lost = self.silent(config, id, now) || state.is_some_and(|state| state.lost);
@@ -411,6 +419,7 @@ impl View {
                 counted: self.counted(&settings.group, &route.plane),
                 exclusive: self.ledger.tenure(&settings.group).is_some(),
                 proxy_protocol: settings.proxy_protocol,
+                former_groups: state.former_names.clone(),
             };
             table.routes.insert(name.clone(), entry);
         }

@@ -119,5 +119,5 @@ pub(crate) fn logins_failed(
     let from: String = from.chars().take(limits::ADDRESS_CHARS).collect();
     let text = reasons::logins_failed(&count, &known.name, &from);
     ledger.emit(entry, EventKind::Login, None, text);
-    entry.applied.push(Applied::Logins(member));
+    entry.applied.push(Applied::Logins(member, count));
 }

@@ -50,7 +50,7 @@ fn ann_logs_in(world: &World, node: usize, until_day: (i32, u8, u8)) {
 
 /// Waits until the open `certificate` alarms have exactly these subjects, and returns all alarms as
 /// JSON text.
-fn alarms_are(world: &World, subjects: &[&str]) -> String {
+pub(super) fn alarms_are(world: &World, subjects: &[&str]) -> String {
     until(3 * LIMIT, || {
         let alarms = world.api().get("/v1/alarms")?;
         let open = alarms.as_array().ok_or("no list")?.iter();

@@ -1,9 +1,13 @@
 //! Tests replacing certificates while real processes run.
 
 mod alarms;
+mod check;
+mod company;
+mod outside;
 mod reload;
 mod renew;
 mod rotate;
+mod secrets;
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -27,6 +31,10 @@ pub(super) fn read(world: &World, file: &str) -> String {
 /// Overwrites a file in place, as `cp` does.
 fn write(world: &World, file: &str, text: &str) {
     fs::write(world.file(file), text).unwrap();
+}
+
+fn append(world: &World, file: &str, text: &str) {
+    write(world, file, &(read(world, file) + text));
 }
 
 fn authority(world: &World) -> Authority {

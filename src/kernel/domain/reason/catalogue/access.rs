@@ -1,8 +1,13 @@
-//! Reasons about tokens, client certificates and logins.
+//! Reasons about tokens, certificates and logins.
 
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
+    authority_ending(authority, user, until) =
+        "the certificate authority `{authority}` is valid until {until:time}, and {user} depends on it: renew the authority, \
+         and put its new certificate into the files";
+    certificate_file_ending(user, file, until) =
+        "the certificate of {user} is valid until {until:time}: renew {file}; the process loads it within seconds";
     client_certificate_expired(name) =
         "the certificate of client {name} has expired: issue another one with `biplane certificate {name}`, or revoke the name"
         => "the certificate of client {name} has expired: issue another one with \
@@ -11,6 +16,7 @@ catalogue! {
         "the certificate of client {name} expires in {days} days: issue another one with `biplane certificate {name}`"
         => "the certificate of client {name} expires in {days} days: issue another one with \
             `biplane certificate {name} --cluster CLUSTER --role ROLE`";
+    gateway_files_rejected(name, why) = "gateway {name} does not use its changed files, and keeps the old ones: {why}";
     logins_failed(count, name, from) = "{count} failed logins at {name}, the last from {from}";
     token_created(name, role, by) = "token of {name} made, {role}, by {by}"
         => "token {name} created with role {role}, by {by}";

@@ -1,0 +1,218 @@
+//! Reads the certificates, keys, tokens and secrets that a process reads when it starts.
+//!
+//! The findings are warnings, because a file may be checked on one machine and used on another. If
+//! none of the process's credentials exists here, they are not checked.
+
+use std::fs::File;
+use std::path::Path;
+use std::sync::Arc;
+
+use biplane_config::{
+    AgentSettings, ClientSettings, Credential, DriverSettings, GatewaySettings, NodeSettings,
+    ObserverSettings,
+};
+use biplane_edge::identity::{
+    CompanyTls, OwnCertificate, TlsFiles, Tokens, certified_client_tls, watch_bundle, webhook_tls,
+};
+use biplane_edge::storage::{BIRTH_TOKEN_FILE, STORE_FILE, StoreError};
+use biplane_gateway::{GatewayError, Listen, Tls};
+use biplane_kernel::controller::Expiry;
+use biplane_runtime::clock::Clock;
+use biplane_runtime::gateway::watched_certificates;
+use biplane_runtime::node::dns::transfers;
+use biplane_runtime::node::parts::{NodeParts, notifier};
+
+use super::programs::Source;
+use super::{check_files, ignored, tls_files};
+use crate::client::reach;
+
+/// A file, and the key that names it.
+type Named<'a> = (&'a str, &'a Path);
+
+/// Warns of each file that cannot be opened. If all can, returns the warnings of `read`.
+fn with_files(
+    source: &Source<'_>,
+    named: &[Named<'_>],
+    read: impl FnOnce() -> Vec<String>,
+) -> Vec<String> {
+    if named.iter().all(|(_, path)| path.try_exists().is_ok_and(|exists| !exists)) {
+        return Vec::new();
+    }
+    let unreadable = |(key, path): &Named<'_>| {
+        let error = File::open(path).err()?;
+        let why = format!("{} cannot be read on this machine: {error}", path.display());
+        Some(source.warning_at(&[key], &why))
+    };
+    let warnings: Vec<String> = named.iter().filter_map(unreadable).collect();
+    if warnings.is_empty() { read() } else { warnings }
+}
+
+/// Returns a warning if the certificate has expired, or would raise an alarm.
+fn ending(file: &str, expiry: &Expiry) -> Option<String> {
+    let Expiry { until, authority, .. } = expiry;
+    let now = Clock.wall();
+    let whose = authority
+        .as_ref()
+        .map_or_else(|| file.to_owned(), |name| format!("the authority `{name}` of {file}"));
+    let state = if *until < now { "has expired" } else { "expires soon" };
+    expiry.is_due(now).then(|| format!("{whose} {state} ({until}): renew it"))
+}
+
+/// Returns the fault in a process's own certificate, or else warnings about its expiry.
+fn own_certificate(source: &Source<'_>, files: &TlsFiles, fault: Option<String>) -> Vec<String> {
+    if let Some(why) = fault {
+        return vec![format!("{}: {why}", source.file.display())];
+    }
+    let expiries = OwnCertificate::read(files).map(|own| own.expiries()).unwrap_or_default();
+    let file = files.certificate.display().to_string();
+    let endings = expiries.iter().filter_map(|expiry| ending(&file, expiry));
+    endings.map(|why| source.warning_at(&["certificate"], &why)).collect()
+}
+
+fn tls_files(ca: &Path, certificate: &Path, key: &Path) -> TlsFiles {
+    TlsFiles { ca: ca.to_owned(), certificate: certificate.to_owned(), key: key.to_owned() }
+}
+
+/// Returns warnings about the files of a controller, and about settings that have no effect.
+pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
+    let NodeSettings { ca, certificate, key, tokens, .. } = settings;
+    let cluster = tls_files::cluster_of(&settings.cluster).map(Arc::new);
+    let mut members = cluster.iter().flat_map(|cluster| cluster.members.values());
+    let is_witness = members.any(|it| it.name == settings.member && it.api_address.is_none());
+    let mut named: Vec<Named<'_>> = vec![("ca", ca), ("certificate", certificate), ("key", key)];
+    named.extend((!is_witness).then_some(("tokens", tokens.as_path())));
+    let files = tls_files(ca, certificate, key);
+    let optional = optional_files(source, settings);
+    let mut warnings = with_files(source, &named, || {
+        let mut found = own_certificate(source, &files, tls_files::of_node(settings));
+        if !is_witness && let Err(error) = Tokens::load(tokens) {
+            found.push(source.warning_at(&["tokens"], &error.without_advice()));
+        }
+        found
+            .extend(no_store(&settings.data_dir).map(|why| source.warning_at(&["data_dir"], &why)));
+        found
+    });
+    // A start stops at its first fault, so run its code only for what is not yet reported.
+    if let Some(cluster) = cluster.as_ref().filter(|_| certificate.exists())
+        && warnings.is_empty()
+        && optional.is_empty()
+        && let Err(error) = NodeParts::read(settings, Arc::clone(cluster), None)
+    {
+        warnings.push(format!("{}: {error}", source.file.display()));
+    }
+    warnings.extend(optional);
+    warnings.extend(ignored::of_node(source, settings, &files, cluster.as_deref()));
+    warnings
+}
+
+/// Returns why a controller would not start with this data directory, if it holds neither a store
+/// nor the permission to create one.
+fn no_store(dir: &Path) -> Option<String> {
+    let is_missing = |name: &&str| dir.join(name).try_exists().is_ok_and(|exists| !exists);
+    let is_empty = [STORE_FILE, BIRTH_TOKEN_FILE].iter().all(is_missing);
+    is_empty.then(|| StoreError::NoBirth(dir.to_owned()).to_string())
+}
+
+/// Returns warnings about the files of a controller's console, receivers and secondaries.
+fn optional_files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let mut warn = |key: &str, why: String| warnings.push(source.warning_at(&[key], &why));
+    if let Some(files) = &settings.console {
+        match CompanyTls::read(files) {
+            Ok(tls) => {
+                let watched = tls.watched(&files.certificate);
+                let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
+                endings.for_each(|why| warn("console", why));
+            }
+            Err(error) => warn("console", error.to_string()),
+        }
+    }
+    if let Err(error) = transfers(settings) {
+        warn("secondaries", error.to_string());
+    }
+    if let Err(error) = notifier(settings) {
+        warn("notify", error.to_string());
+    }
+    for ca in settings.notify.values().filter_map(|local| local.ca.as_ref()) {
+        let watched = watch_bundle("", ca);
+        let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
+        endings.for_each(|why| warn("notify", why));
+    }
+    warnings.extend(webhook_tls(None).err().map(|error| error.to_string()));
+    warnings
+}
+
+/// Returns warnings about the files of a standalone observer.
+pub(crate) fn of_observer(source: &Source<'_>, settings: &ObserverSettings) -> Vec<String> {
+    let ObserverSettings { observer, ca, certificate, key, cluster: file, .. } = settings;
+    with_files(source, &[("ca", ca), ("certificate", certificate), ("key", key)], || {
+        let files = tls_files(ca, certificate, key);
+        let mut found = own_certificate(source, &files, tls_files::of_observer(settings));
+        let name = file.display();
+        let Some((cluster, text)) = tls_files::cluster_of(file).zip(reach::read(file).ok()) else {
+            let why = format!("{name} is not valid: `biplane config check {name}` shows why");
+            found.push(source.warning_at(&["cluster"], &why));
+            return found;
+        };
+        if !cluster.observers.values().any(|it| it.name == *observer) {
+            let why = format!("{name} has no observer `{observer}`: add it, or correct the name");
+            found.push(source.warning_at(&["observer"], &why));
+        }
+        found.extend(check_files::missing((file, &text), &cluster, &settings.secrets));
+        found
+    })
+}
+
+/// Returns warnings about the files with which a process logs in by token.
+fn of_token_user(source: &Source<'_>, ca: &Path, token: &Path) -> Vec<String> {
+    with_files(source, &[("ca", ca), ("token", token)], || {
+        let mut found =
+            Vec::from_iter(tls_files::of_ca(ca).map(|why| source.warning_at(&["ca"], &why)));
+        let words = reach::read(token).map(|text| text.split_whitespace().count());
+        if !words.is_ok_and(|count| count == 1) {
+            let why = format!("{} must hold one token, and nothing else", token.display());
+            found.push(source.warning_at(&["token"], &why));
+        }
+        found
+    })
+}
+
+/// Returns warnings about the credentials of a gateway, and the certificates of its listeners.
+pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Vec<String> {
+    let unusable = |listen: &Listen| {
+        let why = Tls::read(listen.http.as_ref()?).err()?;
+        Some(GatewayError::Tls { address: listen.address, why }.to_string())
+    };
+    let watched = watched_certificates(&settings.listen);
+    let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
+    let of_listeners = settings.listen.iter().filter_map(unusable).chain(endings);
+    let of_listeners = of_listeners.chain(ignored::of_listeners(&settings.listen));
+    let mut warnings = of_token_user(source, &settings.ca, &settings.token);
+    warnings.extend(of_listeners.map(|why| format!("{}: {why}", source.file.display())));
+    warnings
+}
+
+/// Returns warnings about the credentials of an agent.
+pub(crate) fn of_agent(source: &Source<'_>, settings: &AgentSettings) -> Vec<String> {
+    of_token_user(source, &settings.ca, &settings.token)
+}
+
+/// Returns warnings about the credentials of a driver.
+pub(crate) fn of_driver(source: &Source<'_>, settings: &DriverSettings) -> Vec<String> {
+    of_token_user(source, &settings.ca, &settings.token)
+}
+
+/// Returns warnings about the credentials of a client.
+pub(crate) fn of_client(source: &Source<'_>, settings: &ClientSettings) -> Vec<String> {
+    let ca = &settings.ca;
+    match &settings.credential {
+        Credential::Token(token) => of_token_user(source, ca, token),
+        Credential::Certificate(certificate, key) => {
+            with_files(source, &[("ca", ca), ("certificate", certificate), ("key", key)], || {
+                let fault = certified_client_tls(ca, certificate, key).err();
+                let fault = fault.map(|error| error.without_advice());
+                own_certificate(source, &tls_files(ca, certificate, key), fault)
+            })
+        }
+    }
+}

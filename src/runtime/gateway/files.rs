@@ -1,0 +1,40 @@
+//! A gateway's report on its files: when its certificates expire, and whether it has rejected a
+//! change.
+
+use std::collections::BTreeMap;
+
+use biplane_edge::identity::{watch_bundle, watch_listener};
+use biplane_gateway::Listen;
+use biplane_kernel::controller::WatchedCertificate;
+
+/// The state of a gateway's files.
+#[derive(Clone, Debug)]
+pub(crate) struct FilesInUse {
+    pub(crate) certificates: Vec<WatchedCertificate>,
+    /// Why the last change of the files was rejected, if it was.
+    pub(crate) rejected: Option<String>,
+}
+
+impl FilesInUse {
+    /// Reads the certificates of listeners that have just been opened.
+    pub(super) fn read(listeners: &[Listen]) -> Self {
+        Self { certificates: watched_certificates(listeners), rejected: None }
+    }
+}
+
+/// Returns the most urgent certificates of these listeners and of the authorities for their planes.
+pub fn watched_certificates(listeners: &[Listen]) -> Vec<WatchedCertificate> {
+    let modes = || listeners.iter().filter_map(|listen| listen.http.as_ref());
+    let sites = modes().flat_map(|mode| &mode.certificates);
+    let upstreams = modes().flat_map(|mode| &mode.upstreams);
+    // Thousands of routes may share one file.
+    let bundles: BTreeMap<_, _> = upstreams
+        .filter_map(|(route, settings)| Some((settings.tls.as_ref()?.ca.as_ref()?, route)))
+        .collect();
+    let mut all: Vec<_> = sites.flat_map(|files| watch_listener(&files.certificate)).collect();
+    all.extend(
+        bundles.iter().flat_map(|(ca, route)| watch_bundle(&format!("upstream {route}"), ca)),
+    );
+    WatchedCertificate::keep_most_urgent(&mut all);
+    all
+}

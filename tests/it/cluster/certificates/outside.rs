@@ -1,0 +1,95 @@
+//! Tests certificates that Biplane has not issued: those of a controller, a console and a listener.
+
+use std::fs;
+
+use super::super::super::process::until;
+use super::super::super::world::{LIMIT, NODES, World};
+use super::super::alone;
+use super::alarms::alarms_are;
+use super::company::Company;
+use super::{append, done, install, read, wait_for_certificate_days, write};
+
+#[test]
+fn controller_is_replaced_by_outside_authority_whose_chain_is_watched() {
+    let _turn = alone();
+    let root = Company::new("root", None, -1..3_650);
+    let mut world = World::steady_prepared(&[], |world| {
+        for bundle in ["ca.crt", "a/ca.crt", "b/ca.crt"] {
+            append(world, bundle, &root.certificate);
+        }
+        fs::remove_file(world.file("ca.key")).unwrap();
+    });
+    world.kill_node(2);
+    let [out, signed] = ["new", "signed.crt"].map(|it| world.file(it).display().to_string());
+    let replace = ["member", "replace", "c", "--no-wait", "--out", &out];
+    let (code, said) = world.biplane(&replace);
+    assert!(code == Some(1) && said.contains("--request"), "{said}");
+    until(LIMIT, || match world.biplane(&[&replace[..], &["--request"]].concat()) {
+        (Some(0), said) => Ok(said),
+        (_, said) => Err(said),
+    });
+    let request = read(&world, "new/member.csr");
+    let replace = [&replace[..], &["--certificate", &signed]].concat();
+
+    let stranger = Company::new("stranger", None, -1..3_650);
+    write(&world, "signed.crt", &stranger.sign(&request, -1..365));
+    let (code, said) = world.biplane(&replace);
+    assert!(code == Some(1) && said.contains("no authority in"), "{said}");
+    write(&world, "both.crt", &(read(&world, "ca.crt") + &stranger.certificate));
+    let both = world.file("both.crt").display().to_string();
+    let (code, said) = world.biplane(&[&replace[..], &["--ca", &both]].concat());
+    assert!(code == Some(1) && said.contains("do not share a CA"), "{said}");
+
+    let ending = Company::new("issuing", Some(&root), -1..2);
+    write(&world, "signed.crt", &ending.sign(&request, -1..365));
+    until(LIMIT, || match world.biplane(&replace) {
+        (Some(0), said) => Ok(said),
+        (_, said) => Err(said),
+    });
+    fs::rename(world.file("c"), world.file("old")).unwrap();
+    fs::rename(world.file("new"), world.file("c")).unwrap();
+    world.start_node(2);
+    until(2 * LIMIT, || {
+        let changes = world.api().get("/v1/members/changes")?;
+        if changes["replacement"].is_null() { Ok(()) } else { Err(changes.to_string()) }
+    });
+    let said = alarms_are(&world, &["authority issuing"]);
+    assert!(said.contains("the certificate of c depends on it"), "{said}");
+    wait_for_certificate_days(&world, 1, 1..=2);
+
+    // A fresh certificate needs no alarm, however short its life.
+    let renewed = Company::new("issuing 2", Some(&root), -1..1_000);
+    write(&world, "c/member.crt", &renewed.sign(&request, -1..14));
+    wait_for_certificate_days(&world, 1, 13..=14);
+    alarms_are(&world, &[]);
+    write(&world, "c/member.crt", &renewed.sign(&request, -12..2));
+    alarms_are(&world, &["c"]);
+    assert!(done(&world, &["status"]).contains("the certificate of c expires in"));
+}
+
+#[test]
+fn certificates_of_console_and_listener_raise_alarms_until_renewed() {
+    let _turn = alone();
+    let company = Company::new("company", None, -100..3_650);
+    let world = World::steady_prepared(&[], |world| {
+        install(world, "a/console", &company.server("console.example.test", -89..1));
+        let table = "[console]\ncertificate = \"console.crt\"\nkey = \"console.key\"\n";
+        append(world, &format!("{}/node.toml", NODES[0]), table);
+    });
+    let listener = "[[listen]]\naddress = \"127.0.0.2:PORT\"\nroute = \"shop\"\nmode = \"http\"\n\
+                    certificates = [{ certificate = \"shop.crt\", key = \"shop.key\" }]\n";
+    append(&world, "gateway.toml", &listener.replace("PORT", &world.gateway().port().to_string()));
+    alarms_are(&world, &["console of a", "files of gateway gateway-1"]);
+    install(&world, "shop", &company.server("shop.example.test", -89..1));
+    let listener = "listener shop.example.test of gateway-1";
+    alarms_are(&world, &["console of a", listener]);
+
+    // The old certificates stay in use, and so do their alarms.
+    write(&world, "shop.key", "");
+    write(&world, "a/console.key", "");
+    alarms_are(&world, &["console of a", listener, "files of a", "files of gateway gateway-1"]);
+
+    install(&world, "shop", &company.server("shop.example.test", -1..89));
+    install(&world, "a/console", &company.server("console.example.test", -1..89));
+    alarms_are(&world, &[]);
+}

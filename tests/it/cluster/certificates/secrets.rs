@@ -1,0 +1,134 @@
+//! Tests that running controllers load changed tokens and receivers' secrets, and that commands name
+//! a controller that cannot deliver alarms.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+
+use biplane::edge::identity::{CompanyFiles, sites_tls, token_hash};
+use rustls::{ServerConnection, StreamOwned};
+
+use super::super::super::process::{BIPLANE, until};
+use super::super::super::world::{LIMIT, NODES, World};
+use super::super::access::Client;
+use super::super::alone;
+use super::alarms::alarms_are;
+use super::company::Company;
+use super::{append, done, install, read, write};
+
+/// Runs a command until it exits with `code`, and returns its output.
+fn until_exit(run: impl Fn() -> (Option<i32>, String), code: i32) -> String {
+    until(LIMIT, || match run() {
+        (found, said) if found == Some(code) => Ok(said),
+        (_, said) => Err(said),
+    })
+}
+
+#[test]
+fn token_file_is_reloaded_and_one_wrong_token_raises_no_alarm() {
+    let _turn = alone();
+    let mut world = World::steady();
+    let ann = Client::with_token(&world, "bp_ann");
+    assert_eq!(ann.run(&["status"]).0, Some(1));
+    until(LIMIT, || {
+        let events = world.api().get("/v1/events")?.to_string();
+        if events.contains("failed logins at") { Ok(()) } else { Err(events) }
+    });
+
+    let before = read(&world, "a/tokens");
+    let with_ann = format!("{before}ann viewer {}\n", token_hash("bp_ann"));
+    for node in NODES {
+        write(&world, &format!("{node}/tokens"), &with_ann);
+    }
+    for node in 0..NODES.len() {
+        world.node_mut(node).wait_for_line("tokens reloaded", LIMIT);
+    }
+    append(&world, "a/tokens", "bob admin\n");
+    let said = alarms_are(&world, &["files of a"]);
+    assert!(said.contains("write NAME ROLE SHA256") && !said.contains("\"logins\""), "{said}");
+    assert_eq!(ann.run(&["status"]).0, Some(0), "the last good tokens stay in use");
+
+    for node in NODES {
+        write(&world, &format!("{node}/tokens"), &before);
+    }
+    until_exit(|| ann.run(&["status"]), 1);
+}
+
+/// Accepts one webhook request over TLS.
+fn accept(stream: TcpStream, files: CompanyFiles) -> Option<()> {
+    let tls = ServerConnection::new(sites_tls(&[files]).ok()?).ok()?;
+    let mut stream = BufReader::new(StreamOwned::new(tls, stream));
+    let head: Vec<String> =
+        stream.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let length =
+        head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok())?;
+    stream.read_exact(&mut vec![0; length]).ok()?;
+    stream.get_mut().write_all(b"HTTP/1.1 204 No Content\r\n\r\n").ok()?;
+    stream.get_mut().flush().ok()
+}
+
+/// Starts a receiver that presents the current `receiver.crt`.
+fn start_receiver(world: &World) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let files =
+        CompanyFiles { certificate: world.file("receiver.crt"), key: world.file("receiver.key") };
+    std::thread::spawn(move || {
+        for stream in listener.incoming().map_while(Result::ok) {
+            let files = files.clone();
+            std::thread::spawn(move || accept(stream, files));
+        }
+    });
+    address
+}
+
+#[test]
+fn receiver_is_added_and_changes_its_authority_without_a_restart() {
+    let _turn = alone();
+    let mut world = World::steady();
+    let [old, new] = ["old", "new"].map(|name| Company::new(name, None, -1..3_650));
+    install(&world, "receiver", &old.server("127.0.0.1", -1..90));
+    write(&world, "receiver-ca.crt", &old.certificate);
+    write(&world, "secret", "0123456789abcdef");
+    let table = "[notify.pager]\nsecret = \"../secret\"\nca = \"../receiver-ca.crt\"\n";
+    for node in 0..2 {
+        append(&world, &format!("{}/node.toml", NODES[node]), table);
+        world.node_mut(node).wait_for_line("[notify] tables of node.toml reloaded", LIMIT);
+    }
+    let url = format!("https://{}/", start_receiver(&world));
+    let text = read(&world, "cluster.toml") + &format!("[notify.pager]\nwebhook = \"{url}\"\n");
+    write(&world, "next.toml", &text);
+
+    let lacks = "this node has no secret for `pager`";
+    let said = done(&world, &["config", "apply", world.file("next.toml").to_str().unwrap()]);
+    assert!(said.contains(lacks) || said.contains("still check the receivers"), "{said}");
+    until(LIMIT, || {
+        let warnings = world.api().get("/v1/status")?["warnings"].to_string();
+        if warnings.matches(lacks).count() == 1 { Ok(()) } else { Err(warnings) }
+    });
+    let test = || world.biplane(&["notify", "test", "pager"]);
+    let (code, said) = test();
+    let lines = ["a: pager accepted", "b: pager accepted", lacks, "`pager` failed at c"];
+    assert!(code == Some(1) && lines.iter().all(|line| said.contains(line)), "{said}");
+    append(&world, "c/node.toml", table);
+    until_exit(test, 0);
+
+    install(&world, "receiver", &new.server("127.0.0.1", -1..90));
+    let (code, said) = test();
+    assert!(code == Some(1) && said.contains("failed at a, b, c"), "{said}");
+    write(&world, "receiver-ca.crt", &new.certificate);
+    until_exit(test, 0);
+
+    // The system's authorities come from `SSL_CERT_FILE`.
+    write(&world, "cluster.toml", &text);
+    write(
+        &world,
+        "a/alone.toml",
+        &read(&world, "a/node.toml").replace("ca = \"../receiver-ca.crt\"", ""),
+    );
+    for (bundle, accepted) in [("receiver-ca.crt", true), ("ca.crt", false)] {
+        let mut command = std::process::Command::new(BIPLANE);
+        command.args(["notify", "test", "pager", "--node"]).arg(world.file("a/alone.toml"));
+        let ended = command.env("SSL_CERT_FILE", world.file(bundle)).output().unwrap();
+        assert_eq!(ended.status.success(), accepted, "{ended:?}");
+    }
+}
