@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn only_the_lines_of_members_change() {
-        let old = "# ours\ncluster = 'c'\n\n[members.a]\nid = 1\n\n[members.c]\nid = 3\n\n[y]\nz = 1\n";
+        let old =
+            "# ours\ncluster = 'c'\n\n[members.a]\nid = 1\n\n[members.c]\nid = 3\n\n[y]\nz = 1\n";
         let wanted = old.replace("[members.c]\nid = 3", "[members.d] # new\nid = 4");
         assert_eq!(with_members_of(old, ACTIVE).as_ref(), Some(&wanted));
         let windows = format!("\u{feff}{}", old.replace('\n', "\r\n"));

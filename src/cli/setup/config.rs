@@ -194,7 +194,10 @@ async fn apply_to(
     let removals = removals(&plan);
     if args.no_removals && !removals.is_empty() {
         return Err(Failure::failed(
-            format!("--no-removals refuses this configuration, which ends:\n{}", indented(&removals).trim_end()),
+            format!(
+                "--no-removals refuses this configuration, which ends:\n{}",
+                indented(&removals).trim_end()
+            ),
             "if the file is out of date, add your change to the output of `biplane config show`",
         ));
     }

@@ -84,13 +84,17 @@ pub fn another(first: &Cluster, which: u64) -> Cluster {
     other
 }
 
-/// Renames the additional group. Its DNS names stay.
+/// Renames the additional group, and its DNS name too, which resolvers derive from the group's.
 fn rename_extra(cluster: &mut Cluster) {
     let Some(mut settings) = cluster.groups.remove(EXTRA) else { return };
     settings.renamed_from = Some(group(EXTRA));
     cluster.groups.insert(group(SPARE), settings);
-    let names = cluster.zones.values_mut().flat_map(|zone| &mut zone.names);
-    names.filter(|name| name.group.as_str() == EXTRA).for_each(|name| name.group = group(SPARE));
+    for zone in cluster.zones.values_mut() {
+        for name in zone.names.iter_mut().filter(|name| name.group.as_str() == EXTRA) {
+            (name.name, name.group) = (format!("{SPARE}.{}", zone.origin), group(SPARE));
+        }
+        zone.names.sort_by(|one, other| one.name.cmp(&other.name));
+    }
 }
 
 /// Moves the first non-critical service into a new group of its own.

@@ -226,8 +226,7 @@ fn names(cluster: &Cluster) -> BTreeMap<&DomainName, (&String, &GroupName)> {
 fn changed_fixed_setting(old: &Cluster, new: &Cluster) -> Option<Reason> {
     let planes = |cluster: &Cluster| cluster.planes.clone().map(|plane| plane.name);
     let members = |cluster: &Cluster| -> Vec<_> {
-        let of =
-            |(id, member): (&_, &Member)| (*id, member.name.clone(), member.role);
+        let of = |(id, member): (&_, &Member)| (*id, member.name.clone(), member.role);
         cluster.members.iter().map(of).collect()
     };
     let clock = |cluster: &Cluster| {

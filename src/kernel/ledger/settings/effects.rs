@@ -102,7 +102,8 @@ fn ended_routes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
 fn ended_names(old: &Cluster, new: &Cluster) -> Vec<String> {
     let kept: BTreeSet<String> = new.zones.values().flat_map(dns_entries).collect();
     let zones = gone(&old.zones, &new.zones);
-    let zones = zones.map(|(origin, _)| format!("zone {origin}: controllers stop answering for it"));
+    let zones =
+        zones.map(|(origin, _)| format!("zone {origin}: controllers stop answering for it"));
     let entries = old.zones.values().flat_map(dns_entries).filter(|it| !kept.contains(it));
     zones.chain(entries).collect()
 }
@@ -171,14 +172,18 @@ fn group_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
             notes.push(if earlier == name {
                 format!("group {name} resumes on {plane}, with its {STATE}")
             } else {
-                format!("group {earlier} is renamed to {name}, and stays on {plane} with its {STATE}")
+                format!(
+                    "group {earlier} is renamed to {name}, and stays on {plane} with its {STATE}"
+                )
             });
             continue;
         }
         let home = &group.home;
         let mut owners = group.services.iter().filter_map(|service| ledger.group_of(service));
         if let Some(from) = &group.renamed_from {
-            notes.push(format!("group {name} starts on {home}: the cluster has no state of group {from} for it"));
+            notes.push(format!(
+                "group {name} starts on {home}: the cluster has no state of group {from} for it"
+            ));
         } else if let Some(from) = owners.find(|owner| removed.contains(owner)) {
             notes.push(format!(
                 "group {name} starts on {home} without the state of group {from}; to keep that, write \

@@ -28,7 +28,7 @@ store! {
         pub(super) config: Option<Arc<Cluster>>,
         pub(super) config_version: u64,
         pub(super) configs: Arc<BTreeMap<u64, Arc<KeptConfig>>>,
-        /// What is remembered of removed groups. Since ruleset 12.
+        /// The records of removed groups. Since ruleset 12.
         pub(super) removed: Arc<RemovedGroups>,
         /// The checks that have changed and not passed since. Since ruleset 12.
         pub(super) unproven: Arc<Unproven>,

@@ -1,4 +1,4 @@
-//! What the cluster remembers of removed groups, so that the undo of a removal moves no users.
+//! The records of removed groups, which let the undo of a removal leave users where they are.
 
 use std::collections::{BTreeMap, BTreeSet};
 

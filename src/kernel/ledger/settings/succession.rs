@@ -223,9 +223,8 @@ impl<'a> Succession<'a> {
         ledger.groups.insert(name.clone(), state);
 
         let epoch = epoch?;
-        let resumed = record.filter(|it| {
-            it.plane == settings.home || !mutants::active(Mutant::M106ReturnsToHome)
-        });
+        let resumed = record
+            .filter(|it| it.plane == settings.home || !mutants::active(Mutant::M106ReturnsToHome));
         let plane = resumed.map_or(&settings.home, |it| &it.plane);
         let epoch = if mutants::active(Mutant::M53CreatedAtFirstEpoch) {
             ledger.routing.first_epoch()

@@ -253,8 +253,9 @@ fn endpoint(port: u16) -> Endpoint {
 
 /// Returns [`cluster`] with a check of `web` that has this port on east.
 fn checking(port: u16) -> Cluster {
-    let target =
-        |port| Arc::new(ProbeTarget { endpoint: endpoint(port), kind: ProbeKind::Tcp, timeout: secs(1) });
+    let target = |port| {
+        Arc::new(ProbeTarget { endpoint: endpoint(port), kind: ProbeKind::Tcp, timeout: secs(1) })
+    };
     let check = Check {
         targets: [(plane("east"), target(port)), (plane("west"), target(81))].into(),
         interval: secs(1),
@@ -327,7 +328,8 @@ fn members_of_a_file_are_former_only_if_their_ids_were_given_up() {
     let with_ids = |ids: [u64; 3]| {
         let mut cluster = cluster();
         let members = cluster.members.values().zip(ids);
-        let members = members.map(|(it, id)| (MemberId(id), Member { id: MemberId(id), ..it.clone() }));
+        let members =
+            members.map(|(it, id)| (MemberId(id), Member { id: MemberId(id), ..it.clone() }));
         cluster.members = members.collect();
         cluster
     };
