@@ -1,14 +1,16 @@
 //! Tests two drivers that keep one name on two independent BIND servers.
 
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
 use std::time::Duration;
 
 use biplane::edge::dns::ask_addresses;
 use biplane_harness::wait::block_on;
 
 use super::rig::head;
-use super::server::{Daemon, LIMIT, http, write};
+use super::server::{Daemon, LIMIT, http, run, write};
 use super::{dns, reconfigure, with_groups};
-use crate::process::{Running, until};
+use crate::process::{BIPLANE, Running, until};
 use crate::room::in_own_namespaces;
 use crate::world::World;
 
@@ -30,11 +32,11 @@ fn wait_for_state(admin: u16, state: &str) {
 }
 
 #[test]
-#[ignore = "needs namespaces and BIND"]
+#[ignore = "needs root, nft and BIND"]
 fn name_survives_a_cut_off_driver_and_a_lost_server() {
     in_own_namespaces(|| {
         let route = "[routes.site]\ngroup = 'site'\nupstream = { east = '127.0.0.21:80', west = '127.0.0.22:80' }\n";
-        let mut world = World::steady_of(|text| {
+        let world = World::steady_of(|text| {
             with_groups(&text, &["site"]).replace("[routes.site]", "[routes.other]") + route
         });
         let dirs = PORTS.map(|_| tempfile::tempdir().unwrap());
@@ -45,10 +47,6 @@ fn name_survives_a_cut_off_driver_and_a_lost_server() {
         let (first, _second) = (start(0), start(1));
         let _drivers = [0, 1].map(|index| {
             let mut text = head(&world.cluster_dir(), &format!("d{index}"), ADMIN[index]);
-            if index == 1 {
-                let all = text.lines().find(|line| line.starts_with("controllers")).unwrap();
-                text = text.replace(all, &format!("controllers = ['{}']", world.api_address(0)));
-            }
             text += &format!(
                 "[targets.dns]\nkind = 'rfc2136'\nroute = 'site'\nzone = 'example.com'\nkey = 'key'\n\
                  name = 'shop.example.com'\ninterval = '300ms'\npermission_interval = '300ms'\n\
@@ -57,18 +55,25 @@ fn name_survives_a_cut_off_driver_and_a_lost_server() {
             );
             let file = dirs[index].path().join("driver.toml");
             write(&file, &text);
-            Running::biplane(&["driver", file.to_str().unwrap()])
+            // The firewall tells the drivers apart by their group ID.
+            Running::start(Command::new(BIPLANE).arg("driver").arg(file).gid(ADMIN[index].into()))
         });
         let all_answer = |address| PORTS.map(|port| until(LIMIT, || answer(port, address)));
         all_answer("127.0.0.21");
         wait_for_state(ADMIN[1], "in-sync");
 
         // A new upstream keeps the epoch, and the second driver does not learn of it.
-        world.kill_node(0);
+        let ports = [0, 1, 2].map(|node| world.api_address(node).port().to_string()).join(", ");
+        run(&format!(
+            "nft 'add table ip cut; add chain ip cut out {{ type filter hook output priority 0; }}; \
+             add rule ip cut out meta skgid {} tcp dport {{ {ports} }} drop'",
+            ADMIN[1]
+        ));
+        wait_for_state(ADMIN[1], "cut-off");
         reconfigure(&world, "127.0.0.21", "127.0.0.31");
         wait_for_state(ADMIN[1], "stale");
         all_answer("127.0.0.31");
-        world.start_node(0);
+        run("nft delete table ip cut");
         wait_for_state(ADMIN[1], "in-sync");
 
         drop(first);

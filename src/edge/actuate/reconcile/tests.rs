@@ -241,8 +241,8 @@ fn timed_out_write_is_followed_by_reads_with_backoff() {
 
 #[test]
 fn new_route_respects_retry_delay_of_busy_target() {
-    let mut bench = Bench::steady();
     for (asked, pause) in [(3 * SECOND, 3 * SECOND), (9_999 * SECOND, limits::BUSY_MAX)] {
+        let mut bench = Bench::steady();
         bench.expect_call(&Request::Observe, Err(Failure::Busy(String::new(), Some(asked))));
         bench.want(5 + asked.as_secs(), "west");
         assert_eq!(bench.machine.wake_at().since(bench.now), pause);
