@@ -10,7 +10,7 @@ use biplane_kernel::controller::{
     CarrierReport, ClientRequest, ControllerReport, CredentialReport, DataPlaneHint, GatewayReport,
     Input, Receipt, UpkeepReport,
 };
-use biplane_kernel::domain::{GatewayName, ProbeResult, WallTime};
+use biplane_kernel::domain::{GatewayName, Incarnation, ProbeResult, WallTime};
 use biplane_kernel::ledger::Cluster;
 use tokio::sync::Notify;
 
@@ -92,7 +92,8 @@ struct PendingInputs {
     receipts: VecDeque<Receipt>,
     requests: VecDeque<ClientRequest>,
     hints: VecDeque<DataPlaneHint>,
-    gateways: BTreeMap<GatewayName, GatewayReport>,
+    /// The newest report of each process, so that one cannot hide another of the same name.
+    gateways: BTreeMap<(GatewayName, Incarnation), GatewayReport>,
     paths: BTreeMap<GatewayName, Arc<CarrierReport>>,
     turn: usize,
     /// Whether a producer is waiting for space.
@@ -237,10 +238,11 @@ impl Inbox {
     /// Enqueues a gateway's report, replacing its pending one. Returns `false` if the lane is full.
     pub fn gateway(&self, report: GatewayReport) -> bool {
         self.offer(Lane::Gateways, |waiting| {
-            let known = waiting.gateways.contains_key(&report.gateway);
+            let process = (report.gateway.clone(), report.incarnation);
+            let known = waiting.gateways.contains_key(&process);
             let room = known || waiting.gateways.len() < GATEWAY_INPUTS;
             if room {
-                waiting.gateways.insert(report.gateway.clone(), report);
+                waiting.gateways.insert(process, report);
             }
             room
         })

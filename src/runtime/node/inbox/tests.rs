@@ -125,6 +125,22 @@ fn requests_hints_and_gateways_are_refused_when_there_are_too_many() {
 }
 
 #[test]
+fn reports_of_two_processes_with_one_name_are_both_delivered() {
+    let inbox = Inbox::new();
+    let report = |process| GatewayReport {
+        gateway: GatewayName::new("lb").unwrap(),
+        incarnation: Incarnation(process),
+        groups: BTreeMap::new(),
+        connections_failed: 0,
+        lost: BTreeMap::new(),
+        traffic: BTreeMap::new(),
+    };
+    assert!(inbox.gateway(report(1)) && inbox.gateway(report(2)));
+    assert_eq!(take(&inbox), Input::Gateway(report(1)));
+    assert_eq!(take(&inbox), Input::Gateway(report(2)));
+}
+
+#[test]
 fn duplicate_hint_is_queued_once() {
     let inbox = Inbox::new();
     assert!(inbox.hint(hint("shop")) && inbox.hint(hint("shop")));
