@@ -191,7 +191,7 @@ groups:
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: 'A certificate or a token ends within 30 days, or a certificate has ended.'
+          summary: 'A certificate or a token ends soon, or a process rejects its changed files.'
           description: 'The other controllers reject a controller whose certificate has ended.'
           action: 'Run `biplane alarms`; it says which. Renew it: docs/guides/access-control.md.'
       - alert: BiplaneGatewayLost
@@ -338,6 +338,30 @@ groups:
           summary: 'A controller from before a restore runs.'
           description: 'It may answer DNS with old routes.'
           action: 'Run `biplane alarms`; it names the address. Stop that controller: docs/guides/backup-and-recovery.md.'
+      - alert: BiplaneDuplicate
+        expr: max by (cluster, kind) (biplane_alarms{kind="duplicate"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: page }
+        annotations:
+          summary: 'Two processes run as one controller, observer, gateway or driver.'
+          description: 'A cloned controller can vote twice. Of two gateways or drivers with one name, one may stay on an old route.'
+          action: 'Run `biplane alarms`; it says which, and what to do: docs/guides/alerting.md.'
+      - alert: BiplaneStorage
+        expr: max by (cluster, kind) (biplane_alarms{kind="storage"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: page }
+        annotations:
+          summary: 'The store of a running controller was deleted, replaced or made inaccessible.'
+          description: 'The controller may not survive a restart.'
+          action: 'Do not restart it. Run `biplane alarms`; it says what to do: docs/guides/troubleshooting.md.'
+      - alert: BiplaneOutdatedFile
+        expr: max by (cluster, kind) (biplane_alarms{kind="outdated-file"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The file of a gateway, driver or agent has old addresses of controllers.'
+          description: 'The process depends on addresses that it has learned.'
+          action: 'Run `biplane alarms`; it names the processes and the addresses: docs/guides/replacing-controllers.md.'
       - alert: BiplaneUpgrade
         expr: max by (cluster, kind) (biplane_alarms{kind="upgrade"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s
@@ -375,7 +399,8 @@ groups:
   - name: biplane-members
     rules:
       - alert: BiplaneCertificateEnds
-        expr: min by (cluster, member) (biplane_certificate_days) < 7
+        # A short-lived certificate always has few days left. It is in order while the cluster raises no alarm.
+        expr: min by (cluster, member) (biplane_certificate_days) < 7 unless on (cluster) max by (cluster) (biplane_alarms{kind="certificate"} and on (instance, job) biplane_quorum == 1) == 0
         for: 5m
         labels: { severity: page }
         annotations:

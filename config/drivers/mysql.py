@@ -2,7 +2,7 @@
 """Makes the MySQL server of the active plane writable, and that of the other plane its read-only replica.
 
     kind = "program"
-    program = ["/usr/lib/biplane/mysql.py", "east=/etc/biplane/east.cnf", "west=/etc/biplane/west.cnf"]
+    program = ["/usr/share/biplane/drivers/mysql.py", "east=/etc/biplane/east.cnf", "west=/etc/biplane/west.cnf"]
     epoch = "disk"
     timeout = "1m"
 

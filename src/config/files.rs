@@ -10,7 +10,9 @@ use biplane_edge::identity::CompanyFiles;
 use biplane_edge::kernel_gate::GateSettings;
 use biplane_gateway::Listen;
 use biplane_kernel::controller::Raise;
-use biplane_kernel::domain::{Address, DeviceName, GatewayName, HostName, MemberName, NotifyName};
+use biplane_kernel::domain::{
+    Address, DeviceName, GatewayName, HostName, MemberName, NotifyName, RequestFields,
+};
 
 use super::console::read_console;
 use super::fault::Faults;
@@ -116,6 +118,8 @@ pub struct LocalNotify {
     pub ca: Option<PathBuf>,
     /// The program and its arguments.
     pub program: Vec<String>,
+    /// Further headers and the login for a webhook.
+    pub fields: RequestFields,
 }
 
 /// The settings in `gateway.toml`.
@@ -257,8 +261,9 @@ fn read_notify(file: &Path, top: &Section<'_>) -> BTreeMap<NotifyName, LocalNoti
         let token = path_or_none(file, &section, "token");
         let ca = path_or_none(file, &section, "ca");
         let program = read_program(&section, "/usr/local/bin/page");
+        let fields = super::cluster::read_of_receiver(file, &section);
         section.finish();
-        all.insert(name.value, LocalNotify { secret, token, ca, program });
+        all.insert(name.value, LocalNotify { secret, token, ca, program, fields });
     }
     all
 }

@@ -20,6 +20,7 @@ mod kernel_gate;
 mod lifecycle;
 pub mod limits;
 mod listen;
+mod member_lines;
 mod place;
 mod pull;
 mod reader;
@@ -42,6 +43,7 @@ pub use files::{
     parse_node, parse_observer,
 };
 pub use lifecycle::BackupSettings;
+pub use member_lines::with_members_of;
 pub use place::line_of;
 pub use pull::PullSettings;
 pub use secondaries::SecondarySettings;

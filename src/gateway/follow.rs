@@ -137,6 +137,7 @@ mod tests {
             share: 0,
             counted: false,
             proxy_protocol: None,
+            former_groups: Vec::new(),
         };
         RouteTable {
             revision: 1,
@@ -198,6 +199,7 @@ mod tests {
                 share: 0,
                 counted: false,
                 proxy_protocol: None,
+                former_groups: Vec::new(),
             };
             (ServiceName::new(&format!("r{number}")).expect("a good name"), entry)
         };

@@ -158,6 +158,7 @@ mod tests {
             share: 0,
             counted: false,
             proxy_protocol: None,
+            former_groups: Vec::new(),
         };
         let route = |name: &&str| (ServiceName::new(name).expect("a good name"), entry(name));
         RouteTable {

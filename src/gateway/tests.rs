@@ -160,6 +160,7 @@ impl World {
             share: 0,
             counted: false,
             proxy_protocol: None,
+            former_groups: Vec::new(),
         };
         change(&mut entry);
         let counting = RouteEntry {
@@ -169,6 +170,7 @@ impl World {
             share: 0,
             counted: false,
             proxy_protocol: None,
+            former_groups: Vec::new(),
             ..entry.clone()
         };
         let routes = [("web", entry), ("tables", counting)]

@@ -76,6 +76,7 @@ fn shop(home: PlaneName) -> Group {
         drill: None,
         abort: None,
         two_persons: false,
+        renamed_from: None,
         shared: Vec::new(),
     }
 }

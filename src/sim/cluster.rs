@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use others::{EXTRA, OTHERS, SHORTER_LEASES, WITH_EXTRA, WITH_EXTRA_SHARED, another};
+pub(crate) use others::{SPARE, WITH_SPARE};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -348,6 +349,7 @@ fn group_settings(shape: &Shape, services: Vec<ServiceName>) -> Group {
             check: None,
         }),
         two_persons: shape.arranged.two_persons,
+        renamed_from: None,
         shared: shape.arranged.shared.then(|| service_name("log")).into_iter().collect(),
     }
 }

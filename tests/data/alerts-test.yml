@@ -460,6 +460,42 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneOldController",alertstate="firing"})
         eval_time: 7m
         exp_samples: [{ labels: '{alertname="BiplaneOldController",severity="page"}', value: 1 }]
+  - name: BiplaneDuplicate
+    interval: 15s
+    input_series:
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="duplicate"}', values: '0x20 1x300' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x400' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneDuplicate",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneDuplicate",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="BiplaneDuplicate",severity="page"}', value: 1 }]
+  - name: BiplaneStorage
+    interval: 15s
+    input_series:
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="storage"}', values: '0x20 1x300' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x400' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneStorage",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneStorage",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="BiplaneStorage",severity="page"}', value: 1 }]
+  - name: BiplaneOutdatedFile
+    interval: 15s
+    input_series:
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="outdated-file"}', values: '0x20 1x300' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x400' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneOutdatedFile",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneOutdatedFile",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="BiplaneOutdatedFile",severity="ticket"}', value: 1 }]
   - name: BiplaneUpgrade
     interval: 15s
     input_series:
@@ -531,6 +567,16 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneCertificateEnds",alertstate="firing"})
         eval_time: 11m
         exp_samples: [{ labels: '{alertname="BiplaneCertificateEnds",severity="page"}', value: 1 }]
+  - name: BiplaneCertificateEnds is silent for a fresh short-lived certificate
+    interval: 15s
+    input_series:
+      - { series: 'biplane_certificate_days{job="biplane",instance="a",member="b"}', values: '3x60' }
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="certificate"}', values: '0x60' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x60' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneCertificateEnds",alertstate="firing"})
+        eval_time: 11m
+        exp_samples: []
   - name: BiplaneClockDiffers
     interval: 15s
     input_series:

@@ -46,12 +46,13 @@ const SEEDS: u64 = 5_000;
 /// Four out of five faults must be detected within this many seeds.
 const SOON: u64 = 200;
 /// Faults whose trigger is too rare in random runs, each with a scenario that sets it up.
-const BY_SCENARIO: [(Mutant, &str); 7] = [
+const BY_SCENARIO: [(Mutant, &str); 8] = [
     (Mutant::M25FencesForgotten, "exclusive-old-controllers-return-from-copies"),
     (Mutant::M89RemovedLeaderStays, "replace-the-leader-that-cannot-hand-over"),
     (Mutant::M90ChangeBelowSnapshot, "replace-and-a-snapshot-overtakes-the-change"),
     (Mutant::M91UnknownNotHeard, "replace-while-one-misses-all"),
     (Mutant::M99NewcomerHasWaited, "exclusive-replace-in-mid-fence"),
+    (Mutant::M106ReturnsToHome, "group-is-renamed-removed-and-restored"),
     (Mutant::M110OwnClockBelieved, "one-wall-clock-jumps"),
     (Mutant::M111TimeNeverRewound, "all-wall-clocks-jump-and-return"),
 ];

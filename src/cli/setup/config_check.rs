@@ -13,7 +13,8 @@ use crate::exit::{Exit, Failure};
 use crate::output::render::printable;
 use crate::serve::driver;
 use crate::setup::check_files;
-use crate::setup::programs;
+use crate::setup::programs::{self, Source};
+use crate::setup::start_check;
 use crate::setup::tls_files;
 use crate::{Context, print};
 
@@ -38,7 +39,8 @@ struct FaultReport {
     write: String,
 }
 
-pub(crate) fn run(files: &[PathBuf], context: &Context) -> Result<Exit, Failure> {
+/// Checks the files. With `strict`, a warning fails the check too.
+pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<Exit, Failure> {
     let mut reports = Vec::new();
     let mut words = String::new();
     for file in files {
@@ -53,7 +55,8 @@ pub(crate) fn run(files: &[PathBuf], context: &Context) -> Result<Exit, Failure>
     } else {
         print(&words);
     }
-    Ok(if reports.iter().all(|report| report.ok) { Exit::Done } else { Exit::Failed })
+    let passes = |report: &FileReport| report.ok && (!strict || report.warnings.is_empty());
+    Ok(if reports.iter().all(passes) { Exit::Done } else { Exit::Failed })
 }
 
 /// Returns the faults of a file as text, or `None` if it is valid.
@@ -138,13 +141,20 @@ fn kind_of(file: &Path, text: &str) -> &'static str {
 
 /// Parses a file according to its kind, and returns its warnings or errors.
 fn warnings_of(file: &Path, name: &str, text: &str) -> Result<Vec<String>, Faults> {
+    let source = &Source { file, text };
     match kind_of(file, text) {
-        "node" => parse_node(file, text).map(|node| programs::of_node(file, text, &node)),
-        "observer" => parse_observer(file, text).map(|_| Vec::new()),
-        "gateway" => parse_gateway(file, text).map(|gateway| programs::of_gateway(file, &gateway)),
-        "agent" => parse_agent(file, text).map(|agent| programs::of_agent(file, text, &agent)),
-        "driver" => parse_driver(file, text).map(|driver| driver::warnings(&driver)),
-        "client" => parse_client(file, text).map(|_| Vec::new()),
+        "node" => parse_node(file, text).map(|node| {
+            [start_check::of_node(source, &node), programs::of_node(file, text, &node)].concat()
+        }),
+        "observer" => parse_observer(file, text).map(|it| start_check::of_observer(source, &it)),
+        "gateway" => parse_gateway(file, text).map(|it| start_check::of_gateway(source, &it)),
+        "agent" => parse_agent(file, text).map(|agent| {
+            [start_check::of_agent(source, &agent), programs::of_agent(file, text, &agent)].concat()
+        }),
+        "driver" => parse_driver(file, text).map(|driver| {
+            [start_check::of_driver(source, &driver), driver::warnings(&driver)].concat()
+        }),
+        "client" => parse_client(file, text).map(|it| start_check::of_client(source, &it)),
         _ => {
             let checked = parse_cluster(name, text)?;
             if let Some(idle) = checked.idle {

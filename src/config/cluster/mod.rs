@@ -27,6 +27,7 @@ use std::borrow::Borrow;
 use std::net::SocketAddr;
 
 use self::addresses::{AddressOwner, Defaults};
+pub(super) use self::requests::read_of_receiver;
 pub(super) use self::zones::{domain_name, name_inside};
 use std::collections::{BTreeMap, BTreeSet};
 

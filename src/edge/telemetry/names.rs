@@ -209,7 +209,7 @@ metrics_table! {
     TERM = "biplane_term", Gauge, "terms", "",
         "Raft term.";
     VERDICT = "biplane_verdict", Gauge, "verdict", "service, plane",
-        "Health confirmed by the quorum: 0 no-data, 1 down, 2 partial, 3 degraded, 4 up.";
+        "Health confirmed by the quorum: 0 no-data, 1 down, 2 partial, 3 degraded, 4 up. The service `(others)` is the worst one of the groups after the first 500.";
     WATCHERS = "biplane_watchers", Gauge, "watchers", "",
         "Watchers of the route table that this node serves.";
 }

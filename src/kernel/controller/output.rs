@@ -282,6 +282,13 @@ pub struct ConfigPlan {
     pub changes: Vec<Change>,
     /// The total number of changes. If there are very many, it exceeds the number listed.
     pub all: usize,
+    /// Everything that would be removed or lost, one sentence each. Absent only in the answer of an
+    /// older controller.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removals: Option<Vec<String>>,
+    /// Other consequences, such as the plane on which a returning group resumes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
     /// Whether exactly this text is already in force, so that applying it changes nothing.
     #[serde(default)]
     pub in_force: bool,

@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
+use super::set_back::SetBack;
+
 /// Number of hourly load peaks that are retained: 28 days.
 const HOURS_KEPT: usize = 672;
 /// Number of hour-to-hour changes in load that are needed before their percentile is trusted.
@@ -54,14 +56,15 @@ pub struct CapacityTracker {
     /// The hour of the last peak.
     hour: u64,
     served: [Option<Served>; 2],
+    #[serde(default)]
+    set_back: SetBack,
 }
 
 impl CapacityTracker {
     /// Records the rate of the whole group, summed over both planes. A rate from an earlier hour
     /// counts towards the latest hour.
     pub fn observe(&mut self, second: u64, rate: u64) {
-        // After the time was set back, hours would otherwise not pass until it has caught up.
-        if second / HOUR + 1 < self.hour {
+        if self.set_back.has_lasted(second / HOUR + 1 < self.hour, second) {
             self.hour = second / HOUR;
         }
         let hour = (second / HOUR).max(self.hour);

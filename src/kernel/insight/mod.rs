@@ -15,6 +15,7 @@ mod level;
 mod load;
 mod range;
 mod sample;
+mod set_back;
 mod usual;
 mod window;
 

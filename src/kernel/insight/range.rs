@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::set_back::SetBack;
+
 /// Number of days whose minimum and maximum are retained.
 const DAYS_KEPT: u64 = 28;
 /// Number of days with values that are needed before a value can be unusual.
@@ -68,14 +70,15 @@ pub struct Range {
     days: Vec<Day>,
     /// Number of usual values that are still needed to end the current episode.
     unquiet: u8,
+    #[serde(default)]
+    set_back: SetBack,
 }
 
 impl Range {
     /// Records `value`, and returns the details if it is unusual. Days are counted from the first
     /// value. A value from an earlier day counts towards the latest day.
     pub fn observe(&mut self, second: u64, value: i64) -> Option<Unusual> {
-        // After the time was set back, days would otherwise not pass until it has caught up.
-        if second.saturating_add(DAY) < self.today {
+        if self.set_back.has_lasted(second.saturating_add(DAY) < self.today, second) {
             self.today = second;
         }
         let mut passed = second.saturating_sub(self.today) / DAY;

@@ -80,3 +80,13 @@ pub(super) const DENIALS_SINCE: u32 = 11;
 /// First ruleset in which records hold evidence that users reach a plane, and that has the alarms
 /// for readiness.
 pub const EVIDENCE_SINCE: u32 = 12;
+
+/// First ruleset in which a removed group is remembered until it returns, and a group can be
+/// renamed.
+pub const SAFE_CHANGES_SINCE: u32 = 12;
+
+/// First ruleset in which the cluster's wall time follows a majority of the controllers' clocks.
+pub const MAJORITY_TIME_SINCE: u32 = 12;
+
+/// First ruleset with alarms about drivers, secrets, and a controller's own identity and storage.
+pub const OPERATIONS_SINCE: u32 = 12;

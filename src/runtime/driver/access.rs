@@ -6,7 +6,7 @@ use std::sync::Arc;
 use biplane_config::DriverSettings;
 use biplane_edge::actuate::TargetSettings;
 use biplane_edge::api::PartyKind;
-use biplane_edge::api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog};
+use biplane_edge::api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog, SharedConnections};
 use biplane_edge::identity::{Trust, trusting_client_tls};
 
 use crate::holder_client::credential;
@@ -43,9 +43,10 @@ pub(super) fn clients(
     known: &KnownControllers,
 ) -> Result<Vec<Arc<ApiClient>>, String> {
     let newest = NewestLog::default();
+    let connections = SharedConnections::default();
     let of = |target: &TargetSettings| {
         let client = client(settings)?.acting_as(PartyKind::Gateway, target.gateway.as_str());
-        Ok(Arc::new(client.sharing(&newest).learning(known)))
+        Ok(Arc::new(client.sharing(&newest).learning(known).through(&connections)))
     };
     settings.targets.iter().map(of).collect()
 }

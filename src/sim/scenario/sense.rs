@@ -174,7 +174,7 @@ fn request_subject_exists(
         ClientOperation::Remove(which) => {
             (params.shape.exclusive.is_some() && *which < AGENTS, NO_AGENTS)
         }
-        ClientOperation::Configure(which) => (*which < OTHERS, "configurations are 0 to 7"),
+        ClientOperation::Configure(which) => (*which < OTHERS, "configurations are 0 to 8"),
         _ => (true, ""),
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
 
 use crate::action::ProcessSelector;
-use crate::cluster::{EXTRA, OBSERVERS, PLANES};
+use crate::cluster::{EXTRA, OBSERVERS, PLANES, SPARE};
 use crate::queue::{MS, Micros, SECOND};
 
 /// The names of the services by index: those of `shop`, then that of `mail`.
@@ -86,9 +86,10 @@ pub(super) fn plane_name(name: &str) -> Result<PlaneName, String> {
 }
 
 pub(super) fn group(name: &str) -> Result<GroupName, String> {
-    if !matches!(name, "shop" | "mail" | EXTRA) {
+    if !matches!(name, "shop" | "mail" | EXTRA | SPARE) {
         return Err(format!(
-            "`{name}` is not a group: shop, mail with `cluster groups 2`, or {EXTRA} after `configure 3`"
+            "`{name}` is not a group: shop, mail with `cluster groups 2`, {EXTRA} after `configure 3`, or {SPARE} after \
+             `configure 8`"
         ));
     }
     GroupName::new(name).map_err(|error| error.to_string())

@@ -120,6 +120,14 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
         world.wait_until_healthy(EAST);
     }
 
+    // A file with the first controllers can still be applied, and gets the present ones.
+    std::fs::write(world.file("git.toml"), first_file.replace("ttl = 1", "ttl = 2")).unwrap();
+    let said = taken(&world, &["config", "apply", &path(&world, "git.toml")]);
+    assert!(said.contains("[members] stays as in the active configuration"), "{said}");
+    taken(&world, &["config", "apply", "--kept", "1"]);
+    let active = taken(&world, &["config", "show"]);
+    assert!(active.contains("id = 104") && active.contains("ttl = 1\n"), "{active}");
+
     // Start the old disk of `c` alongside its successor, with its original cluster file.
     let text = read(&world, "old/node.toml").replace("../cluster.toml", "cluster.toml");
     let listens =

@@ -7,4 +7,5 @@ mod follow;
 mod gateway;
 mod names;
 mod notices;
+mod secondaries;
 mod zone;

@@ -16,6 +16,7 @@ mod newest;
 mod reload;
 mod round;
 mod settle;
+mod shared;
 mod sse;
 mod stream;
 mod watch;
@@ -25,7 +26,7 @@ mod tests;
 
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -43,6 +44,7 @@ pub use events::{EventUpdate, EventWatch};
 pub use gate::Gate;
 pub use known::KnownControllers;
 pub use newest::NewestLog;
+pub use shared::SharedConnections;
 pub use watch::{Watch, WatchEvent};
 
 use answer::{Attempt, AttemptFault, read_all, read_json};
@@ -113,8 +115,9 @@ pub struct ApiClient {
     times: ClientTimes,
     /// The index of the controller to try first, usually the one that responded last.
     preferred: AtomicUsize,
-    /// Idle connections for later requests, oldest first.
-    idle: Mutex<Vec<(Address, Connection)>>,
+    idle: shared::Idle,
+    /// Set if other clients use the same connections.
+    shared: Option<SharedConnections>,
     /// Signals when the client gets other authorities or another token.
     adopted: Current<()>,
     /// The highest log index seen, which identifies controllers from before a restore.
@@ -178,7 +181,8 @@ impl ApiClient {
             names: Names::of_system(),
             times: ClientTimes::default(),
             preferred: AtomicUsize::new(0),
-            idle: Mutex::default(),
+            idle: shared::Idle::default(),
+            shared: None,
             adopted: Current::new(()),
             newest: NewestLog::default(),
             comparison: None,
@@ -194,7 +198,10 @@ impl ApiClient {
         let access = Access { controllers, ..Access::clone(&self.access.load()) };
         let names = self.names.clone();
         let comparison = self.comparison.clone();
-        let alone = Self::with_access(access).with_times(self.times).sharing(&self.newest);
+        let mut alone = Self::with_access(access).with_times(self.times).sharing(&self.newest);
+        if let Some(connections) = &self.shared {
+            alone = alone.through(connections);
+        }
         Self { names, comparison, known: self.known.clone(), pinned: true, ..alone }
     }
 
@@ -377,6 +384,8 @@ impl ApiClient {
         controller: &Address,
         order: &PreparedRequest,
     ) -> Attempt<ApiResponse<Bytes>> {
+        let unsent = |why| AttemptFault::Failed(SendFault::NotSent(why));
+        let _permit = self.permit(controller).await.map_err(unsent)?;
         // The server may be closing an idle connection, so use one only for a repeatable request,
         // and retry on a new connection if it breaks. A controller that timed out is not tried
         // twice.
@@ -482,7 +491,8 @@ impl ApiClient {
 
     fn keep_idle(&self, controller: Address, connection: Connection) {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        if idle.len() >= IDLE_MAX {
+        let most = if self.shared.is_some() { shared::SHARED_IDLE_MAX } else { IDLE_MAX };
+        if idle.len() >= most {
             idle.remove(0);
         }
         idle.push((controller, connection));

@@ -354,6 +354,7 @@ pub(super) fn table(revision: u64, routes: &[(&str, &str, u64)]) -> RouteTable {
             share: 0,
             counted: false,
             proxy_protocol: None,
+            former_groups: Vec::new(),
         };
         (ServiceName::new(name).unwrap(), entry)
     };
@@ -477,6 +478,7 @@ pub(in super::super) fn settings(
         hash_token: str::to_owned,
         check_certificate: Arc::new(|_| None),
         read_config: Arc::new(read_config),
+        with_members_of: |_, _| None,
         limits,
     }
 }

@@ -153,6 +153,7 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             share: 0,
             counted: false,
             proxy_protocol: None,
+            former_groups: Vec::new(),
         };
         let set = serde_json::to_string(&[(name.clone(), set)]).unwrap().len();
         let told = serde_json::to_string(&[(name, told)]).unwrap().len();

@@ -33,6 +33,9 @@ pub(crate) struct Alarming {
     more: BTreeMap<AlarmKind, usize>,
     /// When each member last reported failed logins.
     logins: BTreeMap<MemberId, Moment>,
+    /// The number of failed logins at each member since their last long pause.
+    #[serde(default)]
+    login_counts: BTreeMap<MemberId, u64>,
 }
 
 impl Alarming {
@@ -53,15 +56,21 @@ impl Alarming {
         due
     }
 
-    pub(crate) fn on_logins(&mut self, cx: &Context, member: MemberId) {
+    pub(crate) fn on_logins(&mut self, cx: &Context, member: MemberId, count: u64) {
+        let total = self.recent_failed_logins(cx, member).saturating_add(count);
+        self.login_counts.insert(member, total);
         self.logins.insert(member, cx.now);
     }
 
-    /// Returns whether `member` has recently reported failed logins.
+    /// Returns whether logins keep failing at `member`. A mistyped token fails too rarely for that.
     pub(crate) fn logins_fail_at(&self, cx: &Context, member: MemberId) -> bool {
-        self.logins
-            .get(&member)
-            .is_some_and(|at| cx.now.since(*at) < limits::FAILED_LOGIN_ALARM_LIFE)
+        self.recent_failed_logins(cx, member) >= limits::FAILED_LOGINS_FOR_ALARM
+    }
+
+    fn recent_failed_logins(&self, cx: &Context, member: MemberId) -> u64 {
+        let last = self.logins.get(&member);
+        let recent = last.is_some_and(|at| cx.now.since(*at) < limits::FAILED_LOGIN_ALARM_LIFE);
+        self.login_counts.get(&member).copied().filter(|_| recent).unwrap_or_default()
     }
 
     /// Returns the conditions to raise or update, and the number of each kind that exceeds the
@@ -244,6 +253,22 @@ mod tests {
             assert_eq!(alarming.newly_raised(&f.cx, &seen).0.len(), raised);
             f.pass(limits::ALARM_RAISE_DELAY);
         }
+    }
+
+    #[test]
+    fn logins_raise_alarm_only_while_they_keep_failing() {
+        let mut f = Fixture::new(shared());
+        let mut alarming = Alarming::default();
+        let member = MemberId(2);
+        for count in 1..=limits::FAILED_LOGINS_FOR_ALARM {
+            assert!(!alarming.logins_fail_at(&f.cx, member), "before failure {count}");
+            f.pass(limits::FAILED_LOGIN_ALARM_LIFE / 2);
+            alarming.on_logins(&f.cx, member, 1);
+        }
+        assert!(alarming.logins_fail_at(&f.cx, member));
+        f.pass(limits::FAILED_LOGIN_ALARM_LIFE);
+        alarming.on_logins(&f.cx, member, 1);
+        assert!(!alarming.logins_fail_at(&f.cx, member), "the count begins anew after a pause");
     }
 
     #[test]

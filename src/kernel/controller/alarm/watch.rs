@@ -10,13 +10,17 @@ use crate::controller::compare::advice;
 use crate::controller::drill::report::{left_away, overdue_drills};
 use crate::controller::gateway::newer::conditions_of_newer;
 use crate::controller::gateway::silent::conditions_of_silent;
+use crate::controller::gateway::twins::conditions_of_twins;
 use crate::controller::lease::devices::Devices;
 use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::lags::Lags;
+use crate::controller::member::expiries::Expiries;
 use crate::controller::member::health::card_warnings;
+use crate::controller::member::identity::conditions_of_identity;
 use crate::controller::member::reach::Reach;
 use crate::controller::member::replacing::PeerStatus;
 use crate::controller::paths::alarms::PathAlarms;
+use crate::controller::paths::not_following::conditions_of_not_following;
 use crate::controller::question::ask::Questions;
 use crate::controller::question::standby::{Standby, standby_down_reason};
 use crate::controller::request::logins::conditions_of_tokens;
@@ -195,6 +199,9 @@ impl AlarmSources<'_> {
         let Some(config) = self.cx.ledger.config() else { return };
         let cards = self.soft.cards.shown(self.cx);
         let wall = self.cx.wall_now();
+        let reports = self.soft.paths.reports();
+        let expiries = Expiries { config, reports, me: self.cx.me, now: self.cx.now, wall };
+        expiries.conditions(self.cx.ledger.ruleset(), all);
         for (id, known, site) in config.all_observers() {
             let id = &id;
             let name = known.as_str();
@@ -228,7 +235,7 @@ impl AlarmSources<'_> {
             if let Some(text) = shown.clock {
                 all.add(AlarmKind::Clock, name, text);
             }
-            if let Some(text) = shown.certificate {
+            if let Some(text) = expiries.of_member(*id, known, shown.certificate) {
                 all.add(AlarmKind::Certificate, name, text);
             }
             if self.alarming.logins_fail_at(self.cx, *id) {
@@ -244,6 +251,7 @@ impl AlarmSources<'_> {
         if u128::from(lasted) >= limits::REPLACEMENT_OVERDUE.as_millis() {
             let cards = self.soft.cards.shown(self.cx);
             let why = PeerStatus::by(self.cx, &self.soft.peers, &cards)
+                .with_reports(self.soft.paths.reports())
                 .waits_for(&self.cx.ledger, change);
             let name = &change.new.name;
             all.add(
@@ -255,8 +263,12 @@ impl AlarmSources<'_> {
     }
 
     fn conditions_of_others(&self, all: &mut Conditions) {
+        conditions_of_identity(self.cx, self.soft.paths.reports(), all);
+        conditions_of_twins(self.cx, &self.soft.gateways, all);
         conditions_of_silent(self.cx, &self.soft.gateways, all);
         conditions_of_newer(&self.cx.ledger, &self.soft.gateways, all);
+        // This comes before the epochs, because its text gives the cause.
+        conditions_of_not_following(self.cx, self.soft.paths.reports(), &self.soft.gateways, all);
         for (name, heard) in self.soft.gateways.heard() {
             if let Some(text) = gateway_behind_reason(self.cx, name, heard) {
                 all.add(AlarmKind::GatewayBehind, name.as_str(), text);

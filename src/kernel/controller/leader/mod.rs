@@ -256,7 +256,8 @@ impl Leader {
             return;
         }
         let cards = soft.cards.shown(cx);
-        match self.replacing.due(cx, &PeerStatus::by(cx, &soft.peers, &cards)) {
+        let heard = PeerStatus::by(cx, &soft.peers, &cards).with_reports(soft.paths.reports());
+        match self.replacing.due(cx, &heard) {
             Some(ReplacementAction::Step(plan, step, members)) => {
                 let command = Command::Members(MemberCommand::Step { plan, step });
                 self.office.propose_change(cx, consensus, command, &members);

@@ -112,12 +112,17 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
             "apply again when it has ended: `biplane explain last` shows its progress"
         }
         RefusalReason::WouldMove { .. } => {
-            "a configuration change does not move users: give a new group the plane as its `home`, or switch first"
+            "a configuration change does not move users: write `renamed_from` for a renamed group, give a new group \
+             the plane as its `home`, or switch first"
         }
         RefusalReason::StillFenced(_) => {
-            "apply again when `biplane events` says that the group no longer runs anywhere, or choose another name"
+            "apply again when `biplane events` says that the group no longer runs anywhere"
         }
-        RefusalReason::KindHeld(..) => {
+        RefusalReason::RenameExclusive(_) => {
+            "apply a file without the group, rename it in each agent.toml, then add it under its new name with \
+             `renamed_from`: it resumes its plane. Its service is stopped in between"
+        }
+        RefusalReason::KindHeld(..) | RefusalReason::RenameHeld(..) => {
             "apply again when that is over: `biplane explain GROUP` shows it"
         }
         RefusalReason::NeedsRuleset(_) => {

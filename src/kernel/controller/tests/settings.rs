@@ -124,6 +124,7 @@ fn shop(mode: Mode, web: ServiceName) -> Group {
         drill: None,
         abort: None,
         two_persons: false,
+        renamed_from: None,
         shared: Vec::new(),
     }
 }

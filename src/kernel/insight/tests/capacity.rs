@@ -23,8 +23,8 @@ fn capacity_is_enough_once_the_plane_has_served_the_forecast() {
 fn hours_keep_passing_after_time_was_set_back() {
     let mut room = CapacityTracker::default();
     room.observe(10_000 * HOUR, 9_000);
-    (0..3).for_each(|hour| room.observe(hour * HOUR, 100));
-    assert_eq!(room.bound(2 * HOUR), Some(150));
+    (0..4).for_each(|hour| room.observe(hour * HOUR, 100));
+    assert_eq!(room.bound(3 * HOUR), Some(150));
 }
 
 #[test]

@@ -27,7 +27,7 @@ fn unusual_needs_two_days_and_a_fifteen_percent_margin() {
 fn days_keep_passing_after_time_was_set_back() {
     let mut range = Range::default();
     range.observe(400 * DAY, 100);
-    (0..3).for_each(|day| _ = range.observe(day * DAY, 100));
+    (0..4).for_each(|day| _ = range.observe(day * DAY, 100));
     assert!(range.usual().is_some());
 }
 

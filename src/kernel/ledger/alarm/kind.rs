@@ -80,6 +80,12 @@ named! {
         PathBroken = "path-broken",
         /// The controllers and observers of a site are unreachable, and its plane is down.
         SiteLost = "site-lost",
+        /// Two processes run as one controller or observer, or report as one gateway or driver.
+        Duplicate = "duplicate",
+        /// The store of a running controller was deleted, replaced or made inaccessible.
+        Storage = "storage",
+        /// The file of a gateway, driver or agent has addresses that controllers have left.
+        OutdatedFile = "outdated-file",
         /// One kind has more alarms than the limit allows to list.
         More = "more",
     }
@@ -92,6 +98,7 @@ impl AlarmKind {
         !matches!(
             self,
             Self::Unstable
+                | Self::OutdatedFile
                 | Self::Clock
                 | Self::Certificate
                 | Self::Logins
@@ -114,6 +121,8 @@ impl AlarmKind {
         matches!(
             self,
             Self::More
+                | Self::Storage
+                | Self::OutdatedFile
                 | Self::Check
                 | Self::DnsBehind
                 | Self::Backup
@@ -129,6 +138,7 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Comparison => INSIGHT_SINCE,
+            Self::Duplicate | Self::Storage | Self::OutdatedFile => crate::ledger::OPERATIONS_SINCE,
             Self::NotReady | Self::PathBroken | Self::SiteLost => EVIDENCE_SINCE,
             Self::Ask
             | Self::Held

@@ -24,6 +24,7 @@ pub(super) fn settings(services: &[&str]) -> Group {
         drill: None,
         abort: None,
         two_persons: false,
+        renamed_from: None,
         shared: Vec::new(),
     }
 }
