@@ -54,7 +54,7 @@ pub(super) struct Relay<'a> {
     /// How the sender ended. It takes effect after the pending bytes are written.
     end: Option<Result<(), Stopped>>,
     finished: bool,
-    /// Whether the receiver's write side has been shut down.
+    /// Whether the end was passed on to the receiver, by shutting down writing to it.
     end_forwarded: bool,
     /// The number of small reads left before splicing stops. 0 while copying.
     splicing: u8,

@@ -2,9 +2,9 @@
 //! M41|M42|M43]`.
 //!
 //! It explores every order of events breadth-first, within bounds. Holders renew, stop, acknowledge
-//! fences and restart. Members append, commit and apply entries, run read rounds, and take over
-//! leadership. Time passes on clocks with two different rates. Any message may arrive at any time,
-//! twice, or never.
+//! fences and restart. Members append, commit and apply entries, run read rounds (linearizable
+//! reads), and take over leadership. Time passes on clocks with two different rates. Any message
+//! may arrive at any time, twice, or never.
 //!
 //! **Real kernel code** runs for the ledger (`Ledger::apply`: the switchover state machine, the
 //! checks of fences and proofs, the epochs), the response to a renewal (`lease::answer`), the

@@ -45,7 +45,7 @@ impl Leases {
     }
 
     /// Activates a plane if the leader's own state and fence times prove that the fence is
-    /// complete. Every member then ratifies the entry.
+    /// complete. The ledger may still refuse the entry when it is applied.
     pub(crate) fn open(&self, state: &mut State, how: fn(u8, Proof) -> ModelEntry) -> Option<()> {
         let leader = usize::from(state.leader);
         let page = self.page(state, leader);

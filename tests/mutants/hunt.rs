@@ -1,7 +1,7 @@
 //! Searches for the first seed that detects a planted fault.
 //!
-//! A run is a function of its seed. If the correct code never checks whether a fault is planted,
-//! the run with that fault would be identical, so it is skipped.
+//! A run is a function of its seed. If a seed's run of the correct code never reaches the place of
+//! a fault, the run with that fault would be identical, so it is skipped.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,5 +1,5 @@
-//! Plants each mutant in turn, and runs seeds until the simulator detects it. The output is the
-//! table in `docs/mutants.md`.
+//! Plants each mutant (a deliberate fault in the kernel) in turn, and runs seeds until the
+//! simulator detects it. The output is the table in `docs/mutants.md`.
 //!
 //! `mutants [SEEDS] [--only M1,M11] [--jobs J]` tries seeds 1 to SEEDS, and stops at the first
 //! detection. The unmodified kernel runs the same seeds. The program fails if a mutant survives, if

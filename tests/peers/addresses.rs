@@ -28,7 +28,7 @@ pub(crate) fn held_by(plane: u8) -> Result<(), String> {
     Err(format!("plane {plane} does not have the address"))
 }
 
-/// Adds or removes the floating address on the host where the commands from `host` run. After
+/// Adds or removes a host's floating address. `host` builds a command that runs on that host. After
 /// adding it, sends gratuitous ARP.
 pub(crate) fn hold(host: impl Fn(&str) -> Command, holds: bool) {
     let (address, verb) = (format!("{FLOATING_ADDRESS}/32"), if holds { "add" } else { "del" });

@@ -19,6 +19,8 @@ use super::round::{DATA, LIMIT};
 
 const HOSTS: [Host; 3] = [Host::Node(0), Host::Node(1), Host::Node(2)];
 
+/// The end of the cluster file: the settings of the health check, and the group.
+///
 /// The check has the same interval and timeout as the etcd agents (`lease_agent.rs`), but runs over
 /// the network, where a single failure is not conclusive. The members use their default timers, and
 /// the lease is as short as those allow.

@@ -84,7 +84,8 @@ pub fn another(first: &Cluster, which: u64) -> Cluster {
     other
 }
 
-/// Renames the additional group, and its DNS name too, which resolvers derive from the group's.
+/// Renames the additional group. Its DNS name changes too, because the simulated resolvers derive
+/// the name that they query from the group's name.
 fn rename_extra(cluster: &mut Cluster) {
     let Some(mut settings) = cluster.groups.remove(EXTRA) else { return };
     settings.renamed_from = Some(group(EXTRA));

@@ -33,7 +33,7 @@ impl Oracle for Calendar {
     }
 
     fn committed(&mut self, _book: &Book, entry: &Committed) -> Finding {
-        // After the time was set back, later times are due once more.
+        // After the cluster time was set back, drills scheduled for later times may start again.
         for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
             if let Command::RewindTime { to } = command {
                 self.rewound_at = entry.index;

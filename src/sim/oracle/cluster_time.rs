@@ -14,7 +14,7 @@ use crate::queue::{MS, Micros, SECOND};
 const TOLERANCE: Micros = 5 * SECOND;
 /// Time without faults after which every controller has heard all clocks.
 const CLOCKS_HEARD: Micros = 12 * SECOND;
-/// The lead that the log may keep, because it is not worth a rewind.
+/// How far the log's wall time may stay ahead of the clocks without being set back.
 const SMALL_LEAD: Micros = 30 * SECOND;
 /// Time after the last jump within which the log must have been set back.
 const RECOVERY: Micros = 40 * SECOND;
@@ -55,7 +55,7 @@ impl Book {
     }
 
     /// Returns whether the cluster must have the true time: at most one clock has ever jumped, and
-    /// only after the log had a time.
+    /// only after the first entry with a wall time was written.
     fn has_true_time(&self) -> bool {
         let Some((first, _)) = self.wall_clocks.jumps else { return true };
         let dated = self.chain.iter().find(|entry| entry.envelope.is_some());

@@ -28,7 +28,7 @@ pub(super) struct FreezeTracker {
     /// The state after the last command.
     pub(super) now: FreezesAndDrains,
     frozen: BTreeMap<GroupName, Frozen>,
-    /// The freezes of removed groups, by the first name of the group.
+    /// The freezes of removed groups, by the name that the group had before any rename.
     shelved: BTreeMap<GroupName, Frozen>,
     ruleset: u32,
     /// When each drain ends, or `None` if an operator must end it.
@@ -92,7 +92,8 @@ impl FreezeTracker {
         }
     }
 
-    /// Keeps the freezes of the groups that `new` lacks, for their return under any of their names.
+    /// Sets aside the freezes of the groups that `new` lacks, and restores those of the groups that
+    /// it renames or brings back.
     fn hand_over(&mut self, book: &Book, new: &Cluster) {
         for (group, frozen) in self.frozen.iter().filter(|it| !new.groups.contains_key(it.0)) {
             self.shelved.insert(book.settings.first_name(group).clone(), frozen.clone());

@@ -15,7 +15,7 @@ use crate::queue::Micros;
 /// Something that users follow.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Followed {
-    /// A group, under the first of its names.
+    /// A group, by the name that it had before any rename.
     Group(GroupName),
     Name(String),
     Route(String),
@@ -24,7 +24,7 @@ enum Followed {
 /// The last published route of something that users follow.
 #[derive(Debug)]
 struct Sighting {
-    /// The group, under the first of its names.
+    /// The group, by the name that it had before any rename.
     group: GroupName,
     plane: PlaneName,
     epoch: Epoch,
@@ -34,7 +34,7 @@ struct Sighting {
 
 #[derive(Debug, Default)]
 pub(super) struct Unmoved {
-    /// Entries stay when a configuration removes their subject.
+    /// An entry stays when its group, name or route is removed, so that a return is checked too.
     seen: BTreeMap<Followed, Sighting>,
     newest: u64,
 }

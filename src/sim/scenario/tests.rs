@@ -206,7 +206,7 @@ fn expectations_and_triggers_round_trip_through_text() {
     }
 }
 
-/// The scenarios whose story is stored in `simulations/traces/`, so that a change of behaviour
+/// The scenarios whose trace is stored in `simulations/traces/`, so that a change of behaviour
 /// shows in the diff and is explained in its commit.
 const TRACED: [&str; 12] = [
     "plane-dies",

@@ -183,7 +183,7 @@ impl Plan {
     }
 
     /// Fails a plane, and changes the configuration during the confirmation round, the decision or
-    /// the switchover.
+    /// the switchover. Sometimes also adds a group, and renames, removes and restores it.
     pub(super) fn strike_settings(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) {
         self.strike_planes(rng, Fault::Plane, at, end, ProcessSelector::Leader);
         let ask = |rng: &mut Rng, nodes| {

@@ -39,7 +39,8 @@ impl Plan {
         }
     }
 
-    /// Injects one such sequence, and returns the time at which it ends.
+    /// Adds the group `extra`, removes it or makes it shared while its agents receive nothing, and
+    /// adds it again. Returns the time at which this sequence ends.
     fn strike_created(&mut self, rng: &mut Rng, at: Micros, lease: Micros) -> Micros {
         let first = self.cluster.planes[0].name.clone();
         let mut ask =
