@@ -66,7 +66,7 @@ fn to_standard_output(args: &BackupArgs, context: &Context) -> Result<Exit, Fail
     }
     let (backup, bytes) = block_on(fetch(&Reach::open(&context.shared)?, args.stale))??;
     let mut out = io::stdout().lock();
-    // Unlike text that nobody reads, a backup that a closed pipe cuts short is a failure.
+    // `print` ignores a closed pipe. Here it is an error, because it leaves an incomplete backup.
     out.write_all(&bytes).and_then(|()| out.flush()).map_err(|error| {
         Failure::failed(
             format!("cannot write the backup to standard output: {error}"),

@@ -12,7 +12,7 @@ use serde::Serialize;
 pub enum Exit {
     /// Success.
     Done,
-    /// The command was refused, or it failed. Nothing is left half done.
+    /// The command was refused, or it failed.
     Failed,
     /// The command line is invalid.
     Usage,

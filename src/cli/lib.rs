@@ -354,14 +354,14 @@ fn run_to_end(future: LocalBoxFuture<'_, ()>) -> Result<(), Failure> {
 /// The first error in writing to standard output, if any.
 static STDOUT_ERROR: std::sync::OnceLock<String> = std::sync::OnceLock::new();
 
-/// Prints to standard output, without control characters: text from files and controllers must not
-/// control the terminal. A closed pipe is ignored. Any other error is reported on exit, so that the
-/// command does not stop half way.
+/// Prints to standard output, with control characters escaped: text from files and controllers must
+/// not control the terminal. A closed pipe is ignored. Any other error is reported on exit, so that
+/// the command does not stop half way.
 fn print(text: &str) {
     try_print(text);
 }
 
-/// Prints a line to standard error, without control characters.
+/// Prints a line to standard error, with control characters escaped.
 fn say(text: &str) {
     if output::capture::collect(|printed| printed.err.extend([text, "\n"])) {
         return;
@@ -370,7 +370,7 @@ fn say(text: &str) {
     let _ = writeln!(std::io::stderr(), "{}", legible::lines(text));
 }
 
-/// Prints `text` unchanged, except on a terminal, where control characters are filtered out.
+/// Prints `text` unchanged, except on a terminal, where control characters are escaped.
 fn print_exactly(text: &str) {
     if std::io::stdout().is_terminal() {
         return print(text);

@@ -89,7 +89,8 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
     }
     let asked = Reach::open(&context.shared).and_then(|reach| block_on(ask_all(&reach, name))?);
     let Tested { format, controllers } = match asked {
-        // A controller's host usually has no client directory.
+        // On a controller's host, which usually has no client directory, any failure leads to a
+        // test from this host alone.
         Err(failure) if Path::new(INSTALLED).exists() => {
             say(&format!("note: testing only from this host, with {INSTALLED}: {}", failure.what));
             return test_here(name, Path::new(INSTALLED), context);
@@ -207,8 +208,8 @@ fn word(format: &Format) -> &'static str {
     named.map_or("template", |(word, _)| word)
 }
 
-/// Returns the controllers' own checks of the receivers. Empty if they cannot be read, as with an
-/// older version.
+/// Returns what each controller found when it last checked whether it can reach the receivers.
+/// Empty if the request fails, as it does with an older version.
 async fn statuses(reach: &Reach) -> Vec<ReceiverStatus> {
     reach.client.get_json("/v1/receivers").await.unwrap_or_default()
 }

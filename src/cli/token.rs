@@ -59,7 +59,8 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
     match command {
         TokenCommand::Create { name, role, groups, days } => {
             let (token, hash) = new_token(Clock.entropy());
-            // This host's clock may be wrong. Older controllers do not tell their time.
+            // Count from the cluster's time, because this host's clock may be wrong. Older
+            // controllers do not report that time.
             let caller = block_on(reach.client.get_json::<Whoami>("/v1/whoami"))?;
             let now = caller.ok().and_then(|caller| caller.now);
             let expires = days_after(now.unwrap_or_else(|| Clock.wall()), days);

@@ -47,8 +47,8 @@ pub(crate) fn open(dir: &Path) -> Result<Authority, Failure> {
     Ok(Authority::open(&bundle, &key)?.issuing_at(Clock.wall()))
 }
 
-/// Returns the day on which a certificate expires that was asked for until `wanted`. Warns if the
-/// authority cuts it short.
+/// Returns the expiry date of a new certificate: `wanted`, or that of the authority if it is
+/// earlier. In that case, prints a warning.
 pub(crate) fn granted_until(authority: &Authority, wanted: (i32, u8, u8)) -> String {
     let ends = authority.ends().filter(|ends| day_of(*ends) < wanted);
     if let Some(ends) = ends {

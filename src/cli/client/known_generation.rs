@@ -1,5 +1,5 @@
-//! Stores the newest generation that any command has seen in the client directory. Later commands
-//! then ignore controllers from before that restore, even if no other controller responds.
+//! Keeps a file in the client directory with the newest generation that any command has seen. Later
+//! commands then ignore controllers of an older generation, even if no other controller responds.
 
 use std::fs;
 use std::path::{Path, PathBuf};

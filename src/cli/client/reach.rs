@@ -123,8 +123,8 @@ impl Reach {
         self.client.current_controllers().into_iter().map(|controller| self.client.of(controller))
     }
 
-    /// Returns what to correct in `client.toml`, if controllers have left the addresses in it. Call
-    /// it after a request, whose response announces the current addresses.
+    /// Returns advice to correct `client.toml`, if it names addresses from which controllers have
+    /// moved away. Call it after a request, because responses announce the current addresses.
     pub(crate) async fn outdated_addresses(&self) -> Option<String> {
         self.client.check_addresses().await;
         self.controllers.0.advice(&self.file.display().to_string())

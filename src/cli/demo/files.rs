@@ -27,7 +27,8 @@ pub(super) const CLIENT: &str = "cluster";
 /// The sites of the controllers, in order. The planes are at the first two.
 const SITES: [&str; 3] = ["east", "west", "third"];
 
-/// Returns the health check settings of a profile: interval, fast interval, timeout and `fall`.
+/// Returns the health check settings of a profile: interval, fast interval, timeout, and the number
+/// of failures after which a service is down (`fall`).
 const fn checks(profile: Profile) -> (&'static str, &'static str, &'static str, u32) {
     match profile {
         Profile::Default => ("1s", "200ms", "500ms", 3),

@@ -40,7 +40,7 @@ use crate::{Context, print_json};
 pub use world::Fault;
 use world::World;
 
-/// How eager the checks are.
+/// The timing of the demo's health checks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Profile {
     /// Every second; 200 ms apart while in doubt; down after 3 failures

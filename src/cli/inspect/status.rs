@@ -22,7 +22,7 @@ pub struct StatusArgs {
     watch: Option<u64>,
 }
 
-/// Clears the terminal. It bypasses `print`, which shows control characters as text.
+/// Clears the terminal. It bypasses `print`, which would escape the control characters.
 fn clear_screen() {
     write_out("\x1b[H\x1b[2J");
 }

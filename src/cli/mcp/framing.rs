@@ -1,5 +1,5 @@
-//! The parts of JSON-RPC that the MCP library leaves out: the error for a line that is not JSON, and
-//! batches, which the protocol version 2025-03-26 requires. Other lines pass unchanged.
+//! The parts of JSON-RPC that the MCP library leaves out: the error for a line that is not JSON,
+//! and batches, which the protocol version 2025-03-26 requires. Other lines pass unchanged.
 
 use std::io;
 use std::sync::Arc;
@@ -82,7 +82,8 @@ impl Batches {
         }
     }
 
-    /// Takes a line from the server.
+    /// Adds a line from the server to the batch that waits for it, or else queues it for the
+    /// client.
     fn accept_from_server(&mut self, line: &[u8]) {
         let message: Value = serde_json::from_slice(line).unwrap_or_default();
         let is_response = message.get("method").is_none();
@@ -148,7 +149,8 @@ pub(super) async fn relay_requests(
             return Ok(());
         }
         let ends_line = bytes.ends_with(b"\n");
-        // A line beyond the size limit passes in pieces, and the library refuses it under its ID.
+        // A line over the size limit is passed on unparsed, in pieces. The library rejects it with
+        // an error that carries the request's ID.
         if at_line_start && ends_line {
             let mut client = client.lock().await;
             bytes = client.batches.accept_from_client(&bytes);

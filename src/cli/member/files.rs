@@ -178,8 +178,8 @@ impl FileArgs {
         authority_dir::replace(&self.out.join("data"), &[(BIRTH_TOKEN_FILE, &token, SECRET)])
     }
 
-    /// Removes the written files after the cluster has refused the change. The files of an outside
-    /// CA stay, because they cannot be made again.
+    /// Removes the written files after the change has failed. The inputs for an outside CA, such as
+    /// the key and the signed certificate, stay, because this command cannot create them again.
     pub(super) fn remove(&self) {
         let data = self.out.join("data");
         let names = ["cluster.toml", BUNDLE, MEMBER_KEY, MEMBER_CERTIFICATE, "node.toml", "tokens"];

@@ -37,7 +37,8 @@ impl OutsideArgs {
         self.request || self.certificate.is_some()
     }
 
-    /// Returns the files from the outside CA, if there are any.
+    /// Returns the paths of the certificate, its key and the CA bundle, if `--certificate` is
+    /// given.
     pub(super) fn files(&self, out: &Path, authority: &Path) -> Option<TlsFiles> {
         Some(TlsFiles {
             certificate: self.certificate.clone()?,
@@ -91,7 +92,8 @@ fn needed_names(cluster: &Cluster, member: &Member) -> Vec<String> {
     [own].into_iter().chain(api).collect()
 }
 
-/// Checks that controllers and clients would accept these files from `member`.
+/// Checks that the key fits the certificate, that the certificate has the names of `member`, and
+/// that a peer with the same CA bundle would accept it now.
 pub(super) fn check(files: &TlsFiles, cluster: &Cluster, member: &Member) -> Result<(), Failure> {
     let names = needed_names(cluster, member);
     let next = format!(

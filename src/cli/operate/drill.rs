@@ -359,7 +359,8 @@ fn check_with(verb: &str) -> String {
     format!("`biplane drill {verb}` shows it; a group can only have one drill at a time")
 }
 
-/// Formats the event that a running drill is waiting for, and any capacity warning.
+/// Formats what a running drill waits for, or else the time until its group returns, and any
+/// capacity warning.
 fn waits(report: &DrillReport) -> String {
     let next = match &report.waits_for {
         Some(what) => Some(format!("waits for: {}\n", printable(what))),

@@ -1,5 +1,5 @@
-//! Checks whether a node has the files that health checks name: secrets to send, and CA
-//! certificates.
+//! Checks whether a node (a controller or a standalone observer) has the files that health checks
+//! name: secrets to send, and CA certificates.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -220,7 +220,7 @@ async fn apply_to(
     Ok(Exit::Done)
 }
 
-/// Returns warnings about the changed addresses that do not answer.
+/// Returns a warning for each changed address that accepts no connection although the old one does.
 async fn address_warnings(active: Option<&str>, new: &str) -> Vec<String> {
     let parsed = |text| parse_cluster("cluster.toml", text).ok().map(|checked| checked.cluster);
     match active.and_then(parsed).zip(parsed(new)) {
@@ -232,7 +232,7 @@ async fn address_warnings(active: Option<&str>, new: &str) -> Vec<String> {
 /// Asks the person at the terminal, and fails unless the answer is yes.
 async fn confirm() -> Result<(), Failure> {
     say("Apply this configuration? Type yes to go on:");
-    // The connection to the controller stays served while the person thinks.
+    // Read on another thread, so that the runtime keeps serving the connection to the controller.
     let typed = tokio::task::spawn_blocking(|| stdin().lines().next()?.ok()).await;
     match typed.ok().flatten().map(|line| line.trim().to_lowercase()).as_deref() {
         Some("yes" | "y") => Ok(()),
@@ -243,7 +243,8 @@ async fn confirm() -> Result<(), Failure> {
     }
 }
 
-/// Returns what the plan ends. An older controller does not say, so its removed tables are listed.
+/// Returns what the new configuration would remove. If an older controller does not report this,
+/// returns the tables that the plan's changes delete.
 fn removals(plan: &ConfigPlan) -> Vec<String> {
     if let Some(removals) = &plan.removals {
         return removals.clone();

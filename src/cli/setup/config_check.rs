@@ -1,4 +1,5 @@
-//! `biplane config check`: reads configuration files like a controller, and reports every error.
+//! `biplane config check`: reads configuration files as their processes would, and reports every
+//! error.
 
 use std::path::{Path, PathBuf};
 

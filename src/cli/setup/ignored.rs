@@ -1,5 +1,5 @@
-//! Finds local settings that are valid and have no effect, and those that the cluster file needs
-//! and a controller lacks.
+//! Finds settings in `node.toml` and `gateway.toml` that are valid but have no effect. Also finds
+//! settings that the cluster file requires of a controller and that its `node.toml` lacks.
 
 use biplane_config::{LocalNotify, NodeSettings};
 use biplane_edge::identity::{CompanyTls, OwnCertificate, TlsFiles, Tokens, unused_sites};
@@ -63,7 +63,8 @@ pub(crate) fn of_node(
     warnings
 }
 
-/// Returns each key of a receiver's local table that is missing or has no effect, and which it is.
+/// Returns each key of a receiver's table in `node.toml` that is missing or has no effect, with the
+/// text of its warning.
 fn receiver_keys(
     name: &NotifyName,
     notify: &Notify,
@@ -106,7 +107,8 @@ fn receiver_keys(
     rules.into_iter().filter(|(applies, ..)| *applies).map(|(_, key, why)| (key, why)).collect()
 }
 
-/// Returns a warning for each certificate of a listener that no client gets.
+/// Returns a warning for each certificate that its listener never presents, because earlier
+/// certificates cover all its DNS names.
 pub(crate) fn of_listeners(listeners: &[Listen]) -> impl Iterator<Item = String> + '_ {
     let modes = listeners.iter().filter_map(|listen| listen.http.as_ref());
     modes.flat_map(|mode| unused_sites(&mode.certificates)).map(|files| {

@@ -29,7 +29,8 @@ use crate::client::reach;
 /// A file, and the key that names it.
 type Named<'a> = (&'a str, &'a Path);
 
-/// Warns of each file that cannot be opened. If all can, returns the warnings of `read`.
+/// Returns a warning for each file that cannot be opened, or the warnings of `read` if all can. If
+/// none of the files exists, they are assumed to be on another machine, and there is no warning.
 fn with_files(
     source: &Source<'_>,
     named: &[Named<'_>],
@@ -92,7 +93,8 @@ pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Vec<Strin
             .extend(no_store(&settings.data_dir).map(|why| source.warning_at(&["data_dir"], &why)));
         found
     });
-    // A start stops at its first fault, so run its code only for what is not yet reported.
+    // `NodeParts::read` is the controller's own startup code. It stops at the first fault, which
+    // could repeat a warning from above, so run it only if there is none.
     if let Some(cluster) = cluster.as_ref().filter(|_| certificate.exists())
         && warnings.is_empty()
         && optional.is_empty()
@@ -106,14 +108,15 @@ pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Vec<Strin
 }
 
 /// Returns why a controller would not start with this data directory, if it holds neither a store
-/// nor the permission to create one.
+/// nor the birth token that permits creating one.
 fn no_store(dir: &Path) -> Option<String> {
     let is_missing = |name: &&str| dir.join(name).try_exists().is_ok_and(|exists| !exists);
     let is_empty = [STORE_FILE, BIRTH_TOKEN_FILE].iter().all(is_missing);
     is_empty.then(|| StoreError::NoBirth(dir.to_owned()).to_string())
 }
 
-/// Returns warnings about the files of a controller's console, receivers and secondaries.
+/// Returns warnings about the files for a controller's console, its receivers of alarms and its
+/// secondary DNS servers.
 fn optional_files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
     let mut warnings = Vec::new();
     let mut warn = |key: &str, why: String| warnings.push(source.warning_at(&[key], &why));

@@ -92,7 +92,8 @@ impl SearchResult {
         self.unwritten.map_or(Ok(if passed { Exit::Done } else { Exit::Failed }), Err)
     }
 
-    /// Returns whether no guarantee was violated and every required event occurred.
+    /// Returns whether no guarantee was violated, and every kind of event that a search must cover
+    /// has occurred.
     pub(super) fn passed(&self) -> bool {
         let broken = self.outcomes.iter().any(|outcome| outcome.violation.is_some());
         !broken && self.summary.missed.is_empty()
