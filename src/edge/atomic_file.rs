@@ -5,8 +5,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-/// Writes and syncs the temporary file `next`, and renames it to `path`. Only the owner can read the
-/// file. Two processes must not use the same `next` at once.
+/// Writes and syncs the temporary file `next`, and renames it to `path`. Only the owner can read
+/// the file. Two processes must not use the same `next` at once.
 ///
 /// # Errors
 /// Fails if the file cannot be written, synced or renamed.

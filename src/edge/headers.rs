@@ -1,5 +1,5 @@
-//! The configured headers of requests to other servers: of health checks, alarms and backtests.
-//! Their secrets come from files, and are redacted from whatever the server sends back.
+//! The configured headers that health checks, webhooks and `biplane backtest` send to other
+//! servers. Their secrets come from files, and are redacted from whatever the server sends back.
 
 use std::fmt;
 use std::fs::File;
@@ -147,8 +147,8 @@ pub(crate) fn escaped(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
-/// Returns the percent-encoded forms of `text`, with upper-case and lower-case digits. Returns none
-/// if `text` needs no encoding.
+/// Returns the percent-encoded forms of `text`, with upper-case and lower-case digits. The list is
+/// empty if `text` needs no encoding.
 fn percent_encodings(text: &str) -> Vec<String> {
     let upper = escaped(text);
     if upper == text {

@@ -16,8 +16,8 @@ pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// Sends one HTTP/1 request on `stream`, and passes the response to `read`. The connection is driven
-/// until `read` returns, and is then closed.
+/// Sends one HTTP/1 request on `stream`, and passes the response to `read`. The connection is
+/// driven until `read` returns, and is then closed.
 pub(crate) async fn request_once<T, F: Future<Output = T>>(
     options: &http1::Builder,
     stream: Stream,

@@ -1,8 +1,8 @@
 //! Response rate limiting, so that spoofed queries cannot use the server to flood a victim.
 //!
 //! Queries are counted per network (IPv4 /24, IPv6 /56) and second, as in BIND and Knot. Beyond the
-//! limit, every second response is truncated, so that a real client retries over TCP, and the
-//! others are dropped. A valid cookie (RFC 7873) proves the client's address, so such a query always
+//! limit, every other response is truncated, so that a real client retries over TCP, and the rest
+//! are dropped. A valid cookie (RFC 7873) proves the client's address, so such a query always
 //! gets a full response. Queries from loopback addresses are not limited.
 
 use std::net::IpAddr;

@@ -53,7 +53,7 @@ pub(super) fn reply(
     (query, asker): (&[u8], IpAddr),
     out: &mut Vec<u8>,
 ) -> bool {
-    // A valid cookie proves that the address is not spoofed, so the limit has nobody to protect.
+    // A valid cookie proves that the address is not spoofed, so the response floods no victim.
     let is_proven = rate != Rate::Answer && shared.has_valid_cookie(query, asker);
     let rate = if is_proven { Rate::Answer } else { rate };
     if rate != Rate::Answer && shared.tally.limited.up().is_power_of_two() {

@@ -145,8 +145,8 @@ impl Authority {
         Ok(Self { issuer, ends: None, intermediates: String::new(), now: None, issued })
     }
 
-    /// Loads an existing authority from PEM text. From a bundle, it takes the certificate that
-    /// matches the key.
+    /// Loads an existing authority from PEM text. From a bundle, it takes the first certificate
+    /// that matches the key.
     pub fn open(certificate: &str, key: &str) -> Result<Self, IdentityError> {
         let issued = Issued { certificate: certificate.to_owned(), key: key.to_owned() };
         let key = KeyPair::from_pem(&without_marks(key.as_bytes())).map_err(issue)?;
@@ -173,8 +173,9 @@ impl Authority {
         Ok(Self { issuer, ends, intermediates, now: None, issued })
     }
 
-    /// Sets the time of issue. Short-lived certificates then state when they begin, from which
-    /// alarms learn their lifetime. Long-lived ones begin in 1975, so no wrong clock rejects them.
+    /// Sets the time of issue. A short-lived certificate then gets a recent `notBefore`, so that
+    /// its expiry alarm can scale with its lifetime. A long-lived one is valid from 1975, so that a
+    /// host whose clock is behind accepts it.
     #[must_use]
     pub fn issuing_at(self, now: WallTime) -> Self {
         Self { now: Some(now), ..self }
@@ -204,7 +205,8 @@ impl Authority {
             }
             params.not_after = params.not_after.min(date(ends));
         }
-        // A certificate that the authority cuts short must raise its alarm like a long-lived one.
+        // The requested expiry decides whether the certificate is short-lived. One that is short
+        // only because the authority expires keeps the full notice of its expiry alarm.
         let wanted = date_time_ymd(until.0, until.1, until.2);
         let begins = self.now.map(|now| date(now) - BACKDATED);
         if let Some(begins) = begins.filter(|at| *at < wanted && wanted < *at + 4 * Expiry::NOTICE)

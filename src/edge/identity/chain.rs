@@ -1,4 +1,4 @@
-//! Finds out when the certificates of a chain expire. A chain ends with the first of them.
+//! Finds out when the certificates of a chain expire. The earliest expiry is that of the chain.
 
 use std::iter::successors;
 use std::path::Path;
@@ -80,7 +80,8 @@ impl Link {
     }
 
     /// Returns this certificate and its issuers among `known`, in the order of the chain. If an
-    /// authority has two certificates, such as the old and the renewed one, the later one counts.
+    /// authority has two certificates, such as the old and the renewed one, it takes the one that
+    /// expires later.
     pub(super) fn path<'a>(&'a self, known: &'a [Self]) -> impl Iterator<Item = &'a Self> {
         let issuer = move |child: &&'a Self| {
             let issued = |parent: &&Self| {
@@ -93,8 +94,8 @@ impl Link {
         successors(Some(self), issuer).take(1 + ISSUERS_MAX)
     }
 
-    /// Returns this certificate's expiry as an authority. Replacing it takes at least as much
-    /// notice as replacing what it has issued, which lasts `issued`.
+    /// Returns this certificate's expiry as an authority. `issued` is the lifetime of a certificate
+    /// that it has signed: the authority's alarm gives at least as much notice as that one's.
     fn as_authority(&self, issued: Duration) -> Expiry {
         Expiry::new(self.until, self.lifetime.max(issued), Some(self.name.clone()))
     }
@@ -107,7 +108,7 @@ pub(super) fn expiries(links: &[Link]) -> Vec<Expiry> {
     [Expiry::new(own.until, own.lifetime, None)].into_iter().chain(issuers).collect()
 }
 
-/// Returns when the first certificate of a chain or one of its issuers in that chain expires.
+/// Returns the earliest expiry among the leaf of a chain and its issuers in that chain.
 pub fn chain_ends(chain: &[CertificateDer<'_>]) -> Option<WallTime> {
     expiries(&Link::all(chain)).iter().map(|it| it.until).min()
 }

@@ -27,7 +27,8 @@ struct Stamp {
     bytes: u64,
 }
 
-/// The bundle that was parsed last. It has over a hundred certificates, and callers ask each second.
+/// The bundle that was parsed last. It has over a hundred certificates, and callers ask each
+/// second.
 static PARSED: Mutex<Option<(Stamp, Arc<RootCertStore>)>> = Mutex::new(None);
 
 /// Returns the authorities in the file that `SSL_CERT_FILE` names, as OpenSSL does, or else in the

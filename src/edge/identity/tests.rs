@@ -167,7 +167,7 @@ fn own(ca: &str, certificate: &str, key: &str) -> (OwnCertificate, TlsFiles) {
 }
 
 #[test]
-fn chain_ends_with_its_intermediate_and_ignores_certificates_off_its_path() {
+fn chain_expires_with_its_intermediate_and_ignores_certificates_off_its_path() {
     let root = signed("root", None, (2020, 1, 1), (2040, 1, 1));
     let retired = signed("issuing", Some(&root), (2020, 1, 1), (2021, 1, 1));
     let issuing = signed("issuing", Some(&root), (2030, 1, 1), (2030, 3, 3));
@@ -184,7 +184,7 @@ fn chain_ends_with_its_intermediate_and_ignores_certificates_off_its_path() {
 }
 
 #[test]
-fn expired_intermediate_is_named() {
+fn error_names_expired_intermediate() {
     let root = signed("root", None, (2020, 1, 1), (2040, 1, 1));
     let issuing = signed("issuing", Some(&root), (2030, 1, 1), (2030, 3, 3));
     let leaf = signed("a.shop.biplane", Some(&issuing), (2030, 1, 1), (2031, 1, 1));
@@ -213,7 +213,7 @@ fn issued_certificate_has_its_intermediate_and_never_outlives_it() {
 }
 
 #[test]
-fn only_short_lived_certificate_states_when_it_begins() {
+fn only_short_lived_certificate_gets_recent_start_and_shorter_alarm_notice() {
     let authority = Authority::create("shop").unwrap().issuing_at(day("2030-01-02"));
     for (until, alarm_from, valid_in_2000) in
         [((2030, 1, 17), "2030-01-13", false), ((2031, 1, 31), "2031-01-01", true)]
@@ -226,7 +226,7 @@ fn only_short_lived_certificate_states_when_it_begins() {
 }
 
 #[test]
-fn bundle_is_watched_by_its_last_authority() {
+fn only_latest_expiring_authority_of_bundle_is_watched() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let [old, new] = [("old", 2021), ("new", 2040)]
         .map(|(name, year)| signed(name, None, (2020, 1, 1), (year, 1, 1)).certificate);

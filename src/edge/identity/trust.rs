@@ -97,8 +97,8 @@ impl Trust {
     }
 
     /// Returns the expiry of a chain's first certificate, followed by those of its issuers in the
-    /// chain and in this bundle. Biplane accepts a trusted authority after its expiry, but other
-    /// clients of the API do not.
+    /// chain and in this bundle. The bundle counts because other clients of the API reject an
+    /// expired authority, although Biplane still accepts it.
     pub fn expiries(&self, chain: &[CertificateDer<'static>]) -> Vec<Expiry> {
         expiries(&Link::all(chain.iter().chain(self.0.iter().map(|it| &it.certificate))))
     }

@@ -1,4 +1,4 @@
-//! Resolves names and connects to them, for health checks, references, upstreams, webhooks and
+//! Resolves names and connects to them, for example for health checks, upstreams, webhooks and
 //! public endpoints.
 //!
 //! A name resolves as it does for every other program on this host: `/etc/hosts` first, then the

@@ -1,4 +1,4 @@
-//! The time by which notifications are signed, and alerts expire.
+//! The clock for the timestamps in signatures, and for the `endsAt` of Alertmanager's alerts.
 
 use std::fmt;
 use std::sync::Arc;

@@ -25,7 +25,7 @@ struct InstantResponse {
     error_type: String,
     #[serde(default)]
     error: String,
-    /// A federated store, such as Thanos, says here which parts of it did not answer.
+    /// A federated store, such as Thanos, says here which of its sources did not answer.
     warnings: Option<Vec<String>>,
     data: Option<Data>,
 }
@@ -114,8 +114,8 @@ where
 
 /// Adds the server's warning to a failure, or logs it if the check has passed.
 ///
-/// The outcome stands. A store that spans both planes warns when one of them is lost, so discarding
-/// partial results would block the failover.
+/// A warning never changes the outcome. A metrics store that spans both planes warns when one of
+/// them is lost, so discarding partial results would block the failover.
 fn with_warning(
     outcome: Result<(), ProbeFault>,
     warning: Option<String>,

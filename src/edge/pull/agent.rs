@@ -4,7 +4,7 @@
 //! Only an agent reply can undo what an earlier reply has set, so each reply states the whole
 //! state. HAProxy ignores text after `#`, so a reply that starts with `#` changes nothing.
 //!
-//! HAProxy has one administrative state for its operator and for the agent, so `ready` and `drain`
+//! HAProxy's operator and agent replies set the same administrative state, so `ready` and `drain`
 //! also end an operator's maintenance. With [`KEEP_MAINT`], replies use only the weight and the
 //! operational state. That is not the default, because a server that is configured as `disabled`,
 //! or that an earlier reply has drained, gets no users until a reply says `ready`.

@@ -205,7 +205,8 @@ async fn envoy_never_gets_older_version_than_it_has() {
         ("web:2.1:1", false),
         ("web:1.11:3,web=shop", false),
         ("web:1.10:4,web=shop", true),
-        // The route belonged to a group with a higher epoch, or will belong to one with a lower.
+        // Envoy has the route with another group. The generation and the configuration decide then,
+        // and the epoch's counter does not.
         ("web:1.393:3,web=api", true),
         ("web:1.2:5,web=api", false),
         ("web:2.1:1,web=api", false),

@@ -1,8 +1,8 @@
 //! Notices what other programs do to the store of a running controller.
 //!
 //! A store that was deleted, moved or replaced stays open and intact, so the controller can go on
-//! voting until an operator has acted. A store that was overwritten in place has lost votes, and
-//! accepts no more writes.
+//! voting until an operator has acted. A store that was overwritten in place may have lost Raft
+//! votes, so it accepts no more writes.
 
 use std::fs::{self, File};
 use std::io;
@@ -33,7 +33,7 @@ enum Content {
 #[derive(Debug)]
 pub struct StoreCheck {
     path: PathBuf,
-    /// The file that the store uses, wherever it is now.
+    /// A handle to the file that the store has open. It stays valid if the file is moved.
     file: File,
     /// Locked during a write, which changes the header.
     content: Mutex<Content>,

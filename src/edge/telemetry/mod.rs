@@ -3,7 +3,7 @@
 //! - [`init_logging`] installs the logger once; [`raft_logger`] forwards the `raft` crate's log to
 //!   it.
 //! - [`Metrics`] holds the recorder; [`names`] is the table of all metrics.
-//! - [`record_status`] sets the gauges of the cluster's state before each scrape.
+//! - `StatusGauges` sets the gauges of the cluster's state.
 //! - [`record_event`] logs and counts a kernel event.
 
 mod comparison;

@@ -13,11 +13,12 @@ use super::names::{
 };
 
 /// Maximum number of groups that get their own gauges. The services of further groups share one
-/// `biplane_verdict` for each plane. Each series costs a scraper resources for as long as it retains
-/// the series.
+/// `biplane_verdict` for each plane. Each series costs a scraper resources for as long as it
+/// retains the series.
 pub const LABELLED_GROUPS: usize = 500;
 
-/// The label `service` of the worst verdict in the further groups. No service can have this name.
+/// The value of the label `service` for the worst verdict in the groups beyond `LABELLED_GROUPS`.
+/// No service can have this name.
 const FURTHER_SERVICES: &str = "(others)";
 
 /// The labels of one `biplane_verdict`.
@@ -37,7 +38,8 @@ impl VerdictLabels {
 /// Exports the status of a cluster of any size.
 ///
 /// The recorder keeps the last value of a gauge for ever, which would keep an alert firing for a
-/// service or controller that has left the configuration. Such a gauge becomes NaN.
+/// service or controller that has left the configuration. The verdict of such a service and the
+/// gauges of such a controller are therefore set to NaN.
 #[derive(Debug, Default)]
 pub struct StatusGauges {
     verdicts: BTreeSet<VerdictLabels>,
@@ -45,7 +47,8 @@ pub struct StatusGauges {
 }
 
 impl StatusGauges {
-    /// Sets the gauges of `status`, which has at most [`LABELLED_GROUPS`] groups, and of the rest.
+    /// Sets the gauges of `status`, which has at most [`LABELLED_GROUPS`] groups. `further` sums up
+    /// the other groups.
     pub fn record(&mut self, status: &Status, further: &FurtherGroups) {
         record_with(status, further);
         let services = status.groups.iter().flat_map(|group| &group.services);
@@ -74,7 +77,8 @@ fn further_labels(plane: &PlaneName) -> VerdictLabels {
     VerdictLabels { service: FURTHER_SERVICES.to_owned(), plane: plane.to_string() }
 }
 
-/// Sets the gauges of the cluster's status. Call it before each rendering of the metrics.
+/// Sets the gauges of the cluster's status. Unlike `StatusGauges`, it leaves the gauges of removed
+/// services and controllers at their last value.
 pub fn record_status(status: &Status) {
     record_with(status, &FurtherGroups::default());
 }

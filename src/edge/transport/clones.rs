@@ -16,8 +16,8 @@ struct Contest {
     addresses: [IpAddr; 2],
 }
 
-/// The authenticated peers for which two processes keep connecting. Copies of this handle share
-/// them.
+/// The authenticated peers for which two processes keep connecting. Copies of this handle share the
+/// same state.
 #[derive(Clone, Debug, Default)]
 pub struct Clones(Arc<Mutex<BTreeMap<MemberId, Contest>>>);
 

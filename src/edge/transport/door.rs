@@ -30,8 +30,8 @@ struct AdmissionState {
     next: u64,
 }
 
-/// The process that has opened a connection. The copy of a running virtual machine has the same run
-/// as the original, and differs only in its address.
+/// Identifies the process that has opened a connection. Its `Run` alone is not enough: the copy of
+/// a running virtual machine has the same one, and differs only in its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Origin {
     pub(super) address: IpAddr,
@@ -134,7 +134,8 @@ impl PeerSlot {
         if let Some(older) = &older {
             older.replaced.cancel();
         }
-        // One process replaces its own connections after a reload, and on a lossy path.
+        // Do not count a process that replaces its own connection, as it does after a reload or on
+        // a lossy network.
         if let Some(older) = older.filter(|older| older.origin != origin) {
             let times = guests.replaced.entry(key).or_default();
             times.push_back(now);
@@ -202,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn rapidly_replaced_slot_is_reported_as_contested() {
+    fn slot_is_contested_only_if_different_processes_take_it_in_rapid_turns() {
         let door = Admission::default();
         let key = (MemberId(2), Lane::Normal);
         let began = Instant::now();

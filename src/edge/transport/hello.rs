@@ -57,7 +57,8 @@ pub(super) struct Hello {
 pub(super) struct Postscript {
     /// The authorities that the sender trusts.
     pub trusts: Vec<Fingerprint>,
-    /// Whether this connection replaces a working one, after a reload of certificates.
+    /// Whether this connection replaces a working one, after a reload of certificates. Only older
+    /// versions read it, because they have no `Run` to recognise the same process by.
     pub renews: bool,
 }
 
@@ -74,8 +75,9 @@ pub(super) struct Greeting {
     pub address: String,
 }
 
-/// A random number that tells two processes of one member apart. It follows a member's greeting, or
-/// an observer's lineage. Older versions neither send nor read it.
+/// A random number, drawn at each start, that tells two processes of one member apart. In a hello
+/// it follows a member's `Greeting`, or an observer's lineage. Older versions neither send nor read
+/// it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Run(pub u64);
 

@@ -46,7 +46,8 @@ pub struct Secondary {
     pub notify: Vec<SocketAddr>,
     /// Whether a request may come from this address.
     pub allows: Box<dyn Fn(IpAddr) -> bool + Send + Sync>,
-    /// The key that must sign requests, and that signs responses and NOTIFY messages.
+    /// The key that must sign requests, and that signs responses and NOTIFY messages. This is the
+    /// initial key: `Transfers::adopt_keys` can replace it.
     pub key: Option<TsigKey>,
     /// The origins of the zones that it may transfer. Empty means all zones.
     pub zones: BTreeSet<String>,
@@ -100,7 +101,8 @@ pub struct Transfers {
     notify_faults: Mutex<BTreeMap<(String, SocketAddr), String>>,
 }
 
-/// Two secondaries have different TSIG keys with the same name, so a request cannot tell them apart.
+/// Two secondaries have different TSIG keys with the same name, so a request cannot tell them
+/// apart.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the secondaries `{first}` and `{second}` have different keys with the name {key}: rename one key"

@@ -193,7 +193,8 @@ impl Transfers {
     }
 }
 
-/// Returns whether `name` is inside a zone. Clients query the SOA of such a name to find its zone.
+/// Returns whether `name` is inside a zone, and is not itself the origin of one. Clients query the
+/// SOA of such a name to find its zone.
 fn is_below_apex(published: &Published, name: &str) -> bool {
     enclosing(published, name).is_some_and(|zone| zone.origin != name)
         && !published.awaited.iter().any(|origin| origin == name)

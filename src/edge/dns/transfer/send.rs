@@ -83,7 +83,8 @@ pub(in crate::dns) async fn answer_tcp(
 
 /// Returns the ordinary response to a request, signed and within `room` octets.
 fn signed(published: &Published, mut reply: Reply<'_>, room: u16) -> Option<Vec<u8>> {
-    // As for TCP, the response is not truncated here: only `sign` knows the size of the signature.
+    // Answer as if over TCP, so that nothing is truncated yet. Only `sign` knows how much room the
+    // signature needs.
     let (asker, mut response) = (QueryContext::plain(Transport::Tcp), Vec::new());
     answer_any(published, Instant::now(), reply.request.as_slice(), &asker, &mut response);
     reply.sign(&response, room.into())

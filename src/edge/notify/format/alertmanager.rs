@@ -2,7 +2,7 @@
 //!
 //! Alertmanager identifies an alert by its labels, stores it only in memory, and resolves it at
 //! `endsAt`. Open alarms are therefore resent periodically, each time with an `endsAt` a few resend
-//! intervals ahead, and cleared alarms end at once.
+//! intervals ahead, and cleared alarms end at once, except for failovers (see `FAILOVER_STAYS`).
 
 use std::time::Duration;
 
@@ -79,8 +79,8 @@ fn alert(message: &Message, now: WallTime, until: WallTime) -> Value {
     alert
 }
 
-/// Builds the heartbeat alert, which always fires. Its receiver should page an operator when it
-/// stops arriving.
+/// Builds the heartbeat alert `BiplaneAlive`, which always fires. Its receiver should page an
+/// operator when it stops arriving.
 fn watchdog(Alive { cluster, at, node, .. }: &Alive, until: WallTime) -> Value {
     json!({
         "labels": { "alertname": "BiplaneAlive", "cluster": cluster, "severity": "none" },
