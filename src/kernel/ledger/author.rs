@@ -31,7 +31,7 @@ pub(super) fn shortened(reason: String) -> String {
 pub struct Attribution {
     /// The author.
     pub by: String,
-    /// The time on the leader's wall clock.
+    /// The cluster time of the action.
     pub at: WallTime,
 }
 

@@ -404,7 +404,7 @@ pub enum Command {
         #[serde(default)]
         reason: String,
     },
-    /// Raises the ruleset to one that every controller supports, from the next entry on. The
+    /// Raises the ruleset to one that every controller supports, from the next command on. The
     /// ruleset is never lowered.
     Raise { ruleset: u32 },
     /// Sets the wall time back, because it is ahead of the clocks of a majority. Since ruleset 12.

@@ -56,7 +56,7 @@ named! {
 pub struct LoggedEvent {
     /// The id of the event. Ids increase, but have gaps.
     pub id: EventId,
-    /// The time on the leader's wall clock.
+    /// The cluster time of the event.
     pub at: WallTime,
     /// The category of the event.
     pub kind: EventKind,

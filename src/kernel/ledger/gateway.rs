@@ -46,8 +46,8 @@ pub(super) fn outrank(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName,
 
 impl Ledger {
     /// Checks whether the group's epoch may be raised above `above`. The gateway's users will then
-    /// follow the route, so its plane must be healthy and no operation may be in progress. The gateway
-    /// is outside the cluster, so the size of the increase is bounded.
+    /// follow the route, so its plane must be healthy and no operation may be in progress. The
+    /// gateway is outside the cluster, so the size of the increase is bounded.
     ///
     /// # Errors
     /// Returns the first obstacle.

@@ -130,8 +130,8 @@ pub mod limits {
     pub const REFUSALS_KEPT: usize = 16;
     /// Time for which request outcomes are retained, measured by the replicated log.
     pub const OUTCOMES_KEPT_FOR: Duration = Duration::from_secs(24 * 3600);
-    /// The log's wall time is set back if it is further ahead of the clocks of a majority. A smaller
-    /// lead ends by itself.
+    /// The log's wall time is set back if it is more than this ahead of the clocks of a majority.
+    /// With a smaller lead, it stands still until the clocks catch up.
     pub const TIME_AHEAD: Duration = Duration::from_secs(30);
     /// Maximum number of audit chain links in the replicated state. Older ones are in the log.
     pub const AUDIT_LINKS: usize = 16;
@@ -156,13 +156,13 @@ pub mod limits {
     /// forgotten first, but never those that the latest change removed.
     pub const REMOVED_GROUPS_KEPT: usize = 1_000;
     /// Maximum number of routes, DNS names and services that are remembered of one removed group.
-    /// A new group can take a further one to another plane.
+    /// For those beyond the limit, nothing stops a new group from serving them on the other plane.
     pub const ANCHORS_KEPT: usize = 32;
     /// Maximum number of former names that are remembered of one group. The oldest are forgotten
     /// first.
     pub const FORMER_NAMES_KEPT: usize = 8;
-    /// Maximum number of groups that get an event each when one configuration removes, renames or
-    /// restores them. One further event counts the rest.
+    /// Maximum number of groups that get an event each when one configuration removes them, renames
+    /// them or adds them again. One further event counts the rest.
     pub const GROUP_CHANGES_TOLD: usize = 16;
     /// Maximum number of replaced controllers that are remembered. An older one is still refused,
     /// but is not told that it was replaced.
@@ -260,7 +260,7 @@ pub mod limits {
     /// Maximum number of tokens, including revoked ones. The same limit applies separately to
     /// revoked names without a token. An expired token is removed when room is needed.
     pub const TOKENS: usize = 1_000;
-    /// Minimum time between the expiry of a token and its removal, because the leader's clock may
+    /// Minimum time between the expiry of a token and its removal, because the log's wall time may
     /// be ahead.
     pub const EXPIRED_FOR: Duration = Duration::from_secs(3600);
     /// Maximum number of restores that are recorded. The oldest are removed first.

@@ -2,7 +2,8 @@
 //! everything that later decisions read. Since ruleset 12.
 //!
 //! Events and the records of past operations keep their times. The majority may be the one that is
-//! wrong, so changes that would last are stored, and undone if its clocks jump forward again.
+//! wrong, so the previous times of drills and tokens, and the removed months, are stored. They are
+//! put back if its clocks jump forward again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,8 +33,8 @@ impl Ledger {
         self.wall.0.saturating_sub(now.0) > whole_ms(limits::TIME_AHEAD)
     }
 
-    /// Returns whether an entry with these times jumps back to the time before the last rewind.
-    /// Reaching that time in due course is no jump, because ledger time then advances as well.
+    /// Returns whether an entry with these times jumps forward to the time that the last rewind
+    /// replaced. Only the part of the advance that exceeds that of ledger time counts as a jump.
     pub(crate) fn undoes_rewind(&self, at: LedgerTime, wall: WallTime) -> bool {
         let passed = at.0.saturating_sub(self.time.0);
         let jump = wall.0.saturating_sub(self.wall.0).saturating_sub(passed);

@@ -85,9 +85,9 @@ impl RouteStore {
         }
     }
 
-    /// Drops the routes of removed groups, and routes each group without one to its preferred plane.
-    /// Its epoch counter starts at the log index, which is above every counter that a group of that
-    /// name ever had, so no epoch is reused.
+    /// Drops the routes of removed groups, and routes each group without one to its preferred
+    /// plane. Its epoch counter starts at the log index, which is above every counter that a group
+    /// of that name ever had, so no epoch is reused.
     pub(super) fn configure_groups(&mut self, new: &Cluster, index: u64) {
         let generation = self.generation;
         let routes = Arc::make_mut(&mut self.routes);

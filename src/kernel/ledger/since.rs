@@ -81,12 +81,14 @@ pub(super) const DENIALS_SINCE: u32 = 11;
 /// for readiness.
 pub const EVIDENCE_SINCE: u32 = 12;
 
-/// First ruleset in which a removed group is remembered until it returns, and a group can be
-/// renamed.
+/// First ruleset in which a removed group is remembered until it returns, a group can be renamed,
+/// and a changed health check counts only after it has passed.
 pub const SAFE_CHANGES_SINCE: u32 = 12;
 
-/// First ruleset in which the cluster's wall time follows a majority of the controllers' clocks.
+/// First ruleset in which the log's wall time can be set back to the clocks of a majority of the
+/// controllers.
 pub const MAJORITY_TIME_SINCE: u32 = 12;
 
 /// First ruleset with alarms about drivers, secrets, and a controller's own identity and storage.
+/// From it on, failures on an excluded plane do not count as flapping.
 pub const OPERATIONS_SINCE: u32 = 12;

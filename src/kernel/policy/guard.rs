@@ -35,7 +35,7 @@ pub struct Facts<'a> {
     pub frozen: Option<&'a Reason>,
     /// The reason for the target's exclusion (drain), if it is excluded.
     pub target_drained: Option<&'a Reason>,
-    /// Whether the target has exceeded the flap limit.
+    /// Whether the target has reached the flap limit.
     pub target_unstable: bool,
     /// Whether a switchover of the group is under way.
     pub in_flight: bool,
@@ -95,7 +95,7 @@ pub enum Hold {
     TargetNotGood(Reason),
     /// The target is excluded (drained), for this reason.
     TargetDrained(Reason),
-    /// The target has exceeded the flap limit.
+    /// The target has reached the flap limit.
     TargetUnstable,
     /// The group is frozen, for this reason.
     Frozen(Reason),

@@ -57,8 +57,8 @@ pub struct Budget {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlapLimit {
     pub downs: u32,
-    /// Measured in ledger time. The plane must also be stable for this long to become a target
-    /// again.
+    /// Measured in ledger time. The plane becomes a target again once fewer than `downs` failures
+    /// lie within the window.
     pub window: Duration,
 }
 

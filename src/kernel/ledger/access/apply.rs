@@ -69,8 +69,8 @@ fn create_token(
 /// Makes room for a new token by deleting the one that expired first, which frees its name. A
 /// revoked name is never deleted, or a certificate with that name would be accepted again.
 ///
-/// Expiry is judged by the log's wall clock plus a margin. That clock is the latest time that any
-/// leader has logged, and other controllers use their own clocks.
+/// A token must have been expired for a margin of time, because the log's wall time can be ahead of
+/// the time by which a controller accepts tokens.
 fn drop_expired(
     ledger: &mut Ledger,
     entry: &mut Entry,

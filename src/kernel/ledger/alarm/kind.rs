@@ -28,9 +28,10 @@ named! {
         /// A controller is running but takes no part in consensus, because its disk has failed or
         /// its log differs from the others.
         MemberApart = "member-apart",
-        /// A controller's clock differs from the leader's.
+        /// The clock of a controller or observer differs from the others, or the time of the
+        /// replicated log is ahead.
         Clock = "clock",
-        /// A controller's certificate expires soon, or has expired.
+        /// A certificate or token expires soon or has expired, or its files cannot be used.
         Certificate = "certificate",
         /// A gateway is unreachable.
         GatewayLost = "gateway-lost",
@@ -84,7 +85,7 @@ named! {
         Duplicate = "duplicate",
         /// The store of a running controller was deleted, replaced or made inaccessible.
         Storage = "storage",
-        /// The file of a gateway, driver or agent has addresses that controllers have left.
+        /// The file of a gateway, driver or agent lists former addresses of controllers.
         OutdatedFile = "outdated-file",
         /// One kind has more alarms than the limit allows to list.
         More = "more",

@@ -35,7 +35,7 @@ pub struct Alarm {
     pub id: AlarmId,
     #[serde(flatten)]
     pub condition: Condition,
-    /// The time at which the alarm was raised, on the leader's wall clock.
+    /// The cluster time at which the alarm was raised.
     pub at: WallTime,
     /// The author and time of the acknowledgement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -62,7 +62,7 @@ pub struct Notice {
     /// The id of the corresponding event. Receivers use it to detect duplicates.
     pub id: EventId,
     pub phase: Phase,
-    /// The time on the leader's wall clock.
+    /// The cluster time of the change.
     pub at: WallTime,
     /// The alarm as it was at that time.
     pub alarm: Arc<Alarm>,

@@ -74,7 +74,7 @@ pub struct ApprovalRequest {
     pub base: Epoch,
     /// The evidence against the active plane.
     pub cause: Reason,
-    /// The time at which the request was opened, on the leader's wall clock.
+    /// The cluster time at which the request was opened.
     pub at: WallTime,
     /// The deadline for an answer or, after an approval, for the health votes. Until then, the
     /// request blocks a new one.

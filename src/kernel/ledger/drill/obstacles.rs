@@ -11,8 +11,8 @@ use crate::policy::Hold;
 use crate::switchover::{self, Switchover};
 
 impl Ledger {
-    /// Returns the obstacles to a drill that an operator requests. `stay_ms` is the time that the group
-    /// would stay on the other plane.
+    /// Returns the obstacles to a drill that an operator requests. `stay_ms` is the time that the
+    /// group would stay on the other plane.
     pub fn against_drill(
         &self,
         (group, kind): (&GroupName, DrillKind),
@@ -29,8 +29,8 @@ impl Ledger {
         obstacles
     }
 
-    /// Returns the obstacles to starting a drill of this kind. An outage drill cannot have `overrides`,
-    /// because the quorum moves its group.
+    /// Returns the obstacles to starting a drill of this kind. An outage drill cannot have
+    /// `overrides`, because the quorum moves its group.
     pub fn drill_obstacles(
         &self,
         group: &GroupName,

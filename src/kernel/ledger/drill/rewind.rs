@@ -7,8 +7,8 @@ use crate::domain::{GroupName, Stamp, Verdict, WallTime};
 use crate::drill::DrillKind;
 use crate::ledger::Ledger;
 
-/// Restarts the schedules that are ahead of the ledger's wall time, and dates the last successful
-/// drills that lie after it. Returns the previous times of those drills.
+/// Restarts the schedules that are ahead of the ledger's wall time, and backdates each last
+/// successful drill that is ahead of it. Returns the previous times of those drills.
 pub(crate) fn rewind(ledger: &mut Ledger) -> BTreeMap<GroupName, WallTime> {
     let now = ledger.wall;
     let mut replaced = BTreeMap::new();

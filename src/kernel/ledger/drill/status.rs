@@ -43,8 +43,8 @@ impl Ledger {
         drilled.is_some_and(|at| u128::from(wall.0.saturating_sub(at.0)) <= license.as_millis())
     }
 
-    /// Returns whether a drill of the group has succeeded within the period that the cluster's goals
-    /// set.
+    /// Returns whether a drill of the group has succeeded within the period that the cluster's
+    /// goals set.
     pub fn drilled_lately(&self, group: &GroupName, wall: WallTime) -> bool {
         let goal = self.config().and_then(|config| config.goals.drill);
         let goal = goal.unwrap_or(limits::DRILLED_WITHIN).as_millis();

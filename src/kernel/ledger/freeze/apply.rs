@@ -65,8 +65,8 @@ pub(crate) fn freeze_window(
 }
 
 impl Ledger {
-    /// Returns the maximum number of calendar schedules: one for each group's drills, and one for each
-    /// freeze window.
+    /// Returns the maximum number of calendar schedules: one for each group's drills, and one for
+    /// each freeze window.
     pub fn calendars(&self) -> usize {
         self.groups().len() + self.freezes.freeze_windows().len()
     }

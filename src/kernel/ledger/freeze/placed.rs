@@ -14,7 +14,7 @@ pub const CALENDAR: &str = "calendar";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restriction {
     pub by: String,
-    /// The start time, on the leader's wall clock.
+    /// The start, in cluster time.
     pub at: WallTime,
     /// The expiry, or `None` if the restriction lasts until it is lifted. Ledger time can lag, so
     /// the restriction may last longer but never shorter.

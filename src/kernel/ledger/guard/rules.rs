@@ -13,8 +13,8 @@ use crate::policy::{Presence, ProposedMove};
 use crate::switchover::{State, Switchover};
 
 impl Ledger {
-    /// Returns the rules that moving the group to `to` would break, each with an explanation. `out` is
-    /// whether the group has failed on its active plane.
+    /// Returns the rules that moving the group to `to` would break, each with an explanation. `out`
+    /// is whether the group has failed on its active plane.
     pub fn rules_against(
         &self,
         group: &GroupName,
@@ -39,7 +39,8 @@ impl Ledger {
         against.collect()
     }
 
-    /// Returns the shared dependencies that are down, each with the groups whose failover it blocks.
+    /// Returns the shared dependencies that are down, each with the groups whose failover it
+    /// blocks.
     pub fn shared_down(&self) -> BTreeMap<&ServiceName, BTreeSet<&GroupName>> {
         let mut down: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for (group, settings) in self.settings.config().iter().flat_map(|config| &config.groups) {

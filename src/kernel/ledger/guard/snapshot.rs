@@ -5,7 +5,8 @@ use crate::ledger::{Evidence, Ledger};
 use crate::switchover::Guards;
 
 impl Ledger {
-    /// Returns the group's conditions, from replicated state alone, or `None` if the group is unknown.
+    /// Returns the group's conditions, from replicated state alone, or `None` if the group is
+    /// unknown.
     pub fn guards(&self, group: &GroupName, evidence: Evidence) -> Option<Guards> {
         let facts = self.facts(group, evidence)?;
         let policy = facts.policy;

@@ -226,7 +226,7 @@ pub(crate) fn forget_seats(
 }
 
 /// Drops the lease of a group that was removed or made shared, once its service has stopped. This
-/// frees the group's name.
+/// frees the group's name. The command is refused for a group that is still exclusive.
 pub(crate) fn dissolve(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -333,9 +333,10 @@ pub(crate) fn opened_epoch(
     }
 }
 
-/// Updates the leases for a new configuration. A new exclusive group starts on its preferred plane,
-/// and an existing one takes its new terms. A group that was removed or made shared is fenced until
-/// its service has stopped.
+/// Updates the leases for a new configuration. An added exclusive group gets a lease on the plane
+/// of its route, and an existing one takes its new terms. For a group that was shared, the lease
+/// starts on the standby plane, so that `open_anew` fences that plane. A group that was removed or
+/// made shared is fenced until its service has stopped.
 pub(crate) fn configure_leases(
     ledger: &mut Ledger,
     entry: &mut Entry,

@@ -35,7 +35,7 @@ pub struct Replacement {
     pub plan: u64,
     pub by: String,
     pub reason: String,
-    /// The time of the request, on the leader's wall clock.
+    /// The cluster time of the request.
     pub at: WallTime,
     /// The controller that leaves.
     pub old: MemberId,

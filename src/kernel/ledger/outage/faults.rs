@@ -106,8 +106,8 @@ pub(crate) fn forget_removed(ledger: &mut Ledger) {
 }
 
 impl Ledger {
-    /// Returns the errors of a service's checks on a plane, the most common first. Only observers that
-    /// see the service as unhealthy in `evidence` count.
+    /// Returns the errors of a service's checks on a plane, the most common first. Only observers
+    /// that see the service as unhealthy in `evidence` count.
     pub fn failed_checks_of(
         &self,
         service: &ServiceName,

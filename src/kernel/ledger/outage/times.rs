@@ -10,8 +10,8 @@ pub(super) fn month_of(at: WallTime) -> String {
 
 impl Ledger {
     /// Returns the maximum time, in milliseconds, until an observer reports a fault of one of the
-    /// group's critical services. This is the wait for the next probe, plus the time for `fall` failed
-    /// probes.
+    /// group's critical services. This is the wait for the next probe, plus the time for `fall`
+    /// failed probes.
     pub fn seen_within_ms(&self, group: &GroupName) -> Option<u64> {
         let config = self.config()?;
         let services = config.groups.get(group)?.services.iter();

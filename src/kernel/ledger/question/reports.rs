@@ -85,7 +85,8 @@ pub(super) fn emit_observer_event(
 
 /// Records a flap for each service that has just gone down. A plane that flaps too often is
 /// unstable. A change from no data to down is not a flap, because it only means that the observers
-/// are back. Neither is a failure on an excluded plane, where operators restart services on purpose.
+/// are back. Neither is a failure on an excluded plane, where operators restart services on
+/// purpose.
 fn note_flaps(ledger: &mut Ledger, before: Verdicts) {
     let now = ledger.time;
     let excluded = |ledger: &Ledger, plane: usize| {

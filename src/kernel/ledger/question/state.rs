@@ -50,7 +50,7 @@ pub struct Question {
     pub config: u64,
     /// The time at which the round was opened.
     pub asked_at: LedgerTime,
-    /// The same time on the leader's wall clock.
+    /// The same moment in cluster time.
     #[serde(default)]
     pub asked_wall: WallTime,
     /// The end of the round's window.

@@ -68,8 +68,8 @@ impl Ledger {
 }
 
 impl Ledger {
-    /// Returns whether the reports and health votes of this controller or observer count. Those of a
-    /// learner do not.
+    /// Returns whether the reports and health votes of this controller or observer count. Those of
+    /// a learner do not.
     pub fn votes_on_health(&self, id: MemberId) -> bool {
         self.config().is_some_and(|config| config.is_observer(id))
             || counted_learner(self) == Some(id)

@@ -111,8 +111,8 @@ impl Restore {
         ledger.wall = ledger.wall.max(self.at);
         if !self.keep_ruleset {
             ledger.ruleset = ledger.ruleset.max(RESTORE_SINCE);
-            // Either the backup or this host has a wrong time. The clocks of the new controllers
-            // decide, and need this ruleset to set the time back.
+            // Either the backup or this host has a wrong time. If the clocks of the new controllers
+            // show that the backup is ahead, the leader needs this ruleset to set the time back.
             if ledger.is_ahead_of(self.at) {
                 ledger.ruleset = ledger.ruleset.max(MAJORITY_TIME_SINCE);
             }

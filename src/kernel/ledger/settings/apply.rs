@@ -49,8 +49,8 @@ pub(crate) fn reconfigure(
 }
 
 impl Ledger {
-    /// Returns whether this is a retry of the request that set the current configuration: the same text
-    /// and author, based on the previous version.
+    /// Returns whether this is a retry of the request that set the current configuration: the same
+    /// text and author, based on the previous version.
     pub fn is_repeated(&self, base: u64, text: &str, by: &str) -> bool {
         let kept = self.configs().get(&self.config_version());
         base.checked_add(1) == Some(self.config_version())
@@ -95,8 +95,8 @@ impl Ledger {
         }
     }
 
-    /// Returns whether `file` dates from before a replacement of a controller or a restore: it names
-    /// controllers whose ids have been given up, and differs in no other controller.
+    /// Returns whether `file` dates from before a replacement of a controller or a restore: it
+    /// names controllers that have left the cluster, and differs in no other controller.
     pub fn has_former_members(&self, file: &Cluster) -> bool {
         let Some(config) = self.config() else { return false };
         let exchanged = self.generation() > 1 || !self.members().retired.is_empty();
@@ -125,8 +125,8 @@ pub(crate) fn keep_text(ledger: &mut Ledger, entry: &mut Entry, version: u64, te
 }
 
 /// Returns a refusal if the new configuration would send existing users to another plane. That can
-/// happen if a DNS name or gateway route is assigned to another group, or to a new group, which
-/// starts on its preferred plane.
+/// happen if a DNS name or gateway route is assigned to another group, or to an added group, which
+/// starts on its preferred plane or resumes its last one.
 fn would_move(ledger: &Ledger, change: &Succession<'_>) -> Option<RefusalReason> {
     let Succession { old, new, .. } = change;
     let moved = |what: Reason, had: &GroupName, has: &GroupName| {

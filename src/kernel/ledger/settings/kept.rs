@@ -18,7 +18,7 @@ pub struct KeptConfig {
     pub text: String,
     pub by: Reason,
     pub reason: Reason,
-    /// The time at which the configuration took effect, on the leader's wall clock.
+    /// The cluster time at which the configuration took effect.
     pub at: WallTime,
 }
 

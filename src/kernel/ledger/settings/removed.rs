@@ -105,8 +105,8 @@ pub(super) fn record_of(
     })
 }
 
-/// Drops the oldest records beyond [`limits::REMOVED_GROUPS_KEPT`]. Those of configuration `version`
-/// all stay, so that the latest change can always be undone.
+/// Drops the oldest records beyond [`limits::REMOVED_GROUPS_KEPT`]. Those of configuration
+/// `version` all stay, so that the latest change can always be undone.
 pub(super) fn forget_oldest(removed: &mut RemovedGroups, version: u64) {
     let excess = removed.len().saturating_sub(limits::REMOVED_GROUPS_KEPT);
     if excess == 0 {

@@ -40,8 +40,8 @@ impl<'a> Succession<'a> {
         let leaving_by_former = by_former_name(leaving.iter().map(|(name, it)| (*name, *it)));
         let removed_by_former = by_former_name(removed.iter().map(|(name, it)| (name, &it.state)));
         let declared = |name: &GroupName| new.groups.get(name)?.renamed_from.clone();
-        // In order of precedence. A group that still runs has newer state than a removed one. Former
-        // names let an older file, which has no `renamed_from`, undo a rename.
+        // In order of precedence. A group that still runs has newer state than a removed one.
+        // Former names let an older file, which has no `renamed_from`, undo a rename.
         let rules: [&dyn Fn(&GroupName) -> Option<GroupName>; 5] = [
             &|name| declared(name).filter(|from| leaving.contains_key(from)),
             &|name| leaving_by_former.get(name).map(|it| (*it).clone()),
@@ -82,7 +82,8 @@ impl<'a> Succession<'a> {
         self.leaving().filter(|name| !renamed.contains(name)).collect()
     }
 
-    /// Returns the last name of a group of the new configuration, or `None` if it has no past.
+    /// Returns the name that a group of the new configuration had before, which may be the same.
+    /// Returns `None` if the group is added and continues no other.
     pub(super) fn earlier(&self, group: &GroupName) -> Option<&GroupName> {
         let stays = self.old.groups.get_key_value(group).map(|(name, _)| name);
         stays.or_else(|| self.predecessors.get(group))
@@ -119,8 +120,8 @@ impl<'a> Succession<'a> {
         Ok(())
     }
 
-    /// Checks that no group without a past starts on another plane than the removed group whose
-    /// routes, DNS names or data it takes over.
+    /// Refuses an entirely new group that takes over the gateway routes, DNS names or data of a
+    /// removed group, but would start on the other plane.
     pub(super) fn check_anchors(&self, ledger: &Ledger) -> Result<(), RefusalReason> {
         let fresh: Vec<_> = self.added().filter(|name| self.earlier(name).is_none()).collect();
         if fresh.is_empty() || ledger.ruleset() < SAFE_CHANGES_SINCE {
@@ -136,7 +137,7 @@ impl<'a> Succession<'a> {
         for (group, anchors) in &had {
             let Some(plane) = last_plane(ledger, group) else { continue };
             for anchor in anchors {
-                // The caller compares the routes and names of groups that stay.
+                // `would_move` checks the gateway routes and DNS names of groups that stay.
                 if self.new.groups.contains_key(*group) {
                     planes.remove(anchor);
                 } else {
@@ -183,7 +184,7 @@ impl<'a> Succession<'a> {
             .filter_map(|(name, earlier)| Some((name, removed.remove(earlier)?)))
             .collect();
         for name in self.added() {
-            // Gateways remember the epochs of a namesake too.
+            // Gateways also remember the epochs of a removed group with the same name.
             let namesake = removed.remove(name).map(|it| it.epoch);
             let record = records.get(name);
             let spent = namesake.max(record.map(|it| it.epoch));
@@ -196,8 +197,8 @@ impl<'a> Succession<'a> {
         changes
     }
 
-    /// Sets the state of an added group. Its route is set only if `epoch` is given, which means that
-    /// the group or its name has a past.
+    /// Sets the state of an added group. Its route is set only if `epoch` is given, which means
+    /// that the group continues another one, or has the name of a removed one.
     fn start(
         &self,
         ledger: &mut Ledger,

@@ -21,8 +21,8 @@ impl Ledger {
     }
 }
 
-/// Returns the checks that could move users under the new configuration, and that have not passed in
-/// that form. The old configuration must still be in force.
+/// Returns the checks that could move users under the new configuration, and that have not passed
+/// in that form. The old configuration must still be in force.
 pub(super) fn newly_unproven(ledger: &Ledger, change: &Succession<'_>) -> Unproven {
     let mut found = Unproven::new();
     if ledger.ruleset() < SAFE_CHANGES_SINCE {

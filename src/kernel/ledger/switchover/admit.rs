@@ -54,13 +54,13 @@ impl Ledger {
         against
     }
 
-    /// Returns whether a switchover of the group needs two operators. The two-person rule applies only
-    /// while the group is healthy on its active plane.
+    /// Returns whether a switchover of the group needs two operators. The two-person rule applies
+    /// only while the group is healthy on its active plane.
     pub fn takes_two(&self, group: &GroupName) -> bool {
         let settings = self.settings.group(group);
         let users = self.routes().get(group).map(|route| &route.plane);
-        // The route of an exclusive group can point to a plane without the lease, where users are not
-        // served.
+        // The route of an exclusive group can point to a plane without the lease, where users are
+        // not served.
         let served = self
             .tenure(group)
             .is_none_or(|tenure| tenure.active().is_some_and(|(plane, _)| Some(plane) == users));

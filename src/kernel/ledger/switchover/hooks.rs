@@ -13,8 +13,8 @@ impl Ledger {
         Some(&self.settings.group(&switchover.group)?.hooks)
     }
 
-    /// Returns whether a switchover may proceed from its prechecks. A planned one needs its `before`
-    /// hook, if any, to have succeeded or been skipped.
+    /// Returns whether a switchover may proceed from its prechecks. A planned one needs its
+    /// `before` hook, if any, to have succeeded or been skipped.
     pub fn prepared(&self, switchover: &Switchover) -> bool {
         let wanted = switchover.kind == Kind::Planned
             && self.hooks(switchover).is_some_and(|hooks| hooks.before.is_some());
@@ -22,8 +22,8 @@ impl Ledger {
         !wanted || note.is_some_and(|note| note.passed || note.skipped_by.is_some())
     }
 
-    /// Checks, as far as the log shows, that the target's data is close enough to what the source wrote
-    /// before it was fenced.
+    /// Checks, as far as the log shows, that the target's data is close enough to what the source
+    /// wrote before it was fenced.
     pub fn caught_up(&self, switchover: &Switchover) -> Result<(), RefusalReason> {
         let Some(replication) = self.hooks(switchover).and_then(|hooks| hooks.replication.as_ref())
         else {
@@ -42,8 +42,8 @@ impl Ledger {
         }
     }
 
-    /// Returns the last reported lag of the group's standby plane, or `None` if there is none or the
-    /// group has no `replication` hook.
+    /// Returns the last reported lag of the group's standby plane, or `None` if there is none or
+    /// the group has no `replication` hook.
     pub fn known_lag(&self, group: &GroupName) -> Option<&KnownLag> {
         let settings = self.settings.group(group)?;
         settings.hooks.replication.as_ref()?;

@@ -81,9 +81,9 @@ pub(crate) fn propose(
 }
 
 impl Ledger {
-    /// Returns the outcome of a proposer's request that would change nothing: a refusal, or the request
-    /// that it repeats. A controller answers these without a log entry, so that a program in a loop
-    /// fills neither the log nor the stored outcomes.
+    /// Returns the outcome of a proposer's request that would change nothing: a refusal, or the
+    /// request that it repeats. A controller answers these without a log entry, so that a program
+    /// in a loop fills neither the log nor the stored outcomes.
     pub fn foregone_proposal(&self, switch: &SwitchCommand) -> Option<Outcome> {
         let judged = switch.proposer.then(|| admit_proposer(self, switch))?;
         judged

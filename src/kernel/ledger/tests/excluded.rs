@@ -9,7 +9,7 @@ fn restart_west_twice(book: &mut TestLedger) {
 }
 
 #[test]
-fn restarts_of_excluded_plane_are_no_flapping_from_ruleset_12() {
+fn restarts_on_excluded_plane_do_not_count_as_flapping_from_ruleset_12() {
     for (ruleset, flaps) in [(OPERATIONS_SINCE - 1, true), (OPERATIONS_SINCE, false)] {
         let mut book = TestLedger::new();
         book.log(vec![Command::Raise { ruleset }]);

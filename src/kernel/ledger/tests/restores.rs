@@ -39,7 +39,7 @@ fn go_on_restored(book: &mut TestLedger, restore: &Restore) -> AuditRecord {
 }
 
 #[test]
-fn backup_whose_time_is_ahead_is_restored_with_ruleset_that_sets_it_back() {
+fn restore_of_backup_whose_time_is_ahead_raises_ruleset_to_allow_rewind() {
     let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: MAJORITY_TIME_SINCE - 1 }]);
     let to = WallTime(1_600_000_000_000);

@@ -98,7 +98,7 @@ fn drill_at_wrong_time_meets_requirement_only_for_its_period() {
 }
 
 #[test]
-fn schedules_restart_and_window_of_wrong_time_ends() {
+fn rewind_restarts_schedules_and_ends_freeze_window_that_began_too_early() {
     let mut book = licensing(MAJORITY_TIME_SINCE);
     let wrong = jump(&mut book);
     let name = FreezeName::new("release").unwrap();

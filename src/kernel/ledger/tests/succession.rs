@@ -189,7 +189,7 @@ fn exclusive_group_resumes_its_plane_and_is_renamed_only_after_its_service_has_s
 }
 
 #[test]
-fn new_group_cannot_take_the_name_of_a_removed_one_to_another_plane() {
+fn new_group_cannot_move_dns_name_of_removed_group_to_another_plane() {
     let mut book = failed_over(RULESET, cluster());
     apply(&mut book, without_shop(cluster()));
     let mut other = shop_as("store", false, cluster());
@@ -279,7 +279,7 @@ fn changed_check_causes_no_failover_until_it_has_passed() {
     let mut book = book_of(RULESET, checking(80));
     book.all_report("web=uu");
     let held = vec![Hold::Unproven(service("web"))];
-    // The second typo follows a failure, but not one that counts.
+    // The service is already down at the second typo, but only because of the first.
     for typo in [8, 9] {
         apply(&mut book, checking(typo));
         assert_eq!(decision_after(&mut book, "web=du"), Decision::Hold(held.clone()));
@@ -324,7 +324,7 @@ fn failing_service_that_becomes_critical_causes_no_failover() {
 }
 
 #[test]
-fn members_of_a_file_are_former_only_if_their_ids_were_given_up() {
+fn file_has_former_members_only_if_it_names_controllers_that_have_left() {
     let with_ids = |ids: [u64; 3]| {
         let mut cluster = cluster();
         let members = cluster.members.values().zip(ids);
