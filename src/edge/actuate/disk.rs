@@ -121,7 +121,7 @@ pub(super) struct Candidate {
 
 impl Candidate {
     /// Writes `.NAME.ending` beside `file`, durably. It has the mode, owner and group of `file`, or
-    /// mode 0644. If `file` is a symbolic link, its destination takes its place.
+    /// mode 0644. If `file` is a symbolic link, all this applies to the file that it leads to.
     pub(super) fn write(file: &Path, ending: &str, bytes: &[u8]) -> Result<Self, Failure> {
         let file = &block_in_place(|| destination(file))?;
         let name = file.file_name().unwrap_or_default().to_string_lossy();
@@ -171,8 +171,8 @@ impl Drop for Candidate {
     }
 }
 
-/// Adds a write precondition to a target that has none. The `Stamp` (owner, group and epoch) is
-/// stored in a file, and reaches the disk before the target is changed.
+/// Adds a write precondition to a target that has none. The `Stamp` of the last write is stored in
+/// a file, and reaches the disk before the target is changed.
 #[derive(Debug)]
 pub(super) struct EpochOnDisk {
     file: PathBuf,

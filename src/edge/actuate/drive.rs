@@ -23,8 +23,8 @@ pub struct Orders {
     pub cut_off: bool,
 }
 
-/// Keeps the target called `name` in sync with its route, and publishes its `status`. Runs until the
-/// sender of `orders` is dropped. Needs a multi-threaded runtime, because targets write files.
+/// Keeps the target called `name` in sync with its route, and publishes its `status`. Runs until
+/// the sender of `orders` is dropped. Needs a multi-threaded runtime, because targets write files.
 pub async fn drive(
     name: &str,
     target: &dyn Target,

@@ -132,7 +132,7 @@ impl Target for FileTarget {
             let found = disk::read(&self.settings.file, limits::RENDERED_BYTES)?;
             let mut matches = found.as_deref() == Some(text.as_bytes()) && !self.pending.exists();
             // Query HAProxy only if the file matches. A file that differs must be written even
-            // while HAProxy is down, so that it starts with the route.
+            // while HAProxy is down, so that HAProxy starts with the current route.
             if let Some(map) = self.map().filter(|_| matches) {
                 matches = map.holds(&text).await?;
             }

@@ -23,8 +23,8 @@ pub struct Wanted {
     /// The earlier names of that group, which a target's stamp may still have.
     pub former_groups: Vec<GroupName>,
     pub epoch: Epoch,
-    /// A revision of the route table that had this route. It orders changes of the configuration,
-    /// which keep the epoch.
+    /// A revision of the route table in which the route had these values. It orders configuration
+    /// changes, because they do not raise the epoch.
     pub revision: u64,
     /// The active plane. A target without weights sends all traffic there.
     pub plane: PlaneName,
@@ -137,7 +137,8 @@ pub struct Stamp {
     /// The group. Epochs of different groups cannot be compared.
     pub group: String,
     pub epoch: Epoch,
-    /// `None` if an earlier version wrote the stamp, or a program does not store this part.
+    /// `None` if an earlier version of Biplane wrote the stamp, or an external program does not
+    /// store this part.
     pub config: Option<ConfigVersion>,
 }
 
@@ -271,8 +272,8 @@ pub trait Target: fmt::Debug + Send + Sync {
         self.observe(wanted)
     }
 
-    /// Returns how long a call may wait for a request budget, in addition to its timeout. Such a
-    /// target limits the time of each request itself.
+    /// Returns how long a call may wait for a request budget, in addition to its timeout. A target
+    /// that has a budget limits the time of each request itself.
     fn budget_wait(&self) -> Duration {
         Duration::ZERO
     }

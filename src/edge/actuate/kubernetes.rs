@@ -176,7 +176,8 @@ fn weights(
             "plane {plane} has no backend: add it to `backends` in driver.toml"
         ));
     }
-    // A backend without a namespace matches in any that no other backend names.
+    // A backend written as `NAME` matches that name in every namespace, except where another
+    // backend is written as `NAMESPACE/NAME`.
     let is_backend = |backend: &str, reference: &Value| {
         let name = reference["name"].as_str().unwrap_or_default();
         let namespace =

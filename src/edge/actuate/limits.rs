@@ -39,7 +39,8 @@ pub const READ_BACK_PAUSE: Duration = Duration::from_millis(25);
 pub const INCONCLUSIVE_CHECKS: u32 = 3;
 /// Number of repairs of one target within `REPAIRS_WINDOW` that raises an alarm.
 pub const REPAIRS: usize = 3;
-/// Time for which a repair is counted. It is at least four times the target's `interval`.
+/// Time for which a repair is counted. If four times the target's `interval` is longer, that
+/// applies.
 pub const REPAIRS_WINDOW: Duration = Duration::from_secs(900);
 /// Time to wait for the other servers of a target after the first has answered.
 pub const REPLICA_WAIT: Duration = Duration::from_secs(2);

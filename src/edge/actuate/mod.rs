@@ -1,7 +1,8 @@
 //! Drivers, which write the controllers' routes to third-party DNS servers, proxies and routers.
 //!
-//! Each kind of target implements [`Target`]. A [`Reconciler`] decides which call to make to one
-//! target, and when. It is pure: [`drive`] runs it in real time, and the simulator runs it
+//! Each kind of target implements [`Target`], and keeps a `Stamp` beside the route: the cluster,
+//! group and epoch of the last write. A [`Reconciler`] decides which call to make to one target,
+//! and when. It is pure: [`drive`] runs it in real time, and the simulator runs it
 //! deterministically.
 
 mod addresses;

@@ -156,7 +156,8 @@ pub struct Reconciler {
     /// Failures since the target was last in sync, or since the route changed.
     failures: u32,
     check_due: Moment,
-    /// Why the permission check does not pass. Only a lasting failure is a refusal.
+    /// Why the permission check does not pass. Only a lasting failure counts as a refusal, which
+    /// hides `confirmed` from the status.
     check_failure: Option<Failure>,
     /// Consecutive permission checks that neither passed nor were refused.
     inconclusive_checks: u32,
@@ -200,7 +201,8 @@ impl Reconciler {
                 if new.epoch < old.epoch || contradicts {
                     return;
                 }
-                // A newer revision can end the state `stale`, so it then counts as a new route.
+                // An unchanged route still counts as new if it was missing, or if the target was
+                // written from a newer configuration: a higher revision may allow the write.
                 let is_blocked =
                     matches!(self.state, State::RouteMissing(_) | State::Failed(Failure::Stale(_)));
                 if is_same_route(old, &new) && !is_blocked {
@@ -262,8 +264,8 @@ impl Reconciler {
         let Some((call, _)) = self.running.take_if(|(call, _)| call.id == id) else { return };
         match (call.request, answer) {
             (Request::Check, result) => self.checked(now, result.err()),
-            // A read that was turned away leaves the precondition as good as it was, and a
-            // switchover needs no further request to a busy target.
+            // A throttled read does not invalidate the last observation. Keep it, so that a
+            // switchover can write to the busy target without reading it first.
             (Request::Observe, Err(failure @ Failure::Busy(..))) => {
                 let seen = self.seen.take();
                 self.failed(now, failure);
@@ -385,7 +387,8 @@ impl Reconciler {
                 self.busy_until = now + pause;
                 pause
             }
-            // Without a stated delay, slow down to the regular reads, but try a new route soon.
+            // Without a stated delay, back off up to `interval`. A new route waits at most
+            // `BACKOFF_MAX`.
             Failure::Busy(_, None) => {
                 let pause = backoff.min(self.timing.interval).max(limits::BACKOFF_FIRST);
                 self.busy_until = now + pause.min(limits::BACKOFF_MAX);
@@ -408,8 +411,8 @@ impl Reconciler {
         let Timing { interval, permission_interval, .. } = self.timing;
         let pause = if failure.is_some() { interval } else { permission_interval };
         self.check_due = now + pause.min(permission_interval);
-        // One timeout or lost race says nothing about permissions, but a check that never ends
-        // well must not pass for a good one.
+        // One timeout or lost race says nothing about permissions, but several in a row are
+        // reported as a failure of the check.
         if failure.as_ref().is_some_and(|it| !it.is_lasting()) {
             self.inconclusive_checks = self.inconclusive_checks.saturating_add(1);
             if self.inconclusive_checks < limits::INCONCLUSIVE_CHECKS || self.is_refused() {

@@ -1,8 +1,8 @@
 //! A target that several servers hold, such as a DNS name with more than one primary.
 //!
 //! Each server that answers is read and written, with its own precondition. So it does not matter
-//! whether the servers replicate to each other, and one that is down holds no switchover. The
-//! permission check needs them all.
+//! whether the servers replicate to each other, and one that is down does not block a switchover.
+//! The permission check needs them all.
 
 use std::time::Duration;
 
@@ -64,7 +64,8 @@ fn worst<T>(results: &[Result<T, Failure>]) -> Option<Failure> {
     failures.min_by_key(|failure| (!failure.is_lasting(), **failure != Failure::Newer)).cloned()
 }
 
-/// Combines the servers' observations. The stamp is one that forbids a write, or else the newest.
+/// Combines the servers' observations. The result has the stamp of a server that forbids a write,
+/// or else the newest stamp. Servers that could not be read are ignored, unless all failed.
 fn combine(wanted: &Wanted, results: Vec<Result<Observed, Failure>>) -> Result<Observed, Failure> {
     let failure = worst(&results);
     let replicas: Vec<Option<Observed>> = results.into_iter().map(Result::ok).collect();

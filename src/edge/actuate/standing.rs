@@ -14,7 +14,8 @@ pub enum Inspection {
     Ahead,
 }
 
-/// Fails if the target belongs to someone else, or was written from a newer configuration.
+/// Returns what a driver would do with the target. Fails if the target belongs to someone else, or
+/// was written from a newer configuration.
 pub(super) fn compare(wanted: &Wanted, seen: &Observed) -> Result<Inspection, Failure> {
     let Some(stamp) = &seen.stamp else { return Ok(Inspection::Differs) };
     let own = wanted.config();

@@ -18,8 +18,8 @@ use crate::names::Names;
 /// Route 53 allows an account 50 requests at once, and 10 a second.
 const REQUESTS: Rate = Rate { burst: 50, refill: Duration::from_millis(100) };
 
-/// The state that the targets of one process share: a request budget for each provider account, and the
-/// listings and batches of each zone.
+/// The state that the targets of one process share: a request budget for each provider account, and
+/// the listings and batches of each zone.
 #[derive(Debug)]
 pub struct Accounts {
     rates: Rates,
@@ -27,7 +27,8 @@ pub struct Accounts {
 }
 
 impl Accounts {
-    /// For a running driver, whose routine requests leave most of each account to others.
+    /// Creates the state for a running driver, whose routine requests use only a small part of each
+    /// account's rate limit.
     pub const fn for_driver() -> Self {
         let rates = Rates {
             requests: REQUESTS,
@@ -37,7 +38,8 @@ impl Accounts {
         Self { rates, zones: Vec::new() }
     }
 
-    /// For a single inspection, which a person is waiting for.
+    /// Creates the state for a single inspection. A person waits for it, so it may use the whole
+    /// rate limit.
     pub const fn for_inspection() -> Self {
         let changes = Rate { burst: 1500, refill: Duration::from_millis(10) };
         let rates =
@@ -101,7 +103,7 @@ impl Accounts {
     }
 }
 
-/// Different keys may belong to one account, so only `account` tells accounts apart.
+/// Different access keys may belong to one account, so only `account` tells accounts apart.
 fn same_account(a: &Route53Settings, b: &Route53Settings) -> bool {
     a.url == b.url && a.account == b.account
 }

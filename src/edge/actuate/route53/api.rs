@@ -158,7 +158,8 @@ impl Position {
     }
 
     /// Returns whether this name comes before `other` in both orders. An escape such as `\052`
-    /// hides the character that decides, so the text from there on proves nothing.
+    /// sorts as the character that it stands for, so only the text of `other` before its first
+    /// escape is compared.
     fn precedes(&self, other: &Self) -> bool {
         let known = other.text.split('\\').next().unwrap_or_default();
         self.text.as_str() < known && self.labels < other.labels
@@ -195,7 +196,8 @@ impl<'a> Page<'a> {
     }
 }
 
-/// These errors have status 400, so the status does not identify them.
+/// Returns whether Route 53 throttled the request. It answers that with status 400, so only the
+/// error code shows it.
 fn is_throttled(answer: &Response) -> bool {
     matches!(&*xml::text(&answer.body, "Code"), "Throttling" | "PriorRequestNotComplete")
 }

@@ -22,7 +22,8 @@ pub(super) enum Lane {
     RoutineRead,
     Write,
     Check,
-    /// A write for a name whose last change was refused. It would fail the batch of other names.
+    /// A write for a name whose last change was refused. It is kept apart, because another refusal
+    /// would fail the whole batch.
     WriteAfterRefusal,
     CheckAfterRefusal,
 }
@@ -137,7 +138,7 @@ async fn change(api: &Api, lane: Lane, jobs: Vec<Job>) {
         }
         let changes: Vec<&Change> = batch.iter().flat_map(|job| &job.changes).collect();
         let result = match api.change(&changes, priority).await {
-            // A check deletes record sets that do not exist.
+            // A check deletes record sets that do not exist, so a conflict means that it passed.
             Err(Failure::Newer) if lane.is_check() => Ok(()),
             result => result,
         };
@@ -154,7 +155,8 @@ async fn change(api: &Api, lane: Lane, jobs: Vec<Job>) {
             Err(failure) if failure.is_lasting() && batch.len() > 1 && lane == Lane::Write => {
                 batches.extend(halves(batch));
             }
-            // No switchover waits for these names, so the search must not use up the account.
+            // These are checks, or writes that were refused before. Retry them one by one at
+            // routine priority, so that they do not use up the account's rate limit.
             Err(failure) if failure.is_lasting() && batch.len() > 1 => {
                 priority = Priority::Routine;
                 batches.extend(batch.into_iter().map(|job| vec![job]));
