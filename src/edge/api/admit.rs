@@ -377,8 +377,8 @@ pub(super) fn add_node_headers(headers: &mut HeaderMap, view: &View) {
     headers.insert(APPLIED, HeaderValue::from(view.applied));
 }
 
-/// Tells the client where the controllers are. A node without a quorum may have missed a move, and
-/// says nothing.
+/// Tells the client where the controllers are. A node without a quorum may have missed a change of
+/// address, so it adds no header.
 fn announce_controllers(headers: &mut HeaderMap, view: &View) {
     let Some(cluster) = view.cluster.as_ref().filter(|_| view.in_quorum) else { return };
     let addresses = cluster.members.values().filter_map(|member| member.api_address.as_ref());

@@ -44,7 +44,7 @@ pub trait Backend: Send + Sync + 'static {
         Lineage::default()
     }
 
-    /// Returns the wall-clock time, which decides when tokens expire.
+    /// Returns the cluster time, which decides when tokens expire.
     fn wall(&self) -> WallTime;
 
     /// Returns this process's monotonic time.
@@ -87,8 +87,8 @@ pub trait Backend: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Sends a test alarm and its end to a receiver. Returns `None` if the active configuration has
-    /// no such receiver.
+    /// Sends a test alarm to a receiver, and then its resolution. Returns `None` if the active
+    /// configuration has no such receiver.
     fn test_receiver(&self, _name: NotifyName) -> Option<BoxFuture<'static, ReceiverTest>> {
         None
     }

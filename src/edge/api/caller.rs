@@ -24,9 +24,8 @@ pub(super) struct Caller {
 impl Caller {
     /// Authorizes the action itself, including its options, which the table of routes cannot see.
     ///
-    /// # Errors
-    /// 403 unless a viewer requests a dry run, or a proposer requests a dry run or the approval of
-    /// a planned switch.
+    /// # Errors 403 if a viewer requests anything but the dry run of a switch, or a proposer
+    /// anything but such a dry run or the approval of a planned switch.
     fn may(&self, action: &Action) -> Result<(), Problem> {
         let Principal { name, role, .. } = &self.principal;
         let why = match (role, action) {

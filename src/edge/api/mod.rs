@@ -118,7 +118,7 @@ pub struct ApiSettings {
     pub check_certificate: CheckCertificate,
     /// Parses a cluster file that a client sends.
     pub read_config: ReadConfig,
-    /// Returns the text of a cluster file with the controllers of another one.
+    /// Returns the first cluster file with its `[members]` replaced by those of the second.
     pub with_members_of: fn(&str, &str) -> Option<String>,
     pub limits: Limits,
 }

@@ -1,8 +1,9 @@
 //! The controllers' addresses that a process has learned, beside those in its configuration file.
 //!
 //! Controllers announce their API addresses in every authenticated response. A client may reach
-//! them under other names or through NAT, where the announced addresses do not work. So these are
-//! tried last, until a check shows that they work and that an address in the file does not.
+//! them under other names or through NAT, where the announced addresses do not work. So announced
+//! addresses are tried last, until a check shows that they work and that an address in the file
+//! does not.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -34,7 +35,7 @@ struct Addresses {
     configured: Vec<Address>,
     /// The addresses that a controller announced last.
     announced: Vec<Address>,
-    /// The configured addresses that controllers have left.
+    /// The configured addresses that no controller has any more; see `check_addresses`.
     outdated: Vec<Address>,
 }
 
@@ -178,15 +179,15 @@ impl ApiClient {
         Self { known: Some(known.clone()), ..self }
     }
 
-    /// Returns one address for each controller: the configured ones, with those that are outdated
-    /// replaced by learned ones.
+    /// Returns the configured addresses. If some are outdated, the announced addresses that the
+    /// file lacks replace them.
     pub fn current_controllers(&self) -> Vec<Address> {
         self.address_order().current
     }
 
     /// Finds out which configured addresses are outdated. Such an address is not announced and does
-    /// not respond, although every announced address that the file lacks does. The second condition
-    /// tells it from another name of a controller that is down.
+    /// not respond, although every announced address that the file lacks does. Without that last
+    /// condition, an alias of a controller that is only down would count as outdated.
     pub async fn check_addresses(&self) {
         let Some(known) = &self.known else { return };
         let before = known.addresses.borrow().clone();

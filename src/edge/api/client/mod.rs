@@ -70,7 +70,8 @@ const IDLE_MAX: usize = 4;
 pub struct ClientTimes {
     /// Timeout for the TCP and TLS handshakes together.
     pub connect: Duration,
-    /// Timeout for the whole response. It is longer than the cluster's own request timeout.
+    /// Timeout for the head of a response, and again for its body. It is longer than the cluster's
+    /// own request timeout.
     pub answer: Duration,
     /// A watch that receives nothing for this long is abandoned. The default is three of the
     /// server's keep-alives.
@@ -363,7 +364,8 @@ impl ApiClient {
         }
     }
 
-    /// Returns the controllers, starting with the preferred one. Other fallback addresses are last.
+    /// Returns the controllers, starting with the preferred one. Fallback addresses come last,
+    /// unless one is preferred.
     fn in_turn(&self) -> impl Iterator<Item = (usize, Address)> + use<> {
         let first = self.preferred.load(Ordering::Relaxed);
         let Order { current, fallback } = self.address_order();
@@ -373,7 +375,7 @@ impl ApiClient {
         turn.into_iter()
     }
 
-    /// Prefers the current address that follows the one at `index`.
+    /// Prefers the address after the one at `index`. Wraps around before the fallback addresses.
     fn prefer_next(&self, index: usize) {
         let next = Some(index + 1).filter(|next| *next < self.address_order().current.len());
         self.preferred.store(next.unwrap_or(0), Ordering::Relaxed);

@@ -1,5 +1,5 @@
-//! Connections that several clients of one process share. A driver has a client for each target, and
-//! a controller accepts only so many connections from one address.
+//! Connections that several clients of one process share. A driver has a client for each target,
+//! and a controller accepts only so many connections from one address.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

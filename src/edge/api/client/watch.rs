@@ -88,7 +88,7 @@ impl Follower {
                     return;
                 }
                 if held {
-                    // The addresses may have changed meanwhile, so begin a new turn.
+                    // The addresses may have changed meanwhile, so read their list again.
                     break;
                 }
             }
