@@ -121,8 +121,8 @@ async fn failed_hook_kills_detached_process_in_its_cgroup() {
     let dir = tempfile::tempdir().expect("a directory");
     let cgroups = cgroups(dir.path());
     let file = |name: &str| dir.path().join(name);
-    // The shell exits before the detached process has started its program. Both are still in the
-    // hook's cgroup.
+    // The hook exits only after the detached process has written its PID. That process has left the
+    // hook's process group, but not its cgroup.
     let script = format!(
         "{} while ! test -f {}; do :; done",
         detach_script(&file("a")),
