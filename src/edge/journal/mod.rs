@@ -38,7 +38,7 @@ pub mod limits {
     /// The journal format that this version writes, and the newest that it reads.
     pub const FORMAT: u32 = 1;
     /// A segment ends at the size of the ring divided by this number, or at twice the size of its
-    /// kernel if that is more.
+    /// kernel state if that is more.
     pub const SEGMENTS: u64 = 8;
     /// A kernel state larger than the ring's size divided by this number is not written.
     pub const KERNEL_PART: u64 = 4;
