@@ -85,13 +85,14 @@ pub const LAGS_AT_ONCE: usize = 8;
 pub const LAG_KEPT: Duration = Duration::from_secs(60);
 /// Number of failed measurements of the replication lag after which an alert is sent.
 pub const LAG_FAILURES: u32 = 3;
-/// An older gateway process is ignored if a newer one with the same name reported within this time.
+/// If two processes report under one gateway's name, the older one takes the place of the newer one
+/// only after the newer one was silent for this time.
 pub const GATEWAY_SILENCE: Duration = Duration::from_secs(3);
 /// Two processes that both report under one name for this time are two gateways or drivers. A
-/// takeover is shorter.
+/// process and its successor overlap for less time.
 pub const TWIN_OVERLAP: Duration = Duration::from_secs(10);
-/// The same time for drivers whose target is on their own host. They have no takeover, so this only
-/// allows for delayed reports.
+/// Replaces `TWIN_OVERLAP` for drivers whose target is on their own host. Such a driver never runs
+/// beside its successor, so this time only allows for delayed reports.
 pub const LOCAL_TWIN_OVERLAP: Duration = Duration::from_millis(500);
 /// Maximum number of further processes that are remembered under one gateway's name.
 pub const GATEWAY_TWINS: usize = 4;

@@ -14,7 +14,7 @@ use super::{Moment, ProbeKind};
 #[serde(try_from = "String")]
 #[cfg_attr(feature = "schemas", schemars(into = "String"))]
 pub struct Endpoint {
-    /// An IP address, or a DNS name without a trailing dot.
+    /// An IP address, or a DNS name, which may end with a dot.
     pub host: String,
     /// The port number.
     pub port: u16,

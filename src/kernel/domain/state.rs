@@ -18,13 +18,14 @@ pub enum HealthState {
     #[default]
     #[serde(rename = "unknown")]
     Unknown,
-    /// The service's health expression holds, and every check passes within its latency limit.
+    /// Every check of the service passes within its latency limit.
     #[serde(rename = "up")]
     Up,
-    /// The health expression holds, but a check fails or exceeds its latency limit.
+    /// Enough checks pass to meet the service's `require`, but a check fails or exceeds its latency
+    /// limit.
     #[serde(rename = "degraded")]
     Degraded,
-    /// The health expression does not hold.
+    /// Too few checks pass to meet the service's `require`.
     #[serde(rename = "down")]
     Down,
 }

@@ -127,8 +127,8 @@ pub fn spoken_span(span: Duration) -> String {
     }
 }
 
-/// Milliseconds since 1970-01-01T00:00:00Z on a controller's wall clock. Used only for calendars
-/// and display.
+/// Milliseconds since 1970-01-01T00:00:00Z on a wall clock or in cluster time. Used for everything
+/// that has a date, such as records, schedules and the expiry of tokens.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]

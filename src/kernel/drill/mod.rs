@@ -20,7 +20,7 @@ pub mod limits {
     /// Longest time for which a drill can keep a group on the other plane. A longer stay needs a
     /// switchover.
     pub const STAY_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
-    /// Pause before another attempt to return a group to its preferred plane after a drill.
+    /// Pause before another attempt to return a group to the plane on which its drill began.
     pub const HOME_PAUSE: Duration = Duration::from_secs(10);
     /// Number of failed attempts to return a group after a drill before an operator must step in.
     pub const HOME_TRIES: u32 = 30;

@@ -31,7 +31,8 @@ pub struct Check {
     pub fall: u32,
     /// Number of consecutive successes that make the check up.
     pub rise: u32,
-    /// A probe that passes but takes longer than this makes the service degraded.
+    /// The latency limit. The service is degraded once `fall` successful probes in a row have
+    /// exceeded it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow: Option<Duration>,
 }

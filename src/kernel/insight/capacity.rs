@@ -62,7 +62,7 @@ pub struct CapacityTracker {
 
 impl CapacityTracker {
     /// Records the rate of the whole group, summed over both planes. A rate from an earlier hour
-    /// counts towards the latest hour.
+    /// counts towards the latest hour, until `SetBack` finds that the time was set back for good.
     pub fn observe(&mut self, second: u64, rate: u64) {
         if self.set_back.has_lasted(second / HOUR + 1 < self.hour, second) {
             self.hour = second / HOUR;

@@ -76,7 +76,8 @@ pub struct Range {
 
 impl Range {
     /// Records `value`, and returns the details if it is unusual. Days are counted from the first
-    /// value. A value from an earlier day counts towards the latest day.
+    /// value. A value from an earlier day counts towards the latest day, until `SetBack` finds that
+    /// the time was set back for good.
     pub fn observe(&mut self, second: u64, value: i64) -> Option<Unusual> {
         if self.set_back.has_lasted(second.saturating_add(DAY) < self.today, second) {
             self.today = second;

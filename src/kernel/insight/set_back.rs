@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Seconds for which the time must stay behind. If a history followed a short error of the clocks,
-/// their return would look like a long gap, and expire it.
+/// Seconds for which the time must stay behind before a history continues from it. If it did so
+/// after a brief clock error, the correction would look like a long gap and expire all its data.
 const LASTING: u64 = 3_600;
 
 /// The second since which the time has been behind a history's newest period.

@@ -21,7 +21,7 @@ named! {
         /// Measures how far the target's data lags behind the source's. Its first line of output is
         /// a duration: `0s`, `350ms`, `12s`.
         Replication = "replication",
-        /// Runs after the switchover is verified.
+        /// Runs after the switchover is done.
         After = "after",
     }
 }
@@ -100,7 +100,7 @@ pub struct HookNote {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skipped_by: Option<String>,
     pub at: LedgerTime,
-    /// Wall clock time of the leader that logged the result.
+    /// The cluster time at which the result was logged.
     pub wall: WallTime,
 }
 
@@ -111,7 +111,7 @@ pub struct KnownLag {
     pub plane: PlaneName,
     pub lag_ms: u64,
     pub at: LedgerTime,
-    /// Wall clock time of the leader that logged the measurement.
+    /// The cluster time at which the measurement was logged.
     pub wall: WallTime,
 }
 

@@ -45,7 +45,7 @@ pub struct StepTime {
     /// another event of the state machine.
     pub step: String,
     pub at: LedgerTime,
-    /// Wall clock time of the leader that logged the step.
+    /// The cluster time at which the step was logged.
     pub wall: WallTime,
     /// Raft term of the entry.
     pub term: u64,
@@ -62,7 +62,7 @@ pub struct Fencing {
     /// The device's output, or the reason that the operators gave.
     #[serde(default, skip_serializing_if = "Reason::is_empty")]
     pub said: Reason,
-    /// Wall clock time of the leader that logged the attempt.
+    /// The cluster time at which the attempt was logged.
     pub wall: WallTime,
 }
 

@@ -63,7 +63,7 @@ named! {
         Abandon = "abandon",
         /// The leader serves the new route, and external verification begins.
         Verify = "verify",
-        /// All required parties show the new epoch.
+        /// Verification has ended. The record says whether every path leads to the new plane.
         Verified = "verified",
         /// Verification failed and the source is healthy, so the route is reverted. Also used if
         /// the target fails before activation.

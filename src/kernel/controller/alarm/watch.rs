@@ -267,7 +267,8 @@ impl AlarmSources<'_> {
         conditions_of_twins(self.cx, &self.soft.gateways, all);
         conditions_of_silent(self.cx, &self.soft.gateways, all);
         conditions_of_newer(&self.cx.ledger, &self.soft.gateways, all);
-        // This comes before the epochs, because its text gives the cause.
+        // This must precede the check for outdated epochs below. Both raise the same alarm, the
+        // first text wins, and this one gives the cause.
         conditions_of_not_following(self.cx, self.soft.paths.reports(), &self.soft.gateways, all);
         for (name, heard) in self.soft.gateways.heard() {
             if let Some(text) = gateway_behind_reason(self.cx, name, heard) {

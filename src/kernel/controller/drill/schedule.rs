@@ -47,7 +47,7 @@ impl Schedules {
     pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink) {
         let Some(config) = cx.ledger.config().cloned() else { return };
         let Some(wall) = cx.cluster_time() else { return };
-        // The search for a window's next start began at a later time, and skipped earlier starts.
+        // If the time went back, the cached next start of a freeze window may skip earlier ones.
         if std::mem::replace(&mut self.checked, wall) > wall {
             self.freezes.clear();
         }

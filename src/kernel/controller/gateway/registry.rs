@@ -54,7 +54,7 @@ pub(crate) struct Gateways {
     heard: BTreeMap<GatewayName, LastGatewayReport>,
     /// Gateways that have signed off while a `gateway-lost` alarm names them.
     farewells: BTreeSet<GatewayName>,
-    /// Names of which a twin has signed off while a `duplicate` alarm names them.
+    /// Shared names under which one process has signed off while their `duplicate` alarm is open.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     twin_farewells: BTreeSet<GatewayName>,
     /// The summary for views, cached until a gateway reports.
@@ -136,8 +136,8 @@ impl Gateways {
         changed
     }
 
-    /// Handles the sign-off of one of several gateways with the same name. Returns whether `report`
-    /// was that.
+    /// Handles a report without groups, by which a process signs off. Returns `false` and does
+    /// nothing unless the sender is one of several processes (twins) with the same name.
     fn on_twin_farewell(&mut self, ledger: &Ledger, report: &GatewayReport) -> bool {
         let name = &report.gateway;
         let Some(known) = self.heard.get_mut(name) else { return false };

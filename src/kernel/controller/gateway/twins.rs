@@ -1,4 +1,5 @@
-//! Tracks the further processes (twins) that report under a gateway's name.
+//! Tracks twins: processes that report under a gateway's name in addition to its main process,
+//! which is the newest one that still reports.
 //!
 //! Two processes overlap briefly when one takes over from the other. If they overlap for longer,
 //! they are two gateways or drivers, and each has users. Such a twin is remembered until it signs
@@ -14,13 +15,13 @@ use crate::controller::{CarrierKind, Context, GatewayReport, limits};
 use crate::domain::{GatewayName, GroupName, Incarnation, Moment, reasons};
 use crate::ledger::AlarmKind;
 
-/// A process that reports under a name for which another process counts.
+/// A process that reports under the same name as a main process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Twin {
     pub(crate) report: GatewayReport,
     /// When it last reported.
     pub(crate) at: Moment,
-    /// When it first reported beside the other process.
+    /// When it first reported beside the main process.
     since: Moment,
     /// Whether both have reported for longer than a takeover explains.
     confirmed: bool,
@@ -67,16 +68,16 @@ impl Twins {
         changed
     }
 
-    /// Records that the twin `successor` counts from now on, in the place of the process that sent
-    /// `report` at the moment `at`.
+    /// Records that `successor` is the main process. If it was a confirmed twin, the previous main
+    /// process, which sent `report` at the moment `at`, becomes one instead.
     pub(super) fn swap(&mut self, successor: Incarnation, report: &GatewayReport, at: Moment) {
         if self.take(successor).is_some_and(|twin| twin.confirmed) {
             self.insert(Twin { report: report.clone(), at, since: at, confirmed: true });
         }
     }
 
-    /// Confirms the twins that have overlapped long enough with the process that counts, which last
-    /// reported at `other_at`. Forgets those that fell silent before that.
+    /// Confirms the twins that have overlapped long enough with the main process, which last
+    /// reported at `other_at`. Forgets the unconfirmed ones that have fallen silent.
     pub(super) fn review(&mut self, now: Moment, other_at: Moment, kind: CarrierKind) {
         for twin in &mut self.0 {
             twin.confirmed |= twin.at.min(other_at).since(twin.since) >= longest_takeover(kind);
@@ -95,7 +96,8 @@ impl Twins {
         self.take(latest)
     }
 
-    /// At the limit, the twins that are known already are kept, since they raise the alarm anyway.
+    /// Adds a twin, unless the limit is reached. The known twins are then enough to raise the
+    /// alarm.
     fn insert(&mut self, twin: Twin) {
         if self.0.len() < limits::GATEWAY_TWINS {
             self.0.push(twin);
@@ -126,7 +128,8 @@ pub(crate) fn has_silent_twin(cx: &Context, gateways: &Gateways, name: &GatewayN
 
 pub(crate) fn conditions_of_twins(cx: &Context, gateways: &Gateways, all: &mut Conditions) {
     let known = gateways.heard().iter().filter(|(_, heard)| heard.twins.any_confirmed());
-    // The subject of a cloned controller's alarm has two words, and is no gateway's name.
+    // Cloned controllers raise the same kind of alarm. Its subject contains a space, so it does not
+    // parse as a gateway's name.
     let open = cx.ledger.alarms_kept().of_kind(AlarmKind::Duplicate);
     let forgotten = open
         .filter_map(|alarm| GatewayName::new(&alarm.condition.subject).ok())
@@ -203,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn name_does_not_follow_while_either_driver_is_stopped() {
+    fn shared_name_stays_on_old_epoch_while_either_driver_is_stopped() {
         for survivor in [1, 2] {
             let mut f = Fixture::new(shared());
             let (kind, old) = (CarrierKind::LocalTarget, old(&f));

@@ -137,7 +137,7 @@ impl Office {
             && self.base.is_some_and(|(since, _)| cx.now.since(since) < limits::CLOCKS_AWAITED)
     }
 
-    /// Proposes the queued commands, in entries of bounded weight.
+    /// Proposes the queued commands, in entries of bounded size.
     pub(super) fn flush(
         &mut self,
         cx: &Context,

@@ -1,4 +1,5 @@
-//! Notices that the log's wall time is ahead of the clocks of a majority, and has it set back.
+//! Notices that the log's wall time is ahead of the clocks of a majority, and proposes to set it
+//! back (a rewind).
 
 use serde::{Deserialize, Serialize};
 
@@ -19,8 +20,10 @@ pub(super) struct Rewinding {
 
 impl Rewinding {
     /// Proposes a rewind once the log has been ahead for long enough to rule out late messages.
+    /// `at` is the ledger time that an entry proposed at this moment would get.
     pub(super) fn watch(&mut self, cx: &Context, out: &mut Sink, at: Option<LedgerTime>) {
-        // An idle log would otherwise keep tokens expired that the rewind has moved.
+        // If the clocks have jumped forward again, the next entry undoes the last rewind. Propose
+        // one, or in an idle log the tokens that the rewind dated back would stay expired.
         if at.is_some_and(|at| cx.ledger.undoes_rewind(at, cx.wall_for_log())) {
             out.propose(Command::Tick {});
         }

@@ -2,8 +2,8 @@
 //!
 //! Each controller advances it with its monotonic clock, and keeps it between the time that a
 //! majority has reached and the time that a majority has not passed. With the clocks of all three
-//! controllers, both bounds are the median. With two clocks that disagree, or without a majority,
-//! the time runs on undisturbed.
+//! controllers, both bounds are the median. With two clocks, the time may lie anywhere between
+//! them. Without the clocks of a majority, it runs on uncorrected.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -55,7 +55,8 @@ impl Context {
             return self.own_wall();
         }
         let time = self.clocks.cluster?.advanced_to(self.now);
-        // The own clock is more precise, because its readings do not cross the network.
+        // If this controller's clock agrees, use it: it is more precise, because its readings do
+        // not cross the network.
         Some(self.own_wall().filter(|own| own.0.abs_diff(time.0) <= SAME_MS).unwrap_or(time))
     }
 
@@ -85,7 +86,8 @@ impl Context {
         if sent == WallTime::default() {
             return;
         }
-        // An estimate from a slow period must not put the reading far into the future.
+        // Add the travel time, but cap it: a round trip that was measured while the network was
+        // slow must not put the reading far into the future.
         let travel_ms = whole_ms(self.distances.to(member) / 2).min(SAME_MS);
         let wall = WallTime(sent.0.saturating_add(travel_ms));
         let now = self.now;
@@ -130,8 +132,9 @@ impl Context {
         let wall = match self.clocks.cluster.map(|time| time.advanced_to(self.now)) {
             Some(time) if range.contains(&time) => return,
             Some(time) => time.max(earliest).min(latest),
-            // Of two clocks that disagree, one that is behind the log is the wrong one. Otherwise
-            // take the earlier one, because the log's time is harder to set back than to advance.
+            // This process has no cluster time yet. If the clocks disagree and the earlier one is
+            // behind the log, assume that it is wrong. Otherwise take the earlier one, because the
+            // log's time is harder to set back than to advance.
             None if self.ledger.is_ahead_of(earliest) => latest,
             None => earliest,
         };

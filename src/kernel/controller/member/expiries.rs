@@ -20,15 +20,17 @@ pub(crate) struct Expiries<'a> {
 }
 
 impl Expiries<'_> {
-    /// Returns the chains that this controller has seen itself, so they also cover standalone
-    /// observers and older versions. `None` until its runtime has reported.
+    /// Returns each member's certificate chain, or `None` until the runtime has reported them. This
+    /// controller reads them from its own connections, so they also cover standalone observers and
+    /// members of older versions.
     fn chains(&self) -> Option<&BTreeMap<MemberId, Vec<Expiry>>> {
         let (_, own) = self.reports.controllers(self.now).find(|(id, _)| *id == self.me)?;
         Some(&own.member_chains).filter(|chains| !chains.is_empty())
     }
 
-    /// Returns the warning about a member's own certificate. `by_card` is the one that its card
-    /// gives, which knows neither the lifetime nor which certificate of the chain ends.
+    /// Returns the warning about a member's own certificate. Until the chains are known, returns
+    /// `by_card`, the warning from the member's status message. That message tells neither the
+    /// lifetime nor which certificate of the chain expires.
     pub(crate) fn of_member(
         &self,
         id: MemberId,

@@ -1,6 +1,7 @@
 //! Cards: periodic messages in which members share their wall clock and certificate expiry. They
-//! are shown to operators, raise alarms, and are consulted by the replacement of a controller. Clock
-//! offsets are relative to the cluster time, so a wrong clock of this member is attributed to it.
+//! are shown to operators, raise alarms, and are consulted by the replacement of a controller.
+//! Clock offsets are relative to the cluster time, so if this member's own clock is wrong, the
+//! alarm names this member and not the others.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -68,7 +69,7 @@ pub(crate) struct Cards {
     /// The offsets of this member's own clock.
     #[serde(default)]
     own: CardHistory,
-    /// The process of each member that has been sent a first card.
+    /// For each member, the last of its processes to which `greet` has sent a card.
     #[serde(default)]
     greeted: BTreeMap<MemberId, Incarnation>,
     /// The summary for views, cached until a card changes.

@@ -8,7 +8,8 @@ use crate::controller::{Context, limits};
 use crate::domain::reasons;
 use crate::ledger::AlarmKind;
 
-/// The subject of the one alarm about outdated files. A move outdates all of them at once.
+/// The subject of the one alarm about outdated files. When a controller's address changes, all of
+/// them are outdated at once.
 const OUTDATED: &str = "controllers";
 
 pub(crate) fn conditions_of_identity(cx: &Context, reports: &PathReports, all: &mut Conditions) {

@@ -26,7 +26,8 @@ pub(crate) struct PeerStatus<'a> {
     pub(crate) apart: &'a BTreeSet<MemberId>,
     pub(crate) applied: &'a BTreeMap<MemberId, u64>,
     pub(crate) cards: &'a BTreeMap<MemberId, MemberHealth>,
-    /// The source of certificates' lifetimes. Without it, a certificate is judged by its end alone.
+    /// The source of certificates' lifetimes. Without it, a certificate is judged by its expiry
+    /// alone.
     pub(crate) reports: Option<&'a PathReports>,
 }
 

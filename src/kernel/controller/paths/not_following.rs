@@ -21,7 +21,7 @@ pub(crate) fn conditions_of_not_following(
     for report in reports.carriers(cx.now) {
         let name = &report.gateway;
         let missing = report.routes.keys().find(|route| !config.routes.contains_key(*route));
-        // A target that is ahead has an alarm of its own.
+        // A target that follows a newer epoch than the cluster's has an alarm of its own.
         let is_ahead = gateways.heard().get(name).is_some_and(|heard| heard.newer.is_some());
         let text = match (missing, &report.fault) {
             (Some(route), _) => reasons::carrier_without_route(&label(report.kind, name), route),

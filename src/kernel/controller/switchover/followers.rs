@@ -18,7 +18,8 @@ pub(crate) struct Followers<'a> {
     pub(crate) showing: usize,
     /// The gateways that recently reported an older epoch, with that epoch.
     pub(crate) behind: Vec<(&'a GatewayName, Epoch)>,
-    /// The gateways that last reported an older epoch and have fallen silent.
+    /// The gateways that last reported an older epoch and have fallen silent. Also those that share
+    /// their name with a process whose epoch this controller does not know.
     pub(crate) silent: Vec<&'a GatewayName>,
 }
 

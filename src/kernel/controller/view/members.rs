@@ -57,7 +57,7 @@ pub struct ReplacementStatus {
     pub by: String,
     /// The reason that the operator gave.
     pub reason: String,
-    /// The time of the request, by the leader's wall clock.
+    /// The time of the request, in cluster time.
     pub at: WallTime,
 }
 

@@ -98,8 +98,8 @@ pub struct ReadDetails {
 /// A member's clock offset and certificate expiry, derived from its periodic status messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberHealth {
-    /// How far the member's wall clock is ahead of the cluster time, according to its last card, which
-    /// may have been delayed.
+    /// How far the member's wall clock is ahead of the cluster time, according to its last status
+    /// message, which may have been delayed.
     pub clock_ms: i64,
     /// The smallest of the recent offsets. Alarms are based on this value.
     pub clock_least_ms: i64,
@@ -152,7 +152,8 @@ pub struct RouteEntry {
     /// How gateways pass the client's address to the upstream. If absent, they do not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy_protocol: Option<ProxyProtocol>,
-    /// The earlier names of a renamed group. Drivers take over targets that were written under them.
+    /// The earlier names of a renamed group. A driver takes over a target that it wrote under one
+    /// of these names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_groups: Vec<GroupName>,
 }

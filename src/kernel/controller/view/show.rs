@@ -56,7 +56,7 @@ impl View {
     }
 
     /// Returns the status without groups and gateways, and with only the warnings about
-    /// controllers.
+    /// controllers, certificates and alarm receivers.
     pub(super) fn summary(&self, now: Moment) -> Status {
         let ledger = &self.ledger;
         let name = |id: MemberId| self.member_name(id);

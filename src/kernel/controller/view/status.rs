@@ -201,7 +201,7 @@ pub struct LagStatus {
     pub lag_ms: u64,
     /// The ledger time of the log entry.
     pub at: LedgerTime,
-    /// The time of the log entry, by the leader's wall clock.
+    /// The time of the log entry, in cluster time.
     pub wall: WallTime,
 }
 
@@ -230,8 +230,8 @@ pub struct ServiceStatus {
 pub struct ServiceOnPlane {
     /// The quorum's verdict: `up`, `degraded`, `down`, `partial` or `no-data`.
     pub verdict: String,
-    /// When the verdict began, by the leader's wall clock. Absent if it is older than ruleset 10,
-    /// or there never was one.
+    /// When the verdict began, in cluster time. Absent if it is older than ruleset 10, or there
+    /// never was one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<WallTime>,
     /// Each observer's report.
@@ -407,7 +407,7 @@ pub struct HookRecord {
     pub skipped_by: Option<String>,
     /// The ledger time of the log entry.
     pub at: LedgerTime,
-    /// The time of the log entry, by the leader's wall clock.
+    /// The time of the log entry, in cluster time.
     pub wall: WallTime,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
@@ -423,7 +423,7 @@ pub struct StepRecord {
     pub step: String,
     /// The ledger time of the step.
     pub at: LedgerTime,
-    /// The time of the step, by the leader's wall clock.
+    /// The time of the step, in cluster time.
     pub wall: WallTime,
 }
 
@@ -480,7 +480,7 @@ pub struct QuestionStatus {
     pub id: String,
     /// The reason for the round.
     pub why: String,
-    /// When the round began, by the leader's wall clock.
+    /// When the round began, in cluster time.
     pub asked: WallTime,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]

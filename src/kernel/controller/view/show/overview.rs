@@ -117,7 +117,8 @@ impl OverviewBuilder<'_> {
     fn switchovers(&self, counts: &mut Counts) -> Vec<SwitchoverRecord> {
         let all = || self.view.ledger.switchovers().values().rev().map(AsRef::as_ref);
         let oldest = self.view.wall.0.saturating_sub(whole_ms(limits::OVERVIEW_RECENT));
-        // A record from a time that was set back would otherwise stay recent until that date.
+        // After the cluster time was set back, a record may be dated in the future. Without this
+        // bound, it would stay recent until that date.
         let newest = self.view.wall.0.saturating_add(whole_ms(limits::OVERVIEW_RECENT));
         let stuck = all().filter(|s| s.state == State::Stuck && self.is_current(s));
         let open = stuck.chain(all().filter(|s| !s.state.ended() && s.state != State::Stuck));

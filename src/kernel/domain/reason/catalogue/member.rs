@@ -1,4 +1,4 @@
-//! Reasons about controllers and observers.
+//! Reasons about controllers, observers and the cluster time.
 
 use super::entry::{Entry, build, catalogue};
 

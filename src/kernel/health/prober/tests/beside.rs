@@ -68,7 +68,7 @@ fn older_probe_is_ignored_if_the_newer_one_finishes_first() {
 }
 
 #[test]
-fn parallel_probe_respects_fast_interval_and_hints_start_none() {
+fn parallel_probe_respects_fast_interval_and_hasten_starts_none() {
     let mut world = shop();
     world.run(ms(5000));
     let (_, began) = start_hanging_probe(&mut world);
