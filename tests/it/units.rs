@@ -96,7 +96,7 @@ fn systemd_analyze_accepts_every_unit() {
 }
 
 #[test]
-fn reload_needs_no_program_but_the_shell() {
+fn reload_command_of_each_unit_runs_through_the_shell() {
     for (unit, _) in UNITS {
         let settings = settings(unit);
         let reload = settings.get("ExecReload");

@@ -4,9 +4,8 @@
 //! It reports a wrong clock, a slow disk, a panic of the DNS server, rate-limited DNS queries (a
 //! real controller does not rate-limit loopback), a failing packet-filter fence, a controller cut
 //! off from other sites, a version mismatch and an overflow of alarms. It also reports the alarms
-//! for backups, restores, broken paths, lost sites and the plane comparison. Other tests cover
-//! those alarms with real processes. The exporter uses the product's metrics recorder and metric
-//! names.
+//! that take more to cause, such as those for backups, restores, broken paths and lost sites. Other
+//! tests cover those alarms. The exporter uses the product's metrics recorder and metric names.
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};

@@ -1,4 +1,4 @@
-//! A short run of `tests/campaign comparison`.
+//! Tests `biplane simulate --compare` on a few seeds. `tests/campaign comparison` runs more.
 
 use std::process::Command;
 

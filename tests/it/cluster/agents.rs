@@ -20,8 +20,8 @@ use super::super::process::{Running, until};
 use super::super::world::{EAST, LIMIT, WEST, World};
 use super::alone;
 
-/// How long the cluster waits for a silent holder in these tests: the 4 s lease, plus clock drift
-/// and margin.
+/// How long the cluster waits for a silent lease holder (an agent or a gateway) in these tests: the
+/// 4 s lease, plus clock drift and margin.
 pub(super) const WAIT_MS: u64 = 4_104;
 
 /// Makes the group in a cluster file exclusive.

@@ -26,7 +26,7 @@ fn with_clock(world: &World, clock: &str) -> Command {
 
 #[test]
 #[ignore = "needs libfaketime"]
-fn wrong_clock_of_leader_dates_no_event_and_expires_no_token() {
+fn wrong_clock_of_leader_affects_neither_token_dates_nor_cluster_time() {
     let _turn = alone();
     let mut world = World::steady();
     for (node, name) in NODES.into_iter().enumerate() {

@@ -1,5 +1,5 @@
-//! Tests controllers that are cloned, lose their data directory or get other addresses, and
-//! drivers that share a name.
+//! Tests controllers that are cloned, lose their data directory or get other addresses. Also tests
+//! drivers that share a name, and backups through pipes.
 
 use std::fs;
 use std::io::Write as _;
@@ -85,7 +85,8 @@ fn gateway_agent_and_client_follow_moved_controllers_also_after_restart() {
     let said = retried(&world, &["status"]);
     assert!(said.contains("client.toml is outdated: replace"), "{said}");
 
-    // From here on, no address in any file leads to a controller.
+    // With `a` dead, none of the addresses in the gateway's, agents' and client's settings leads to
+    // a controller.
     world.kill_node(0);
     world.gateway_process_mut().kill();
     world.start_gateway();
@@ -128,7 +129,7 @@ fn stopped_driver_is_not_hidden_by_another_of_its_name() {
 }
 
 #[test]
-fn backup_goes_through_pipes() {
+fn backup_is_written_to_stdout_and_checked_from_stdin() {
     let _turn = alone();
     let world = World::steady();
     let biplane = |args: &[&str]| {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::super::world::LIMIT;
 
-/// Sends a `GET` on a new stream, and expects status 200. Give the stream a long timeout, so that a
+/// Sends a `GET` on `stream`, and expects status 200. Give the stream a long timeout, so that a
 /// busy machine does not cause failures.
 pub(super) fn answered(
     mut stream: impl std::io::Read + std::io::Write,

@@ -120,7 +120,8 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
         world.wait_until_healthy(EAST);
     }
 
-    // A file with the first controllers can still be applied, and gets the present ones.
+    // A file that lists the replaced controllers can still be applied. The current controllers stay
+    // in the configuration.
     std::fs::write(world.file("git.toml"), first_file.replace("ttl = 1", "ttl = 2")).unwrap();
     let said = taken(&world, &["config", "apply", &path(&world, "git.toml")]);
     assert!(said.contains("[members] stays as in the active configuration"), "{said}");

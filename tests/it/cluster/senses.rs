@@ -46,8 +46,8 @@ impl Health {
     }
 }
 
-/// A Prometheus from Debian's package, which scrapes itself or another target. `start` returns
-/// `None` if it is not installed.
+/// A Prometheus from Debian's package, which scrapes itself or another target. `start` fails the
+/// test if it is not installed.
 pub(crate) struct Prometheus {
     _process: Running,
     pub(crate) address: SocketAddr,
@@ -166,7 +166,7 @@ fn says(world: &World, node: usize, check: &str, beginning: &str, part: &str) {
 }
 
 #[test]
-fn tls_dns_grpc_prometheus_and_exec_checks_work_against_real_targets() {
+fn tls_dns_grpc_and_exec_checks_work_against_real_targets() {
     exercise_checks(false);
 }
 

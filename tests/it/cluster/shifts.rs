@@ -200,7 +200,7 @@ fn goes_well(world: &World, users: &Users) {
     let before = users.seen();
     let args = ["shift", "start", "shop", "--steps", "50", "--bake", "1s", "--answers", "500"];
     let (code, said) = world.biplane(&args);
-    // No health check covers the port of this test's proxy.
+    // No health check covers the port of `WestUpstream`.
     assert!(code == Some(0) && said.contains("no check shows that this is west"), "{said}");
     until(LIMIT, || {
         world.api().get("/v1/groups/shop").and_then(|group| {

@@ -22,7 +22,7 @@ fn stale_page_disables_actions_and_session_works_on_other_controllers() {
     page.visit("about:blank");
     page.wait_until("location.href === 'about:blank'");
     page.visit(link);
-    // Reusing the code raises the `logins` alarm, which changes the headline.
+    // The used code is refused, but the session from the first visit is still valid.
     page.shows("Logged in as admin");
     page.view("group/shop", "What a failover needs");
     page.press("Switch to west…");

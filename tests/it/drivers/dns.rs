@@ -14,7 +14,7 @@ use crate::world::EAST;
 const SECRETS: [&str; 2] =
     ["dGhlIHJpZ2h0IHNlY3JldCBvZiB0aGlzIHRlc3QgLi4=", "YSB3cm9uZyBzZWNyZXQgb2YgdGhpcyB0ZXN0"];
 /// The zone file. Its wildcard also matches `_biplane.shop`, until the driver has created the TXT
-/// record there that holds the epoch.
+/// record there that holds the epoch. For BIND, the wildcard is changed into a CNAME.
 const ZONE: &str = "$ORIGIN example.com.\n$TTL 300\n@ SOA ns hostmaster 1 60 60 3600 5\n@ NS ns\n\
                     ns A 192.0.2.53\nshop A 192.0.2.20\n*.shop TXT \"v=spf1 -all\"\n";
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);

@@ -189,7 +189,7 @@ impl Server for Kubernetes {
         write(format!("{}/token", self.dir), if allowed { "writer\n" } else { "reader\n" });
     }
 
-    /// Adds an admission policy that refuses the content for east, the idle plane.
+    /// Adds an admission policy that refuses the content for east, the standby plane.
     fn mistype(&self) -> bool {
         let api = "/apis/admissionregistration.k8s.io/v1";
         let (groups, resources) = (KINDS.map(|kind| kind[0]), KINDS.map(|kind| kind[2]));

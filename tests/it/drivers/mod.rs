@@ -76,7 +76,8 @@ fn chosen() -> Vec<&'static Entry> {
 fn with_groups(text: &str, names: &[&str]) -> String {
     let planes = text.lines().find_map(|line| line.strip_prefix("upstream = ")).unwrap();
     let upstreams: toml::Value = planes.parse().unwrap();
-    // Only the suite reads this, and it has a process of its own.
+    // Only the suite reads `UPSTREAMS`. It runs in a process of its own, so no other test's
+    // upstreams can be there.
     proxies::UPSTREAMS
         .get_or_init(|| PLANES.map(|plane| upstreams[plane].as_str().unwrap().to_owned()));
     let mut text = text[..text.find("[timing]").unwrap()].replace("\"200ms\"", "\"1s\"");

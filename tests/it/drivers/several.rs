@@ -62,7 +62,8 @@ fn name_survives_a_cut_off_driver_and_a_lost_server() {
         all_answer("127.0.0.21");
         wait_for_state(ADMIN[1], "in-sync");
 
-        // A new upstream keeps the epoch, and the second driver does not learn of it.
+        // Cut the second driver off from the controllers, and change the upstream. That keeps the
+        // epoch, so the epoch alone cannot stop this driver from writing the old address.
         let ports = [0, 1, 2].map(|node| world.api_address(node).port().to_string()).join(", ");
         run(&format!(
             "nft 'add table ip cut; add chain ip cut out {{ type filter hook output priority 0; }}; \

@@ -1,5 +1,5 @@
-//! Tests drivers that share one Route 53 account, against the emulator ministack behind a proxy that
-//! applies the documented limits.
+//! Tests drivers that share one Route 53 account, against the emulator ministack behind a proxy
+//! that applies the documented limits.
 //!
 //! | variable | meaning |
 //! |---|---|
@@ -30,7 +30,7 @@ use crate::room::in_own_namespaces;
 use crate::world::{WEST, World};
 
 const ADMIN: [u16; 3] = [7501, 7502, 7503];
-/// Each poll takes CPU time from the drivers.
+/// The pause between polls. It is long because each poll takes CPU time from the drivers.
 const POLL: Duration = Duration::from_millis(200);
 
 struct Account {
@@ -38,7 +38,7 @@ struct Account {
     _servers: [Daemon; 2],
 }
 
-/// The requests that the proxy has logged.
+/// Counts from the proxy's log. `throttled` counts every request that was refused for a limit.
 #[derive(Clone, Copy, Default)]
 struct Usage {
     requests: u64,
@@ -158,7 +158,7 @@ fn three_drivers_move_many_names_within_the_rate_limit() {
             std::fs::write(file, &figures).unwrap();
         }
         assert!(!alarms.iter().any(|alarm| alarm.contains("gateway-behind")), "{figures}");
-        // A fifth of 10 requests and of 100 changes a second.
+        // At rest, the drivers may use a fifth of Route 53's 10 requests and 100 changes a second.
         assert!(resting.requests <= 2 * rest && resting.changes <= 20 * rest, "{figures}");
     });
 }

@@ -1,4 +1,4 @@
-//! Tests that a secondary DNS server that misses NOTIFY messages is reported until it follows again.
+//! Tests that a secondary DNS server that misses NOTIFY messages is reported until it catches up.
 
 use std::io::Write as _;
 use std::net::{SocketAddr, UdpSocket};

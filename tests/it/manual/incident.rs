@@ -23,8 +23,8 @@ const CLUSTER: &[Step] = &[
     Do("biplane gateway prod/gateway.toml 2> gateway.log &"),
 ];
 
-/// Adds two receivers to the configuration files. They are not applied to the cluster,
-/// so these receivers get only the alarms from `notify test`.
+/// Adds two receivers to the configuration files. The changed cluster file is not applied, so these
+/// receivers get only the alarms from `notify test`.
 const RECEIVERS: &[Step] = &[
     Until("healthy 1"),
     InputOf("chat.example", "cat >> prod/cluster.toml"),

@@ -73,7 +73,8 @@ const TABLES: &[(&str, &str, &[&str])] = &[
     ("switchover-hooks", "max_lag", &["cluster/groups/db/replication"]),
 ];
 
-/// The reader knows `days` and `yields` only in tables like these.
+/// Tables to add to the base file, because the reader accepts `days` only in a `tls` check, and
+/// `yields` only in a rule with `at_most`.
 const TABLES_WITH_MORE_KEYS: &str = "services.web.checks.certificate.kind = 'tls'
     rules.limit = { at_most = 1, of = ['web', 'job'], on = 'west', yields = ['job'] }";
 

@@ -18,7 +18,7 @@ pub(super) enum Step {
     Page(&'static str),
     /// Runs each command of a block once. Each must succeed and print what the page shows.
     Run(&'static str),
-    /// Like `Run`, but retries each command until it does.
+    /// Like `Run`, but retries each command until it passes.
     Await(&'static str),
     /// Like `Await`, for a command that exits with 1.
     Fails(&'static str),

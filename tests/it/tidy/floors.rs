@@ -5,8 +5,8 @@ use super::source::Source;
 /// The layers, from the bottom up. Modules in the same layer may not import each other.
 const LAYERS: &[&[&str]] = &[
     &["kernel::enums"],
-    // Planted faults, which are off in every release build. Code that contains one queries this
-    // module for whether it is on.
+    // Deliberate bugs that the simulator must find. They are off in a normal release build. Code
+    // that contains one asks this module whether it is on.
     &["kernel::mutants"],
     &["kernel::domain"],
     &[

@@ -154,7 +154,7 @@ impl World {
         self.nodes[node] = Some(Running::biplane(&["node", &file]));
     }
 
-    /// Starts a node by a `biplane` command that has no arguments yet.
+    /// Starts a node with `command`, which must run `biplane` and have no arguments yet.
     pub(crate) fn start_node_by(&mut self, node: usize, mut command: std::process::Command) {
         let file = self.path(&format!("{}/node.toml", NODES[node]));
         command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
@@ -365,7 +365,7 @@ impl World {
         well(&status, plane, self.running_nodes().count())
     }
 
-    /// Returns every switchover in the ledger, newest first.
+    /// Returns every switchover that the cluster has kept, newest first.
     pub(crate) fn switchovers(&self) -> Vec<Value> {
         until(LIMIT, || self.api().get("/v1/switchovers")).as_array().expect("a list").clone()
     }

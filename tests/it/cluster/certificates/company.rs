@@ -49,7 +49,7 @@ impl Company {
         Issued { certificate, key: key.serialize_pem() }
     }
 
-    /// Signs a request, and returns the certificate followed by this authority's.
+    /// Signs a certificate request, and returns the certificate followed by this authority's.
     pub(super) fn sign(&self, request: &str, days: Range<i32>) -> String {
         let mut request = CertificateSigningRequestParams::from_pem(request).unwrap();
         set_validity(&mut request.params, days);

@@ -10,7 +10,7 @@ use super::company::Company;
 use super::{append, done, install, read, wait_for_certificate_days, write};
 
 #[test]
-fn controller_is_replaced_by_outside_authority_whose_chain_is_watched() {
+fn replacement_uses_certificate_of_outside_ca_and_its_chain_is_watched() {
     let _turn = alone();
     let root = Company::new("root", None, -1..3_650);
     let mut world = World::steady_prepared(&[], |world| {
@@ -84,7 +84,7 @@ fn certificates_of_console_and_listener_raise_alarms_until_renewed() {
     let listener = "listener shop.example.test of gateway-1";
     alarms_are(&world, &["console of a", listener]);
 
-    // The old certificates stay in use, and so do their alarms.
+    // With unusable key files, the old certificates stay in use, and their alarms stay open.
     write(&world, "shop.key", "");
     write(&world, "a/console.key", "");
     alarms_are(&world, &["console of a", listener, "files of a", "files of gateway gateway-1"]);

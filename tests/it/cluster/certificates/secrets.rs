@@ -1,5 +1,5 @@
-//! Tests that running controllers load changed tokens and receivers' secrets, and that commands name
-//! a controller that cannot deliver alarms.
+//! Tests that running controllers load changed tokens and receivers' secrets, and that commands
+//! name a controller that cannot deliver alarms.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -118,7 +118,7 @@ fn receiver_is_added_and_changes_its_authority_without_a_restart() {
     write(&world, "receiver-ca.crt", &new.certificate);
     until_exit(test, 0);
 
-    // The system's authorities come from `SSL_CERT_FILE`.
+    // Without `ca`, a receiver is verified by the system's authorities, from `SSL_CERT_FILE`.
     write(&world, "cluster.toml", &text);
     write(
         &world,

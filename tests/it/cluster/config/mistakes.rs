@@ -10,7 +10,7 @@ use super::super::alone;
 use super::super::certificates::{east_is_active, read, start_agent};
 use super::{in_force, run_ok, version, written};
 
-/// Writes the active file without its group, route and zone, and returns its path.
+/// Writes a copy of the active cluster file without its group, route and zone. Returns its path.
 fn cut_short(world: &World) -> String {
     let text = in_force(world);
     let (group, timing) = (text.find("[groups.shop]").unwrap(), text.find("[timing]").unwrap());
@@ -65,7 +65,7 @@ fn typo_in_an_endpoint_and_a_rename_move_no_users() {
     world.wait_for_users_on(EAST);
     assert!(world.switchovers().is_empty());
 
-    // The corrected check counts again.
+    // After the typo is undone, a failure of the check causes a failover again.
     run_ok(&world, &["config", "apply", "--kept", "1"]);
     world.wait_until_healthy(EAST);
     world.kill_plane(EAST);
