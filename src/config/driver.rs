@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn server_is_one_address_or_a_list_of_different_ones() {
+    fn rfc2136_server_is_one_address_or_a_list_without_duplicates() {
         let dns = |servers| DNS.replace("'192.0.2.53:53'", servers) + "name = '@'";
         let both = dns("['192.0.2.53:53', '192.0.2.54:53']");
         assert_eq!(faults(std::slice::from_ref(&both)), "");
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn more_zones_than_one_account_can_read_are_a_warning() {
+    fn too_many_route53_zones_in_one_account_cause_a_warning() {
         let warnings = |zones: usize, accounts: usize| {
             let table = |at: usize| {
                 format!(

@@ -118,7 +118,7 @@ pub struct LocalNotify {
     pub ca: Option<PathBuf>,
     /// The program and its arguments.
     pub program: Vec<String>,
-    /// Further headers and the login for a webhook.
+    /// The extra headers and the basic authentication for a webhook.
     pub fields: RequestFields,
 }
 

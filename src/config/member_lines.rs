@@ -1,4 +1,4 @@
-//! Exchanges the controllers in the text of a cluster file, and leaves all other lines as they are.
+//! Replaces the controllers in the text of a cluster file, and leaves all other lines as they are.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -6,8 +6,8 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// Returns `text` with the `[members]` of `active`, the text of another cluster file. Returns `None`
-/// if either has no members, or if the result would not be valid TOML.
+/// Returns `text` with the `[members]` of `active`, the text of another cluster file. Returns
+/// `None` if either has no members, or if either or the result is not valid TOML.
 pub fn with_members_of(text: &str, active: &str) -> Option<String> {
     let (file, active) = (Lines::of(text)?, Lines::of(active)?);
     let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
@@ -18,15 +18,15 @@ pub fn with_members_of(text: &str, active: &str) -> Option<String> {
         }
         members.push(line);
     }
-    // Keys without a table header are valid only before the first header, and a header only where
-    // no other key of the top level follows.
+    // Top-level keys such as `members.a.id` must precede the first table header. A header such as
+    // `[members.a]` must follow all top-level keys, or they would become part of its table.
     let first = *file.members.first()?;
     let place = match (is_header(members.first()?), is_header(file.all[first])) {
         (false, _) => 0,
         (true, true) => first,
         (true, false) => file.all.len(),
     };
-    // The blank lines between the old members leave with them.
+    // Drop the blank lines between the old members too.
     let separates = |number: usize| {
         number > first && file.all[number].is_empty() && file.members.contains(&(number + 1))
     };

@@ -92,8 +92,8 @@ fn read_group(
     })
 }
 
-/// Reads the earlier name of a group. `names` has the names of all groups, and the earlier names that
-/// were read before.
+/// Reads `renamed_from`, which must not be in `names`, and adds it there. `names` holds the names
+/// of all groups and the `renamed_from` values read so far.
 fn read_renamed_from(section: &Section<'_>, names: &mut BTreeSet<GroupName>) -> Option<GroupName> {
     let write = "the earlier name of this group, which no other group has; or leave this out";
     section.parsed_or_none("renamed_from", write, |text| {

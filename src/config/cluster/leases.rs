@@ -49,7 +49,7 @@ pub(super) fn read(group: &Section<'_>, timing: Option<&Timing>) -> Option<Exclu
     if let Some(section) = section {
         section.finish();
     }
-    // With `on_loss = "keep"`, a holder runs until it is fenced, so its lease need not outlast a
+    // With `on_loss = "keep"`, a service runs until it is fenced, so its lease need not outlast a
     // leader election.
     for fault in
         pace.filter(|_| !terms.keep).and_then(|pace| terms.check(&pace).err()).into_iter().flatten()

@@ -17,7 +17,7 @@ use super::checks::{absolute, one_line};
 /// An example of a reference to a secret file, for error messages.
 const SECRET: &str = "{ file = \"/etc/biplane/secrets/NAME\" }";
 
-/// Header fields that every request sets itself.
+/// Header fields that Biplane controls in every request, so that users cannot set them.
 const RESERVED_HEADERS: [&str; 9] = [
     "connection",
     "content-length",
@@ -30,7 +30,7 @@ const RESERVED_HEADERS: [&str; 9] = [
     "upgrade",
 ];
 
-/// Header fields that a request to a receiver of alarms sets in addition.
+/// Further header fields that Biplane sets in a request to a receiver of alarms.
 const RECEIVER_HEADERS: [&str; 3] = ["host", "biplane-notice", "biplane-signature"];
 
 /// The kind of request whose options are read.
@@ -38,7 +38,7 @@ const RECEIVER_HEADERS: [&str; 3] = ["host", "biplane-notice", "biplane-signatur
 enum Request<'a> {
     /// A health check in the cluster file.
     Check,
-    /// A message to a receiver of alarms, in this `node.toml`.
+    /// A message to a receiver of alarms. Holds the path of the `node.toml` being read.
     Alarm(&'a Path),
 }
 

@@ -40,7 +40,8 @@ pub(super) fn read(top: &Section<'_>, services: &Services) -> Option<Timing> {
     Some(timing)
 }
 
-/// Reads the target times to detect, locate and recover from an outage.
+/// Reads `[goals]`: the target times to detect, locate and recover from an outage, and the target
+/// time between drills.
 pub(super) fn read_goals(top: &Section<'_>) -> Goals {
     let Some(section) = top.section("goals") else { return Goals::default() };
     let goals = Goals {
