@@ -1,5 +1,5 @@
-//! Saves the controllers' addresses that a gateway, driver or agent learns, and finds out whether
-//! its file is outdated.
+//! Saves the controllers' addresses that a gateway, driver or agent learns, and warns if those in
+//! its configuration file are outdated.
 
 use std::io;
 use std::sync::Arc;
@@ -8,8 +8,8 @@ use biplane_edge::api::client::{ApiClient, KnownControllers};
 
 use crate::limits::ADDRESS_CHECK_EVERY;
 
-/// Runs until the future is dropped. `client` must learn into `known`, and `file` names the
-/// process's configuration file in the log.
+/// Runs until the future is dropped. `client` must have been built with `learning(&known)`. `file`
+/// names the process's configuration file in the log.
 pub(crate) async fn keep(known: KnownControllers, client: Arc<ApiClient>, file: &'static str) {
     tokio::join!(save(&known), check(&known, &client, file));
 }

@@ -181,7 +181,8 @@ fn wanted(
 }
 
 /// Reports the epoch that one target serves to the controllers, periodically and whenever it
-/// changes. Marks the target as cut off while its reports fail.
+/// changes. Marks the target as cut off once its reports have failed for `GATEWAY_LOST`, until one
+/// succeeds.
 async fn report(
     client: Arc<ApiClient>,
     gateway: GatewayName,

@@ -53,8 +53,8 @@ pub struct RunningGateway {
     gateway: Arc<Gateway>,
     parts: GatewayParts,
     files: Current<FilesInUse>,
-    /// Cancels the tasks that run only while the gateway accepts connections: reports, hints and
-    /// leases.
+    /// Cancels the tasks that run only while the gateway accepts connections, such as reports,
+    /// leases and hints (notices to the controllers that connections to a plane fail).
     stop: CancellationToken,
     tasks: TaskTracker,
     /// The task that follows the routes. It runs as long as a connection is open.
@@ -106,8 +106,8 @@ impl RunningGateway {
         let leases = client(LEASE_ANSWER);
 
         let mut settings = parts.settings.clone();
-        // The incarnation grows with every start unless the wall clock goes back. That is enough,
-        // because reports are only displayed, never counted.
+        // The incarnation identifies this process, and grows with every start unless the wall clock
+        // goes back. The controllers accept a lower one once the higher one has stopped reporting.
         settings.incarnation = Incarnation(Clock.wall().0);
         let (first, source) = gateway_stored::initial_routes(parts.stored().as_ref());
         newest.remember(first.routes.values().map(|route| route.epoch));
@@ -268,7 +268,8 @@ impl RunningGateway {
         Ok(())
     }
 
-    /// Tells the controllers why changed files are not in use, until a change succeeds.
+    /// Records why changed files are not in use. Reports to the controllers carry that reason until
+    /// a reload succeeds.
     pub(super) fn report_rejected(&self, why: String) {
         self.files.set(FilesInUse { rejected: Some(why), ..self.files.get() });
     }

@@ -23,7 +23,7 @@ pub(super) struct HolderClient {
     pub(super) client: Arc<ApiClient>,
     pub(super) holder: Holder,
     pub(super) host: HostName,
-    /// Earlier runs of this holder on the same data directory.
+    /// Earlier processes (runs) of this holder on the same data directory.
     pub(super) after: BTreeSet<Run>,
     pub(super) gateway: bool,
     /// The packet-filter fence, which must follow the leases.

@@ -157,8 +157,7 @@ pub struct Node {
     stop: CancellationToken,
     /// Keeps the DNS answers current while the kernel is behind.
     _follower: Option<AbortOnDropHandle<()>>,
-    /// Background tasks, which cache and resolve host names, follow the membership, check paths and
-    /// make backups.
+    /// The background tasks: the cache of host names, and those of `start_background_tasks`.
     _keeps: Vec<AbortOnDropHandle<()>>,
     /// Tracks which client uses which certificate or token.
     parties: Arc<Parties>,
@@ -178,7 +177,7 @@ pub fn run(
     Box::pin(run_until_stopped(None, settings, cluster, text, metrics, stop))
 }
 
-/// Like [`run`], and reloads the `[notify]` tables of `file`, from which `settings` were read.
+/// Like [`run`], but also reloads the `[notify]` tables of `file`, from which `settings` were read.
 pub fn run_from_file<'a>(
     file: &'a Path,
     settings: &'a NodeSettings,
@@ -187,7 +186,7 @@ pub fn run_from_file<'a>(
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> crate::Process<'a, NodeError> {
-    // A pipe can be read only once.
+    // Reload only a regular file, because a pipe can be read only once.
     let file = Some(file).filter(|file| file.is_file());
     Box::pin(run_until_stopped(file, settings, cluster, text, metrics, stop))
 }
@@ -453,8 +452,8 @@ async fn start_api(
     Ok(Some(Api { address, task, threads }))
 }
 
-/// Starts the tasks that follow the kernel's view: name resolution, links to members, path checks
-/// and upkeep.
+/// Starts the tasks that run beside the kernel: identity checks, certificate expiries, name
+/// resolution, links to members, path checks and upkeep.
 fn start_background_tasks(
     parts: &NodeParts,
     shell: &Shell,

@@ -64,8 +64,8 @@ impl Reload {
     }
 }
 
-/// Runs `load` on a blocking thread whenever a check is due, until the future is dropped. `fault`
-/// says why the changed files are not in use, once that has been logged.
+/// Runs `load` on a blocking thread whenever a check is due, until the future is dropped. Sets
+/// `fault` to the error of `load` once that has been logged, and clears it after a success.
 pub(super) async fn keep_loading(
     fault: Current<Option<String>>,
     load: impl FnOnce() -> Result<(), String> + Clone + Send + 'static,

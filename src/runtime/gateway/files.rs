@@ -16,13 +16,14 @@ pub(crate) struct FilesInUse {
 }
 
 impl FilesInUse {
-    /// Reads the certificates of listeners that have just been opened.
+    /// Reads the certificates of listeners whose settings have just been applied.
     pub(super) fn read(listeners: &[Listen]) -> Self {
         Self { certificates: watched_certificates(listeners), rejected: None }
     }
 }
 
-/// Returns the most urgent certificates of these listeners and of the authorities for their planes.
+/// Returns the certificates of these listeners and the CAs of their upstreams. If there are too
+/// many to report, keeps those whose expiry is most urgent.
 pub fn watched_certificates(listeners: &[Listen]) -> Vec<WatchedCertificate> {
     let modes = || listeners.iter().filter_map(|listen| listen.http.as_ref());
     let sites = modes().flat_map(|mode| &mode.certificates);

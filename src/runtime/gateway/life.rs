@@ -378,7 +378,8 @@ impl GatewayProcess {
             Err(why) => {
                 service::status(&format!("{file} is not used: {why}"));
                 tracing::error!("{file} is not used, and nothing has changed: {why}");
-                // Further lines quote the file, which does not belong in an alarm.
+                // Report only the first line. The others quote the file, and do not belong in an
+                // alarm.
                 self.running.report_rejected(why.lines().next().unwrap_or_default().to_owned());
             }
         }

@@ -44,7 +44,8 @@ impl Relay {
     }
 }
 
-/// Offers the table to each controller, also after it has moved. Runs until the future is dropped.
+/// Offers the table to each controller, and follows changes of the controllers' addresses. Runs
+/// until the future is dropped.
 pub(crate) async fn relay_to_controllers(
     known: NameTableReceiver,
     client: Arc<ApiClient>,

@@ -67,9 +67,10 @@ pub struct NodeBackend {
     pub desk: Option<Arc<ZonePublisher>>,
     /// Tracks which client uses which certificate or token, if this process serves the API.
     pub parties: Option<Arc<Parties>>,
-    /// Sends test alarms, if this process serves the API.
+    /// Provides the notifier for test alarms, if this process serves the API.
     pub tools: Option<Tools>,
-    /// The history (lineage) that this controller's store belongs to.
+    /// Identifies the history of the cluster that this controller's store belongs to. A restore
+    /// begins a new one.
     pub lineage: Lineage,
 }
 

@@ -89,7 +89,7 @@ impl Backups {
         last.failure.is_none()
     }
 
-    /// Writes a backup, then deletes the oldest ones beyond `keep`.
+    /// Writes a backup, then deletes others until `keep` are left.
     fn write(&self, bytes: &[u8], at: WallTime) -> io::Result<()> {
         let BackupSettings { directory, keep, .. } = &self.settings;
         DirBuilder::new().mode(0o700).recursive(true).create(directory)?;
@@ -97,8 +97,9 @@ impl Backups {
             at.to_string().chars().take(19).filter(char::is_ascii_alphanumeric).collect();
         let file = directory.join(format!("{}{time}{SUFFIX}", self.prefix));
         write_whole(&file, bytes)?;
-        // Names that sort after the new one are from a time that was set back. They go first,
-        // because they would otherwise stay and displace every later backup.
+        // A name that sorts after the new one was written before the time was set back. Delete such
+        // backups first, and then the oldest. Otherwise they would always count as the newest, and
+        // every later backup would be deleted in their place.
         let (earlier, ahead): (Vec<_>, Vec<_>) =
             self.own_files()?.into_iter().partition(|other| *other < file);
         let others = ahead.into_iter().chain(earlier).rev().filter(|other| *other != file);

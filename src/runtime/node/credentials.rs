@@ -14,7 +14,7 @@ use crate::node::parties::Parties;
 use crate::node::parts::NodeParts;
 use crate::node::secrets::Secrets;
 
-/// Everything that a controller reloads.
+/// The certificates and secrets that a controller reloads.
 #[derive(Clone, Debug)]
 pub(crate) struct Reloaded {
     certificates: Certificates,
@@ -36,15 +36,16 @@ impl Reloaded {
         (!all.is_empty()).then(|| all.join("; "))
     }
 
-    /// Keeps the expiries of all certificates that this controller has or sees in `report`. Runs
-    /// until the future is dropped.
+    /// Updates `report` with the expiries of the certificates that this controller uses, and of
+    /// those that its peers present. Runs until the future is dropped.
     pub(crate) async fn report_expiries(
         self,
         peers: ConnectedPeers,
         mut views: watch::Receiver<Option<Arc<View>>>,
         report: watch::Sender<ControllerReport>,
     ) {
-        // Until the first report, the kernel would judge a short-lived certificate by its end alone.
+        // Report as soon as there is a view. Until then the kernel knows only when a certificate
+        // expires, not its lifetime, and would warn too early about a short-lived one.
         let _ = views.wait_for(Option::is_some).await.map(drop);
         loop {
             let view = views.borrow().clone();
@@ -55,8 +56,8 @@ impl Reloaded {
                 let joining = view.ledger.members().change.as_ref().map(|change| change.new.id);
                 let ids: Vec<_> = members.map(|(id, ..)| id).chain(joining).collect();
                 chains.retain(|id, _| ids.contains(id));
-                // A member that is not connected keeps its last chain: it may be away because that
-                // has expired.
+                // Keep the last chain of a member that is not connected, because the expiry of that
+                // chain may be the cause.
                 for id in ids {
                     let shown = peers.shown_by(id);
                     chains.extend(shown.map(|shown| (id, own.trust().expiries(&shown.chain))));

@@ -1,5 +1,5 @@
-//! Reports trouble with this controller's store, peers that run twice, and gateways and agents
-//! whose files have old addresses of controllers.
+//! Reports trouble with this controller's store, clones (two processes that run as the same peer),
+//! and gateways and agents whose configuration files list outdated controller addresses.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(crate) struct IdentityChecks {
 }
 
 impl IdentityChecks {
-    /// Keeps this part of the controller's report current until the future is dropped.
+    /// Keeps `identity` in the controller's report current until the future is dropped.
     pub(crate) async fn run(self, report: watch::Sender<ControllerReport>) {
         let mut reported = IdentityReport::default();
         loop {

@@ -92,7 +92,8 @@ struct PendingInputs {
     receipts: VecDeque<Receipt>,
     requests: VecDeque<ClientRequest>,
     hints: VecDeque<DataPlaneHint>,
-    /// The newest report of each process, so that one cannot hide another of the same name.
+    /// The newest report of each gateway process. The key includes the incarnation, so that two
+    /// processes with the same name do not overwrite each other's reports.
     gateways: BTreeMap<(GatewayName, Incarnation), GatewayReport>,
     paths: BTreeMap<GatewayName, Arc<CarrierReport>>,
     turn: usize,
@@ -148,7 +149,8 @@ impl Inbox {
         self.put(|waiting| waiting.upkeep = Some(Input::Upkeep(report)));
     }
 
-    /// Reports this controller's path checks, replacing any pending report.
+    /// Reports the results of this controller's checks of paths, certificates and its identity,
+    /// replacing any pending report.
     pub fn own_paths(&self, report: ControllerReport) {
         self.put(|waiting| waiting.own_paths = Some(Input::OwnPaths(Arc::new(report))));
     }
@@ -224,7 +226,8 @@ impl Inbox {
         })
     }
 
-    /// Enqueues a hint. Returns `false` if the lane is full.
+    /// Enqueues a gateway's hint that connections to a plane fail. Returns `false` if the lane is
+    /// full.
     pub fn hint(&self, hint: DataPlaneHint) -> bool {
         self.offer(Lane::Hints, |waiting| {
             let room = waiting.hints.len() < HINT_INPUTS;
@@ -235,7 +238,8 @@ impl Inbox {
         })
     }
 
-    /// Enqueues a gateway's report, replacing its pending one. Returns `false` if the lane is full.
+    /// Enqueues a gateway's report, replacing a pending one of the same process. Returns `false` if
+    /// the lane is full.
     pub fn gateway(&self, report: GatewayReport) -> bool {
         self.offer(Lane::Gateways, |waiting| {
             let process = (report.gateway.clone(), report.incarnation);

@@ -114,7 +114,8 @@ impl Parties {
         stored.map_or_else(|| self.tokens.get().expires(&visit.login), |token| token.expires)
     }
 
-    /// Returns the gateways and agents that currently say that their files are outdated.
+    /// Returns the gateways and agents that have recently reported outdated controller addresses in
+    /// their configuration files.
     pub(crate) fn with_outdated_files(&self) -> BTreeSet<String> {
         let visits = self.visitors.recent(Clock.now()).into_iter();
         let outdated = visits.filter(|(age, visit)| visit.outdated && *age <= PROCESS_SILENCE);

@@ -40,7 +40,8 @@ pub struct NodeParts {
     pub cluster: Arc<Cluster>,
     /// The source of the cluster file, or empty if there is none.
     pub text: Arc<str>,
-    /// The directory of the store, or of the birth token that permits creating one.
+    /// The directory of the store. Before the first start it holds the birth token, a file that
+    /// permits creating an empty store.
     pub data_dir: PathBuf,
     /// The listen address for other members.
     pub member_listen: SocketAddr,
@@ -173,8 +174,8 @@ fn listens_at(address: &Address) -> SocketAddr {
 
 /// Reads this controller's local settings and secrets for notification targets.
 pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
-    // A wrong `SSL_CERT_FILE` must not stop a controller. The check of each `https` receiver tells
-    // that it has no authorities.
+    // A wrong `SSL_CERT_FILE` must not stop a controller. Instead, the periodic check of each
+    // `https` receiver reports that there are no trusted CAs.
     let system = webhook_tls(None).unwrap_or_default();
     let mut all = BTreeMap::new();
     for (name, local) in &settings.notify {

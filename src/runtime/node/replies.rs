@@ -57,7 +57,7 @@ impl Replies {
 }
 
 impl PendingReply {
-    /// Waits for the reply. Returns `None` if the kernel has stopped.
+    /// Waits for the reply. If the kernel has stopped, none comes, so the caller needs a timeout.
     pub async fn reply(&mut self) -> Option<Response> {
         (&mut self.reply).await.ok()
     }

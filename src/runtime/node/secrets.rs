@@ -1,6 +1,6 @@
-//! A controller's token file, its settings for receivers and the keys of its secondaries, reloaded
-//! when their files change. Each of the three is replaced on its own, so a broken receiver does not
-//! keep a removed token valid.
+//! A controller's token file, its settings for receivers of alarms and the TSIG keys of its
+//! secondary DNS servers, reloaded when their files change. Each of the three is replaced on its
+//! own, so a broken receiver does not keep a removed token valid.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub struct Secrets {
     serves_api: bool,
     pub(crate) tokens: Current<Arc<Tokens>>,
     pub(crate) notifier: Current<Notifier>,
-    /// The authorities in the receivers' `ca` files.
+    /// The expiry of each receiver's `ca` file.
     pub(crate) authorities: Current<Vec<WatchedCertificate>>,
     /// Why the changed files of tokens, receivers and secondaries were rejected, if they were.
     faults: [Current<Option<String>>; 3],
@@ -120,7 +120,7 @@ impl Secrets {
 fn read_settings(file: &Path) -> Result<NodeSettings, String> {
     let name = file.display().to_string();
     let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
-    // The faults quote lines of the file, which must not reach the receivers of an alarm.
+    // Drop the parse errors. They quote lines of the file, which must not appear in an alarm.
     let settings = text_of(&name, bytes).and_then(|text| parse_node(file, &text));
     settings.map_err(|_| format!("{name} is not valid: `biplane config check {name}` shows why"))
 }

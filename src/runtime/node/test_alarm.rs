@@ -1,4 +1,4 @@
-//! Sends a test alarm and its end to a receiver.
+//! Sends a test alarm to a receiver: one message that raises it, and one that clears it.
 
 use biplane_edge::notify::{DeliveryError, Notification, Notifier};
 use biplane_kernel::domain::{EventId, MemberName, NotifyName};
@@ -31,7 +31,8 @@ pub async fn send(
 ) -> Result<(), TestAlarmError> {
     let at = Clock.wall().0;
     let index = at / 1000;
-    // Controllers send their tests in the same second, and receivers drop a repeated id.
+    // The id includes the controller's position among the members, because all controllers send
+    // their tests in the same second and receivers drop a repeated id.
     let seat = (0_u32..).zip(cluster.members.values()).find(|(_, it)| it.name == *from);
     let seat = seat.map_or(0, |(seat, _)| seat);
     let controller = cluster.serving().min_by_key(|it| it.name != *from);

@@ -1,5 +1,5 @@
-//! Runs a controller's backups. Reports backup problems to the kernel, and also any controllers
-//! from before a restore that still try to connect.
+//! Runs a controller's backups and saves the plane comparison's baselines. Reports backup problems
+//! to the kernel, and also any controllers from before a restore that still try to connect.
 
 use std::sync::Arc;
 

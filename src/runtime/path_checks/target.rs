@@ -69,7 +69,8 @@ impl Carrier for TargetCarrier {
 
     fn describe(&mut self) -> CarrierReport {
         let state = &self.status.borrow().state;
-        // The report that says so arrives only when it is no longer true.
+        // Do not report `CutOff`: a report reaches a controller only when the driver is not cut
+        // off.
         let fault = state.fault().filter(|_| *state != State::CutOff);
         CarrierReport { fault, ..self.blank.clone() }
     }
