@@ -43,9 +43,11 @@ fn certificates_expire_soon(world: &World) {
     let read = |name| std::fs::read_to_string(world.file(name)).unwrap();
     let authority = Authority::open(&read("ca.crt"), &read("ca.key")).unwrap();
     let day = WallTime(Clock.wall().0 + 5 * 86_400_000).to_string();
-    let until = (day[..4].parse().unwrap(), day[5..7].parse().unwrap(), day[8..10].parse().unwrap());
+    let until =
+        (day[..4].parse().unwrap(), day[5..7].parse().unwrap(), day[8..10].parse().unwrap());
     for node in NODES {
-        let issued = authority.issue_member("world", node, &["127.0.0.1".to_owned()], until).unwrap();
+        let issued =
+            authority.issue_member("world", node, &["127.0.0.1".to_owned()], until).unwrap();
         std::fs::write(world.file(&format!("{node}/member.crt")), issued.certificate).unwrap();
         std::fs::write(world.file(&format!("{node}/member.key")), issued.key).unwrap();
     }
@@ -96,7 +98,7 @@ fn world() -> World {
 /// gateway.
 fn send_bad_requests(world: &World) {
     let tls = api_client_tls(&world.file("ca.crt")).unwrap();
-    for _ in 0..8 {
+    for _ in 0..10 {
         let request = b"GET /v1/status HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
         let stream = connect_tls(world.api_address(0), &tls, "127.0.0.1").unwrap();
         let answer = exchange(stream, request);

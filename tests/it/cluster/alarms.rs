@@ -236,7 +236,9 @@ fn failed_logins_are_logged_and_raise_alarm() {
         let events = world.api().get("/v1/events")?.to_string();
         if events.contains("failed logins at") { Ok(()) } else { Err(events) }
     });
+    // The alarm needs ten failures at one controller.
     until(LIMIT, || {
+        world.biplane(&["status", "--dir", dir]);
         let alarms = world.api().get("/v1/alarms")?.to_string();
         if alarms.contains("\"logins\"") { Ok(()) } else { Err(alarms) }
     });

@@ -74,6 +74,11 @@ fn name_survives_a_cut_off_driver_and_a_lost_server() {
         reconfigure(&world, "127.0.0.21", "127.0.0.31");
         wait_for_state(ADMIN[1], "stale");
         all_answer("127.0.0.31");
+        // Two drivers that overwrite each other would give the old address now and then.
+        for port in PORTS.into_iter().cycle().take(30) {
+            assert_eq!(answer(port, "127.0.0.31"), Ok(()));
+            std::thread::sleep(Duration::from_millis(100));
+        }
         run("nft delete table ip cut");
         wait_for_state(ADMIN[1], "in-sync");
 

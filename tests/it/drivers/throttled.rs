@@ -157,7 +157,7 @@ fn three_drivers_move_many_names_within_the_rate_limit() {
         if let Some(file) = std::env::var_os("BIPLANE_FIGURES") {
             std::fs::write(file, &figures).unwrap();
         }
-        assert!(!alarms.iter().any(|alarm| alarm.contains("gateway-behind")), "{figures}");
+        assert!(!alarms.iter().any(|alarm| alarm.contains("gateway-")), "{figures}");
         // At rest, the drivers may use a fifth of Route 53's 10 requests and 100 changes a second.
         assert!(resting.requests <= 2 * rest && resting.changes <= 20 * rest, "{figures}");
     });

@@ -234,6 +234,7 @@ fn span_faults(manual: &Manual) -> Vec<String> {
         "cluster/members/c",
         "cluster/services/web/checks/certificate",
         "cluster/comparison/prometheus",
+        "driver/targets/dns",
     ]);
     let mut seen = BTreeSet::new();
     let mut faults = Vec::new();

@@ -4,6 +4,7 @@
 use super::*;
 use crate::domain::ServiceName;
 use crate::drill::DrillKind;
+use crate::health::Verdict;
 
 pub(super) fn overview(trio: &Trio, at: u64, page: &GroupPage) -> Overview {
     trio.view(at).overview(trio.now, page)
@@ -121,4 +122,19 @@ fn drill_resent_with_same_key_starts_once() {
     assert_eq!(trio.view(1).drills().len(), 1);
     keyed(&mut trio, 1, "another", &drill(1));
     assert_eq!(trio.view(1).drills().len(), 2);
+}
+
+#[test]
+fn gauges_keep_members_and_verdicts_beyond_the_labelled_groups() {
+    let mut trio = Trio::steady(Mode::Observe);
+    trio.set_plane("east", false);
+    trio.run(Duration::from_secs(5));
+
+    let (status, further) = trio.view(1).gauge_status(trio.now, 0);
+    assert_eq!((status.members.len(), status.groups.len(), further.count), (3, 0, 1));
+    assert_eq!(further.verdicts[&plane("east")], BTreeSet::from([Verdict::Down]));
+    assert_eq!(further.verdicts[&plane("west")], BTreeSet::from([Verdict::Up]));
+
+    let (status, further) = trio.view(1).gauge_status(trio.now, 1);
+    assert_eq!((status.groups.len(), further.count), (1, 0));
 }
