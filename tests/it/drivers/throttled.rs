@@ -3,7 +3,7 @@
 //!
 //! | variable | meaning |
 //! |---|---|
-//! | `BIPLANE_NAMES` | the number of names; default: 25 |
+//! | `BIPLANE_NAMES` | the number of names; default: 100 |
 //! | `BIPLANE_ZONES` | the number of hosted zones that they are spread over; default: 1 |
 //! | `BIPLANE_REST` | seconds for which the drivers are watched after the switchover; default: 12 |
 //! | `BIPLANE_FIGURES` | a file to which the results are written |
@@ -85,7 +85,7 @@ fn all_in_sync(plane: &str) -> bool {
 #[ignore = "needs namespaces and ministack"]
 fn three_drivers_move_many_names_within_the_rate_limit() {
     in_own_namespaces(|| {
-        let names = setting("BIPLANE_NAMES").unwrap_or(25) as usize;
+        let names = setting("BIPLANE_NAMES").unwrap_or(100) as usize;
         let rest = setting("BIPLANE_REST").unwrap_or(12);
         let dir = tempfile::tempdir().unwrap();
         let account = Account::start(dir.path());
