@@ -14,7 +14,7 @@ use super::outage::faults::forget_faults;
 use super::outage::track::look_at_planes;
 use super::question::apply::close_questions;
 use super::question::changes::note_verdicts;
-use super::rewind::undo_rewind;
+use super::rewind::end_rewinds;
 use super::shift::apply::follow_shifts;
 use super::state::{Entry, Ledger};
 use super::switchover::failback::send_home;
@@ -63,13 +63,11 @@ fn apply_envelope(
     unknown: Vec<(usize, JsonError)>,
 ) {
     let ruleset = ledger.ruleset();
-    let returned = ledger.undoes_rewind(envelope.at, envelope.wall);
+    let jump_ms = ledger.jump_ms(envelope.at, envelope.wall);
     ledger.time = ledger.time.max(envelope.at);
     ledger.wall = ledger.wall.max(envelope.wall);
     ledger.wall.0 = ledger.applying_node.wall_clock(ledger.wall.0);
-    if returned {
-        undo_rewind(ledger, entry);
-    }
+    end_rewinds(ledger, entry, jump_ms);
     let now = ledger.time;
     let more = ledger.time_for_many();
     close_questions(ledger, entry, |_, question| question.until + more <= now);

@@ -37,7 +37,7 @@ pub struct Ledger {
     pub(super) term: u64,
     pub(super) time: LedgerTime,
     pub(super) wall: WallTime,
-    /// The last correction that set `wall` back, unless it has been undone. Since ruleset 12.
+    /// The last correction that set `wall` back, while it can be undone. Since ruleset 12.
     pub(super) rewind: Option<Arc<Rewind>>,
     /// The ruleset in force. It is 0 until it is first raised, which means ruleset 1.
     pub(super) ruleset: u32,

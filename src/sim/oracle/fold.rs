@@ -22,6 +22,15 @@ struct Frozen {
     window: Option<FreezeName>,
 }
 
+/// A rewind that a jump forward can still undo.
+#[derive(Debug)]
+struct Rewind {
+    from: WallTime,
+    to: WallTime,
+    /// The start times of freeze windows that it replaced.
+    begun: BTreeMap<FreezeName, WallTime>,
+}
+
 /// The state of freezes and drains, updated entry by entry.
 #[derive(Debug, Default)]
 pub(super) struct FreezeTracker {
@@ -35,6 +44,8 @@ pub(super) struct FreezeTracker {
     drained: BTreeMap<PlaneName, Option<LedgerTime>>,
     /// For each freeze window, the latest start time that has been handled.
     begun: BTreeMap<FreezeName, WallTime>,
+    /// Oldest first. No scenario nests as many rewinds as the ledger keeps.
+    rewinds: Vec<Rewind>,
     time: LedgerTime,
     wall: WallTime,
     /// The requests already applied. A request may be logged again, and then has no effect.
@@ -50,7 +61,10 @@ impl FreezeTracker {
         mut before: impl FnMut(&Command, &FreezesAndDrains),
     ) {
         let Some(envelope) = &entry.envelope else { return };
+        let passed_ms = envelope.at.0.saturating_sub(self.time.0);
+        let jump_ms = envelope.wall.0.saturating_sub(self.wall.0).saturating_sub(passed_ms);
         (self.time, self.wall) = (self.time.max(envelope.at), self.wall.max(envelope.wall));
+        self.end_rewinds(jump_ms);
         self.pass_time();
         let mut cluster = book.settings.at(entry.index.saturating_sub(1));
         for command in &envelope.commands {
@@ -79,6 +93,19 @@ impl FreezeTracker {
 
     fn show(&mut self) {
         self.now = (self.frozen.keys().cloned().collect(), self.drained.keys().cloned().collect());
+    }
+
+    /// Ends the rewinds whose replaced time has come. If it came by a jump, the windows that had
+    /// begun before the rewind do not begin again.
+    fn end_rewinds(&mut self, jump_ms: u64) {
+        while let Some(last) = self.rewinds.pop_if(|last| last.from <= self.wall) {
+            if jump_ms < (last.from.0 - last.to.0) / 2 {
+                continue;
+            }
+            for (name, was) in last.begun {
+                self.begun.entry(name).and_modify(|begun| *begun = was.max(*begun));
+            }
+        }
     }
 
     /// Removes the freezes and drains that have expired.
@@ -179,13 +206,15 @@ impl FreezeTracker {
                 }
             }
             Command::RewindTime { to } if self.wall.0 > to.0 + whole_ms(limits::TIME_AHEAD) => {
+                let mut rewind = Rewind { from: self.wall, to: *to, begun: BTreeMap::new() };
                 self.wall = *to;
                 for (name, window) in &cluster.freezes {
                     if let Some(begun) = self.begun.get_mut(name).filter(|begun| **begun > *to) {
+                        rewind.begun.insert(name.clone(), *begun);
                         *begun = WallTime(to.0.saturating_sub(whole_ms(window.lasts)));
-                        self.frozen.retain(|_, it| it.window.as_ref() != Some(name));
                     }
                 }
+                self.rewinds.push(rewind);
             }
             _ => return,
         }

@@ -191,7 +191,7 @@ impl Leader {
             return;
         }
         self.office.tick_if_timer_due(cx, out);
-        self.rewinding.watch(cx, out, self.office.ledger_now(cx));
+        self.rewinding.watch(cx, out);
         self.schedules.watch(cx, out);
         soft.losses.propose(cx, out, &soft.gateways);
         soft.shifting.watch(cx, out, self.office.ledger_now(cx));

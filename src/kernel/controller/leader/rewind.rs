@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{LedgerTime, Moment, reasons};
+use crate::domain::{Moment, Reason, reasons};
 use crate::ledger::{AlarmKind, Command, MAJORITY_TIME_SINCE};
 use crate::mutants::{self, Mutant};
 
@@ -20,11 +20,9 @@ pub(super) struct Rewinding {
 
 impl Rewinding {
     /// Proposes a rewind once the log has been ahead for long enough to rule out late messages.
-    /// `at` is the ledger time that an entry proposed at this moment would get.
-    pub(super) fn watch(&mut self, cx: &Context, out: &mut Sink, at: Option<LedgerTime>) {
-        // If the clocks have jumped forward again, the next entry undoes the last rewind. Propose
-        // one, or in an idle log the tokens that the rewind dated back would stay expired.
-        if at.is_some_and(|at| cx.ledger.undoes_rewind(at, cx.wall_for_log())) {
+    pub(super) fn watch(&mut self, cx: &Context, out: &mut Sink) {
+        // Only an entry undoes the last rewind or makes it final, and an idle log has none.
+        if cx.ledger.rewind_needs_entry(cx.wall_for_log()) {
             out.propose(Command::Tick {});
         }
         let latest = cx.majority_range().map(|range| *range.end());
@@ -45,7 +43,9 @@ impl Rewinding {
     /// Reports a log that is ahead while its ruleset cannot set it back.
     pub(super) fn conditions(&self, cx: &Context, all: &mut Conditions) {
         if self.ahead_since.is_some() && cx.ledger.ruleset() < MAJORITY_TIME_SINCE {
-            all.add(AlarmKind::Clock, SUBJECT, reasons::time_ahead(&cx.ledger.wall()));
+            // An older controller cannot render this reason.
+            let text = Reason::from(reasons::time_ahead(&cx.ledger.wall()).to_string());
+            all.add(AlarmKind::Clock, SUBJECT, text);
         }
     }
 }

@@ -114,6 +114,23 @@ fn time_recovers_after_all_clocks_were_wrong() {
 }
 
 #[test]
+fn idle_time_and_new_leader_do_not_undo_rewind() {
+    let logged = |trio: &Trio, kind: &str| {
+        ledger(trio).events().kept.iter().any(|event| event.text.kind() == Some(kind))
+    };
+    let mut trio = Trio::steady_of(settings::cluster(Mode::Auto));
+    set_clocks(&mut trio, &ALL, 90_000);
+    assert_eq!(log_offset(&mut trio), 90);
+    set_clocks(&mut trio, &ALL, 0);
+    trio.run(secs(120));
+    assert!(logged(&trio, "time_rewound"));
+    trio.kill(trio.leader().unwrap());
+    trio.run(secs(10));
+    assert_eq!(log_offset(&mut trio), 0);
+    assert!(!logged(&trio, "time_returned"));
+}
+
+#[test]
 fn time_that_jumped_under_older_ruleset_is_alarm_until_upgrade() {
     let mut trio = Trio::of(settings::cluster(Mode::Auto));
     upgrades::run_version(&mut trio, &[1, 2, 3], MAJORITY_TIME_SINCE - 1, Raise::AtOnce);
@@ -122,6 +139,8 @@ fn time_that_jumped_under_older_ruleset_is_alarm_until_upgrade() {
     assert!(log_offset(&mut trio) > 0);
     set_clocks(&mut trio, &ALL, 0);
     trio.run_until("an alarm", |t| clock_alarms(t) == ["cluster time"]);
+    let alarm = ledger(&trio).alarms_kept().of_kind(AlarmKind::Clock).next().unwrap();
+    assert_eq!(alarm.condition.text.kind(), None, "an older controller can show only plain text");
     upgrades::run_version(&mut trio, &[1, 2, 3], MAJORITY_TIME_SINCE, Raise::AtOnce);
     set_clocks(&mut trio, &ALL, 0);
     trio.run(secs(50));

@@ -19,8 +19,8 @@ pub(crate) struct TokenTimes {
 
 impl TokenTimes {
     /// Returns whether the expiry was counted from the creation time. The creator sends an absolute
-    /// expiry, which `biplane token create` sets to whole days from its own reading of the time.
-    /// Any other expiry may come from a correct clock, and must stay.
+    /// expiry, which `biplane token create` sets to whole days from the cluster time. Any other
+    /// expiry may come from a correct clock, and must stay.
     fn share_clock(self) -> bool {
         let slack = whole_ms(limits::TIME_AHEAD);
         let lifetime = self.expires.0.saturating_add(slack).checked_sub(self.made.0);

@@ -1,34 +1,26 @@
 //! Corrects freeze windows, freezes and drains after the wall time was set back.
 
-use super::apply::{emit_freeze_events, forget_ballots_about, frozen_for, set_frozen};
-use super::placed::{CALENDAR, FreezeKey, Restriction};
-use crate::domain::{Stamp, WallTime, reasons, whole_ms};
-use crate::ledger::GroupState;
-use crate::ledger::state::{Entry, Ledger};
+use std::collections::BTreeMap;
 
-/// Ends the freeze windows that began after the ledger's wall time, so that each starts again when
-/// it is really due. Corrects the displayed times of all other freezes and of drains.
-pub(crate) fn rewind(ledger: &mut Ledger, entry: &mut Entry) {
+use super::placed::{FreezeKey, Restriction};
+use crate::domain::{FreezeName, Stamp, WallTime, whole_ms};
+use crate::ledger::Ledger;
+
+/// Lets the freeze windows that began after the ledger's wall time begin again when they are really
+/// due, and returns their previous starts. Corrects the displayed times of freezes and drains.
+///
+/// No group is thawed: a window may have replaced an operator's freeze, and the rewind may be
+/// wrong. The window's freeze expires in ledger time.
+pub(crate) fn rewind(ledger: &mut Ledger) -> BTreeMap<FreezeName, WallTime> {
     let now = ledger.stamp();
     let config = ledger.config().cloned();
+    let mut replaced = BTreeMap::new();
     for (name, window) in config.iter().flat_map(|config| &config.freezes) {
-        if ledger.freeze_begun(name) <= Some(now.wall) {
-            continue;
-        }
+        let Some(was) = ledger.freeze_begun(name).filter(|at| *at > now.wall) else { continue };
         // An occurrence that is in progress at the right time is still due.
         let before = WallTime(now.wall.0.saturating_sub(whole_ms(window.lasts)));
         ledger.freezes.freeze_windows.insert(name.clone(), before);
-        let why = frozen_for(name);
-        let thawed = ledger.groups.select(|state: &GroupState| {
-            state.frozen_by.as_ref().is_some_and(|placed| placed.by == CALENDAR)
-                && state.frozen.as_ref().is_some_and(|known| known.is(&why))
-        });
-        if !thawed.is_empty() {
-            thawed.iter().for_each(|group| set_frozen(ledger, group, None, None));
-            let reason = reasons::freeze_window_too_early(&name);
-            emit_freeze_events(ledger, entry, &thawed, false, CALENDAR, &reason);
-            forget_ballots_about(ledger, entry, &thawed);
-        }
+        replaced.insert(name.clone(), was);
     }
     for group in ledger.groups.select(|state| state.frozen_by.is_some()) {
         let state = ledger.groups.freeze_mut(&group, FreezeKey(()));
@@ -37,6 +29,16 @@ pub(crate) fn rewind(ledger: &mut Ledger, entry: &mut Entry) {
         }
     }
     ledger.freezes.drains.values_mut().for_each(|placed| redate(placed, now));
+    replaced
+}
+
+/// Puts back the previous starts of the freeze windows, so that none begins twice.
+pub(crate) fn undo(ledger: &mut Ledger, replaced: &BTreeMap<FreezeName, WallTime>) {
+    for (name, was) in replaced {
+        if let Some(begun) = ledger.freezes.freeze_windows.get_mut(name) {
+            *begun = (*begun).max(*was);
+        }
+    }
 }
 
 /// Corrects a restriction that began after `now`. Its real end is in ledger time, and stays.

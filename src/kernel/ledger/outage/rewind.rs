@@ -30,22 +30,30 @@ pub(crate) fn rewind(ledger: &mut Ledger) -> Months {
     later
 }
 
-/// Adds the months that a rewind removed to the month to which it set the time.
-pub(super) fn count_in(months: &mut Months, rewind: &Rewind) {
-    if let Some(month) = months.get_mut(&month_of(rewind.to)) {
+/// Adds the months that `last` and the earlier rewinds removed.
+pub(super) fn count_in(months: &mut Months, last: &Rewind) {
+    last.and_earlier().for_each(|rewind| add_removed(months, rewind));
+}
+
+/// Adds the months that a rewind removed to the month to which it set the time. If a later rewind
+/// has removed that month too, the one before it gets them.
+fn add_removed(months: &mut Months, rewind: &Rewind) {
+    if let Some((_, month)) = months.range_mut(..=month_of(rewind.to)).next_back() {
         rewind.months.values().for_each(|removed| month.add(removed));
     }
 }
 
-/// Stores the result of [`count_in`], because the rewind can no longer be undone.
+/// Stores the result of [`add_removed`], because the rewind can no longer be undone.
 pub(crate) fn settle(ledger: &mut Ledger, rewind: &Rewind) {
-    count_in(Arc::make_mut(&mut ledger.outages.months), rewind);
+    add_removed(Arc::make_mut(&mut ledger.outages.months), rewind);
 }
 
 /// Puts back the months that a rewind removed.
 pub(crate) fn undo(ledger: &mut Ledger, rewind: &Rewind) {
     let months = Arc::make_mut(&mut ledger.outages.months);
-    months.retain(|_, month| *month != Month::default());
+    // An empty month stays while the months of an earlier rewind count in it.
+    let in_use = rewind.earlier.as_ref().map(|earlier| month_of(earlier.to));
+    months.retain(|name, month| *month != Month::default() || in_use.as_ref() == Some(name));
     for (name, removed) in &rewind.months {
         months.entry(name.clone()).or_default().add(removed);
     }

@@ -20,6 +20,7 @@ use crate::ledger::member::state::MemberStore;
 use crate::ledger::outage::faults;
 use crate::ledger::question::apply::close_questions;
 use crate::ledger::question::state::VoteStore;
+use crate::ledger::rewind::end_rewinds;
 use crate::ledger::shift::apply::end_shift;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::restore::end_switchovers;
@@ -127,6 +128,7 @@ impl Restore {
         let text =
             reasons::cluster_restored(&generation, &backup.index, &self.by, &restored.reason);
         ledger.emit(entry, EventKind::Configured, None, text.clone());
+        end_rewinds(&mut ledger, entry, backup.jump_ms(backup.time, self.at));
 
         let name = self.name.clone();
         let members = self.members.clone();

@@ -10,7 +10,7 @@ use crate::domain::{Lineage, is_before_restore, reasons};
 use crate::lease::{Proof, TenureError};
 use crate::zone::is_newer;
 
-fn restore_of(backup: &Ledger, generation: u32) -> Restore {
+pub(super) fn restore_of(backup: &Ledger, generation: u32) -> Restore {
     let config = backup.config().expect("configured");
     let ids = (first_member_id(backup, generation).0..).map(MemberId);
     let members =

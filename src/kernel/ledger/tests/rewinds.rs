@@ -1,6 +1,7 @@
 //! Tests of setting the wall time back.
 
 use super::months::outage;
+use super::restores::restore_of;
 use super::schedules::regular;
 use super::*;
 use crate::domain::FreezeName;
@@ -40,6 +41,13 @@ fn jump(book: &mut TestLedger) -> WallTime {
 fn rewind(book: &mut TestLedger) -> Vec<Applied> {
     let to = true_time(book);
     book.log(vec![Command::RewindTime { to }])
+}
+
+/// Sets the time back to `ms` before the true time. The next ordinary entry jumps forward again.
+fn rewind_wrongly(book: &mut TestLedger, ms: u64) -> WallTime {
+    let to = WallTime(true_time(book).0 - ms);
+    log_at(book, to, Command::RewindTime { to });
+    to
 }
 
 fn drill(book: &mut TestLedger) {
@@ -97,10 +105,8 @@ fn drill_at_wrong_time_meets_requirement_only_for_its_period() {
     assert!(!book.ledger.licensed(&group("shop")), "the wrong date has come, without a jump");
 }
 
-#[test]
-fn rewind_restarts_schedules_and_ends_freeze_window_that_began_too_early() {
-    let mut book = licensing(MAJORITY_TIME_SINCE);
-    let wrong = jump(&mut book);
+/// Configures scheduled drills and a freeze window of one hour for `shop`. Returns the window.
+fn schedule(book: &mut TestLedger) -> FreezeName {
     let name = FreezeName::new("release").unwrap();
     let when = ScheduleSpec { at: "0 18 * * *".into(), zone: "UTC".into(), ..Default::default() };
     let mut cluster = cluster();
@@ -108,16 +114,42 @@ fn rewind_restarts_schedules_and_ends_freeze_window_that_began_too_early() {
     cluster.freezes.insert(name.clone(), window);
     cluster.groups.get_mut(&group("shop")).unwrap().drill = Some(regular());
     book.configure(cluster);
+    name
+}
+
+#[test]
+fn rewind_restarts_schedules_and_thaws_no_group() {
+    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let wrong = jump(&mut book);
+    let name = schedule(&mut book);
     let by_operator = book.freeze_for(secs(600), false);
     let window = Command::FreezeWindow { name: name.clone(), at: wrong, left_ms: 3_600_000 };
     book.log(vec![by_operator, window]);
     rewind(&mut book);
     let now = true_time(&book);
     let shop = &book.ledger.groups()[&group("shop")];
-    assert_eq!((shop.scheduled, &shop.frozen), (Some(now), &None));
+    assert_eq!(shop.scheduled, Some(now));
+    assert!(shop.frozen.is_some(), "the window has replaced the operator's freeze");
     assert_eq!(book.ledger.freeze_begun(&name), Some(WallTime(now.0 - 3_600_000)));
     let placed = book.ledger.groups()[&group("mail")].frozen_by.clone().unwrap();
     assert_eq!((placed.at, placed.until_wall), (now, Some(WallTime(now.0 + 600_000))));
+    book.pass(secs(3_600));
+    assert_eq!(book.ledger.groups()[&group("shop")].frozen, None);
+}
+
+#[test]
+fn drill_and_freeze_window_do_not_begin_twice_after_rewind_is_undone() {
+    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let name = schedule(&mut book);
+    book.pass(secs(1));
+    let at = true_time(&book);
+    let due = vec![
+        Command::Scheduled { group: group("shop"), at, skip: Some("holiday".into()) },
+        Command::FreezeWindow { name, at, left_ms: 3_600_000 },
+    ];
+    assert!(refused(&book.log(due.clone())).is_empty());
+    rewind_wrongly(&mut book, JUMP_MS);
+    assert_eq!(refused(&book.log(due)).len(), 2);
 }
 
 #[test]
@@ -155,18 +187,71 @@ fn outages_at_wrong_time_count_in_current_month() {
 }
 
 #[test]
-fn rewind_by_wrong_clocks_is_undone_when_they_return() {
+fn rewinds_by_wrong_clocks_are_undone_when_they_return() {
+    for rewinds in [1, 2, 20] {
+        let mut book = licensing(MAJORITY_TIME_SINCE);
+        drill(&mut book);
+        let expires = WallTime(true_time(&book).0 + 90 * DAY_MS);
+        create_token(&mut book, "agent", expires);
+        book.all_report("web=du");
+        outage(&mut book, "web=du", "west", 1);
+        let months = outages_by_month(&book);
+        for nth in 0..rewinds {
+            let to = rewind_wrongly(&mut book, JUMP_MS + nth * 60_000);
+            assert_eq!(book.ledger.wall(), to);
+        }
+        assert_eq!(Ledger::from_bytes(&book.ledger.pack()).as_ref(), Ok(&book.ledger));
+        book.pass(secs(20));
+        assert!(book.ledger.licensed(&group("shop")), "{rewinds}");
+        assert_eq!((expiry(&book, "agent"), outages_by_month(&book)), (Some(expires), months));
+    }
+}
+
+#[test]
+fn wrong_rewind_is_undone_without_right_one_before_it() {
     let mut book = licensing(MAJORITY_TIME_SINCE);
-    drill(&mut book);
+    let wrong = jump(&mut book);
+    create_token(&mut book, "agent", WallTime(wrong.0 + 90 * DAY_MS));
+    book.all_report("web=dd");
+    rewind(&mut book);
+    book.all_report("web=uu");
+    let (expires, months) = (expiry(&book, "agent"), outages_by_month(&book));
+    rewind_wrongly(&mut book, JUMP_MS);
+    assert_eq!(outages_by_month(&book)[0].1, months[0].1);
+    book.pass(secs(20));
+    assert_eq!((expiry(&book, "agent"), outages_by_month(&book)), (expires, months));
+}
+
+#[test]
+fn rewind_is_final_once_replaced_time_has_come() {
+    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let wrong = WallTime(true_time(&book).0 + 3_600_000);
+    log_at(&mut book, wrong, Command::Tick {});
+    create_token(&mut book, "agent", WallTime(wrong.0 + 90 * DAY_MS));
+    rewind(&mut book);
+    let expires = expiry(&book, "agent");
+    let needs_entry = |book: &TestLedger, idle_ms: u64| {
+        book.ledger.rewind_needs_entry(WallTime(true_time(book).0 + idle_ms))
+    };
+    assert_eq!([60_000, 900_000].map(|ms| needs_entry(&book, ms)), [false, true]);
+    book.pass(secs(3_599));
+    assert!(needs_entry(&book, 1_000));
+    book.pass(secs(1));
+    assert!(!needs_entry(&book, DAY_MS));
+    // The first entry of a new term after an idle day.
+    book.term += 1;
+    let later = WallTime(true_time(&book).0 + DAY_MS);
+    log_at(&mut book, later, Command::Tick {});
+    assert_eq!(expiry(&book, "agent"), expires);
+}
+
+#[test]
+fn restore_at_right_time_undoes_wrong_rewind() {
+    let mut book = licensing(MAJORITY_TIME_SINCE);
     let expires = WallTime(true_time(&book).0 + 90 * DAY_MS);
     create_token(&mut book, "agent", expires);
-    book.all_report("web=du");
-    outage(&mut book, "web=du", "west", 1);
-    let months = outages_by_month(&book);
-    let to = WallTime(true_time(&book).0 - JUMP_MS);
-    log_at(&mut book, to, Command::RewindTime { to });
-    assert_eq!(book.ledger.wall(), to);
-    book.pass(secs(20));
-    assert!(book.ledger.licensed(&group("shop")));
-    assert_eq!((expiry(&book, "agent"), outages_by_month(&book)), (Some(expires), months));
+    rewind_wrongly(&mut book, JUMP_MS);
+    let restore = Restore { at: true_time(&book), ..restore_of(&book.ledger, 2) };
+    book.ledger = restore.apply(&book.ledger).unwrap().0;
+    assert_eq!(expiry(&book, "agent"), Some(expires));
 }
