@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-use super::set_back::SetBack;
+use super::jump::Jump;
 
 /// Number of hourly load peaks that are retained: 28 days.
 const HOURS_KEPT: usize = 672;
@@ -57,15 +57,21 @@ pub struct CapacityTracker {
     hour: u64,
     served: [Option<Served>; 2],
     #[serde(default)]
-    set_back: SetBack,
+    jump: Jump,
 }
 
 impl CapacityTracker {
     /// Records the rate of the whole group, summed over both planes. A rate from an earlier hour
-    /// counts towards the latest hour, until `SetBack` finds that the time was set back for good.
+    /// counts towards the latest hour, and one from a much later hour is ignored, until `Jump`
+    /// finds that the time has jumped for good.
     pub fn observe(&mut self, second: u64, rate: u64) {
-        if self.set_back.has_lasted(second / HOUR + 1 < self.hour, second) {
-            self.hour = second / HOUR;
+        let behind = second / HOUR + 1 < self.hour;
+        let ahead =
+            !self.peaks.is_empty() && Jump::is_far_ahead(self.hour.saturating_mul(HOUR), second);
+        if self.jump.has_lasted(behind || ahead, second) {
+            self.hour = self.hour.min(second / HOUR);
+        } else if ahead {
+            return;
         }
         let hour = (second / HOUR).max(self.hour);
         let passed = if self.peaks.is_empty() { 1 } else { hour - self.hour };

@@ -10,12 +10,12 @@ mod comparison;
 mod culprits;
 mod failures;
 mod finding;
+mod jump;
 mod latency;
 mod level;
 mod load;
 mod range;
 mod sample;
-mod set_back;
 mod usual;
 mod window;
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::set_back::SetBack;
+use super::jump::Jump;
 
 /// Number of days whose minimum and maximum are retained.
 const DAYS_KEPT: u64 = 28;
@@ -71,16 +71,20 @@ pub struct Range {
     /// Number of usual values that are still needed to end the current episode.
     unquiet: u8,
     #[serde(default)]
-    set_back: SetBack,
+    jump: Jump,
 }
 
 impl Range {
     /// Records `value`, and returns the details if it is unusual. Days are counted from the first
-    /// value. A value from an earlier day counts towards the latest day, until `SetBack` finds that
-    /// the time was set back for good.
+    /// value. A value from an earlier day counts towards the latest day, and one from a much later
+    /// day is ignored, until `Jump` finds that the time has jumped for good.
     pub fn observe(&mut self, second: u64, value: i64) -> Option<Unusual> {
-        if self.set_back.has_lasted(second.saturating_add(DAY) < self.today, second) {
-            self.today = second;
+        let behind = second.saturating_add(DAY) < self.today;
+        let ahead = !self.days.is_empty() && Jump::is_far_ahead(self.today, second);
+        if self.jump.has_lasted(behind || ahead, second) {
+            self.today = self.today.min(second);
+        } else if ahead {
+            return None;
         }
         let mut passed = second.saturating_sub(self.today) / DAY;
         self.today += passed * DAY;

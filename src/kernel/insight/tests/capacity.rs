@@ -28,6 +28,17 @@ fn hours_keep_passing_after_time_was_set_back() {
 }
 
 #[test]
+fn peaks_expire_only_if_jump_forward_lasts_an_hour() {
+    let mut room = CapacityTracker::default();
+    (0..30).for_each(|hour| room.observe(hour * HOUR, 100));
+    room.observe(10_000 * HOUR, 100);
+    room.observe(30 * HOUR, 100);
+    assert_eq!(room.bound(30 * HOUR), Some(100));
+    (10_000..=10_001).for_each(|hour| room.observe(hour * HOUR, 100));
+    assert_eq!(room.bound(10_001 * HOUR), Some(150));
+}
+
+#[test]
 fn forecast_of_a_steady_load_equals_that_load() {
     let mut room = CapacityTracker::default();
     (0..30).for_each(|hour| room.observe(hour * HOUR, 777));
@@ -63,7 +74,9 @@ fn forecast_is_never_below_the_last_rate() {
             let rate = dice.wild();
             room.observe(second, rate);
             room.served_well(dice.below(3) as usize, second, rate);
-            assert!(room.bound(second).unwrap() >= rate.min(u32::MAX.into()), "{seed}");
+            // There is no forecast in the first hour after a jump forward.
+            let least = rate.min(u32::MAX.into());
+            assert!(room.bound(second).is_none_or(|bound| bound >= least), "{seed}");
         }
     }
 }

@@ -32,6 +32,16 @@ fn days_keep_passing_after_time_was_set_back() {
 }
 
 #[test]
+fn days_expire_only_if_jump_forward_lasts_an_hour() {
+    for (lasts, usual) in [(3_599, Some([100, 200])), (3_600, None)] {
+        let mut range = range_with_highs(&[200; 5]);
+        range.observe(400 * DAY, 100);
+        range.observe(400 * DAY + lasts, 100);
+        assert_eq!(range.usual(), usual);
+    }
+}
+
+#[test]
 fn constant_signal_gets_a_minimum_range_of_five_percent() {
     let mut range = Range::default();
     (0..3).for_each(|day| _ = range.observe(day * DAY, -10_000));
