@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, PlaneName, SwitchoverId, Verdict};
+use biplane_kernel::domain::{GroupName, PlaneName, Stamp, SwitchoverId, Verdict, whole_ms};
 use biplane_kernel::drill::{Drill, DrillKind};
-use biplane_kernel::ledger::{Command, Mode};
+use biplane_kernel::ledger::{Command, Mode, limits};
 use biplane_kernel::switchover::{Kind, Switchover};
 
 use super::{Book, Committed, Finding, Oracle};
@@ -64,12 +64,12 @@ impl Permitted {
 /// was decided.
 fn drilled(book: &Book, view: &View, s: &Switchover, license: Duration) -> bool {
     let Some(decided) = s.steps.iter().find(|step| step.step == "decided") else { return true };
+    let decided = Stamp { at: decided.at, wall: decided.wall };
     let moves = |drill: &Drill| matches!(drill.kind, DrillKind::Switch | DrillKind::Outage);
     let recent = |drill: &Drill| {
         // The wall time may have been set back in between, so ledger time tells the order.
         drill.ended.is_some_and(|ended| {
-            let age_ms = decided.wall.0.saturating_sub(ended.wall.0);
-            ended.at <= decided.at && u128::from(age_ms) <= license.as_millis()
+            ended.at <= decided.at && age_ms(ended, decided) <= whole_ms(license)
         })
     };
     view.ledger.drills().kept.values().any(|drill| {
@@ -77,6 +77,14 @@ fn drilled(book: &Book, view: &View, s: &Switchover, license: Duration) -> bool 
             && drill.verdict == Some(Verdict::Succeeded)
             && moves(drill)
             && recent(drill)
+    })
+}
+
+/// Returns the least time that has passed from `earlier` to `later`. If the wall time was set back
+/// in between, ledger time tells it, less the time for which the log may stay ahead of the clocks.
+fn age_ms(earlier: Stamp, later: Stamp) -> u64 {
+    later.wall.0.checked_sub(earlier.wall.0).unwrap_or_else(|| {
+        later.at.0.saturating_sub(earlier.at.0).saturating_sub(whole_ms(limits::TIME_AHEAD))
     })
 }
 
@@ -109,5 +117,19 @@ impl Oracle for Permitted {
             self.judge(book, view, switchover)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use biplane_kernel::domain::{LedgerTime, WallTime};
+
+    use super::*;
+
+    #[test]
+    fn drill_ages_by_ledger_time_if_wall_time_was_set_back() {
+        let stamp = |at, wall| Stamp { at: LedgerTime(at), wall: WallTime(wall) };
+        assert_eq!(age_ms(stamp(0, 900_000), stamp(100_000, 950_000)), 50_000);
+        assert_eq!(age_ms(stamp(0, 900_000), stamp(100_000, 200_000)), 70_000);
     }
 }
