@@ -59,11 +59,7 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
     match command {
         TokenCommand::Create { name, role, groups, days } => {
             let (token, hash) = new_token(Clock.entropy());
-            // Count from the cluster's time, because this host's clock may be wrong. Older
-            // controllers do not report that time.
-            let caller = block_on(reach.client.get_json::<Whoami>("/v1/whoami"))?;
-            let now = caller.ok().and_then(|caller| caller.now);
-            let expires = days_after(now.unwrap_or_else(|| Clock.wall()), days);
+            let expires = days_after(cluster_time(&reach)?, days);
             let groups = groups.into_iter().collect();
             let body = NewToken { name, role, groups, hash, expires: Some(expires) };
             let sent = block_on(reach.client.post_json::<_, ()>("/v1/tokens", &body, None))?;
@@ -103,6 +99,13 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
         }
     }
     Ok(Exit::Done)
+}
+
+/// Returns the cluster time, because this host's clock may be wrong. Falls back to that clock for
+/// older controllers, which do not report the time.
+pub(crate) fn cluster_time(reach: &Reach) -> Result<WallTime, Failure> {
+    let caller = block_on(reach.client.get_json::<Whoami>("/v1/whoami"))?;
+    Ok(caller.ok().and_then(|caller| caller.now).unwrap_or_else(|| Clock.wall()))
 }
 
 pub(super) fn in_days(days: u16) -> WallTime {

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use biplane_edge::api::{DrainBody, FreezeBody};
 use biplane_kernel::controller::Status;
-use biplane_kernel::domain::{GroupName, PlaneName, whole_ms};
+use biplane_kernel::domain::{GroupName, PlaneName, WallTime, whole_ms};
 use biplane_kernel::ledger::RestrictionAuthor;
-use biplane_runtime::clock::Clock;
 use serde::Serialize;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::render::duration;
+use crate::token::cluster_time;
 use crate::{Context, block_on, output, print, print_json, typed};
 
 /// Arguments of `freeze`.
@@ -126,9 +126,10 @@ pub(crate) fn freeze(args: FreezeArgs, context: &Context) -> Result<Exit, Failur
 fn longer_freezes(whose: &GroupSelection, span: Duration, context: &Context) -> Option<String> {
     let reach = Reach::open(&context.shared).ok()?;
     let status: Status = block_on(reach.client.get_json("/v1/status")).ok()?.ok()?;
+    let now = cluster_time(&reach).ok()?;
     let mut longer = status.groups.iter().filter_map(|group| {
         let named = whose.group.as_ref().is_none_or(|name| *name == group.name);
-        let by = group.frozen_by.as_ref().filter(|by| named && lasts_longer(by, span))?;
+        let by = group.frozen_by.as_ref().filter(|by| named && lasts_longer(by, span, now))?;
         Some((&group.name, by))
     });
     let (name, by) = longer.next()?;
@@ -149,10 +150,10 @@ fn longer_freezes(whose: &GroupSelection, span: Duration, context: &Context) -> 
 }
 
 /// Returns whether a freeze or exclusion has no end, or was set for longer than `span` and also
-/// ends later.
-fn lasts_longer(by: &RestrictionAuthor, span: Duration) -> bool {
+/// ends later than `span` after the cluster time `now`.
+fn lasts_longer(by: &RestrictionAuthor, span: Duration, now: WallTime) -> bool {
     let ms = in_ms(Some(span)).unwrap_or(u64::MAX);
-    let end = Clock.wall().0.saturating_add(ms);
+    let end = now.0.saturating_add(ms);
     by.until.is_none_or(|until| until.0 > end && until.0.saturating_sub(by.at.0) > ms)
 }
 
@@ -199,7 +200,8 @@ fn longer_drain(
     let reach = Reach::open(&context.shared)?;
     let status: Status = block_on(reach.client.get_json("/v1/status"))??;
     let drained = status.planes.into_iter().find(|each| each.name == *plane);
-    Ok(drained.and_then(|plane| plane.drained_by).filter(|by| lasts_longer(by, span)))
+    let Some(by) = drained.and_then(|plane| plane.drained_by) else { return Ok(None) };
+    Ok(lasts_longer(&by, span, cluster_time(&reach)?).then_some(by))
 }
 
 pub(crate) fn undrain(args: UndrainArgs, context: &Context) -> Result<Exit, Failure> {
@@ -227,6 +229,15 @@ fn set<B: Serialize + Sync>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn remaining_time_of_restriction_is_judged_by_cluster_time() {
+        // The cluster time is far ahead of this host's clock.
+        let hour = |nth: u64| WallTime(9_000_000_000_000 + nth * 3_600_000);
+        let by = RestrictionAuthor { by: "ann".to_owned(), at: hour(0), until: Some(hour(8)) };
+        let longer = |now| lasts_longer(&by, Duration::from_secs(2 * 3_600), now);
+        assert_eq!([hour(5), hour(7)].map(longer), [true, false]);
+    }
 
     #[test]
     fn duration_must_be_positive_and_have_a_unit() {

@@ -11,7 +11,7 @@ pub(crate) fn page(title: &str, body: &str) -> String {
          <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<title>{}</title>\n\
          <style>\n{STYLE}</style>\n</head>\n<body>\n{body}\
-         <footer>Created by biplane {} from the cluster's log. Times are from the leader's clock.</footer>\n</body>\n</html>\n",
+         <footer>Created by biplane {} from the cluster's log. Times are in cluster time.</footer>\n</body>\n</html>\n",
         text(title),
         env!("CARGO_PKG_VERSION")
     )

@@ -44,7 +44,7 @@ pub struct ConfigOrigin {
     pub by: String,
     /// The reason for the change.
     pub reason: String,
-    /// The time of the change, by the leader's wall clock.
+    /// The time of the change, in cluster time.
     pub at: WallTime,
 }
 

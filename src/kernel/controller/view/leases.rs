@@ -158,7 +158,7 @@ pub struct FencingRecord {
     /// The device's output, or the reason that the operators gave.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub said: String,
-    /// The time of the log entry, by the leader's wall clock.
+    /// The time of the log entry, in cluster time.
     pub at: WallTime,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
