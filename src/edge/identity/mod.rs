@@ -92,11 +92,11 @@ pub enum IdentityError {
 }
 
 impl IdentityError {
-    /// Formats the error without the advice about `biplane init`, for a file that does not come
-    /// from that command.
+    /// Formats the error without the advice on how to create the file, for a file that comes from
+    /// elsewhere.
     pub fn without_advice(&self) -> String {
         match self {
-            Self::File { file, why } => format!("{file}: {why}"),
+            Self::File { file, why } | Self::Secret { file, why } => format!("{file}: {why}"),
             other => other.to_string(),
         }
     }
