@@ -1,11 +1,17 @@
 //! Schedules the checks of a process's certificates, tokens and secrets, and reports files that
 //! cannot be used.
 
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+
 use biplane_edge::identity::Current;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::limits::CERTIFICATE_FILES_EVERY;
 use crate::service;
+
+/// The logged errors of every [`Reload`] in this process. They share one line of `systemctl status`.
+static FAULTS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// The timing of the checks and the errors that they found.
 #[derive(Debug)]
@@ -50,18 +56,43 @@ impl Reload {
     pub(super) fn record_result(&mut self, result: Result<(), String>) {
         let before = std::mem::replace(&mut self.found, result.err());
         let Some(why) = &self.found else {
-            if self.fault.take().is_some() {
+            if self.fault.is_some() {
                 tracing::info!("the changed files are in order again");
-                service::status("");
+                self.set_fault(None);
             }
             return;
         };
         if self.by_sighup || (before == self.found && self.fault != self.found) {
             tracing::error!("the changed files are not used, and the old ones stay in use: {why}");
-            service::status(&format!("the changed files are not used: {why}"));
-            self.fault = Some(why.clone());
+            self.set_fault(self.found.clone());
         }
     }
+
+    /// Replaces this schedule's error in the service's status, and keeps those of the others.
+    fn set_fault(&mut self, fault: Option<String>) {
+        let mut all = FAULTS.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(own) = all.iter().position(|why| Some(why) == self.fault.as_ref()) {
+            all.remove(own);
+        }
+        all.extend(fault.clone());
+        self.fault = fault;
+        service::status(&status_text(&all));
+    }
+}
+
+fn status_text(faults: &[String]) -> String {
+    if faults.is_empty() {
+        return String::new();
+    }
+    format!("the changed files are not used: {}", faults.join("; "))
+}
+
+/// Checks that the file which a setting names exists. The error has `key` instead of the path: a
+/// path that leads to no file may be a pasted secret, and the error becomes the text of an alarm.
+pub(super) fn require_file(key: &str, path: &Path) -> Result<(), String> {
+    std::fs::metadata(path).map(drop).map_err(|error| {
+        format!("cannot find the file of {key}: {error}; copy the file there, or correct the path")
+    })
 }
 
 /// Runs `load` on a blocking thread whenever a check is due, until the future is dropped. Sets
@@ -84,4 +115,28 @@ pub(super) async fn off_thread<T: Send + 'static>(
 ) -> Result<T, String> {
     let read = tokio::task::spawn_blocking(read).await;
     read.unwrap_or_else(|error| Err(format!("reading them ended in a panic: {error}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn status_keeps_the_error_of_one_schedule_when_another_recovers() {
+        let failing = |why: &str| {
+            let mut reload = Reload { hangup: None, by_sighup: true, found: None, fault: None };
+            reload.record_result(Err(why.to_owned()));
+            reload
+        };
+        let shown = || {
+            let text = status_text(&FAULTS.lock().unwrap());
+            ["broken key", "broken tokens"].map(|why| text.contains(why))
+        };
+        let (mut key, mut tokens) = (failing("broken key"), failing("broken tokens"));
+        assert_eq!(shown(), [true, true]);
+        tokens.record_result(Ok(()));
+        assert_eq!(shown(), [true, false]);
+        key.record_result(Ok(()));
+        assert_eq!(shown(), [false, false]);
+    }
 }

@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use biplane_kernel::domain::bits::hex;
-use biplane_kernel::domain::{
-    AccessRole, GroupName, NoSuchRole, Principal, PrincipalName, WallTime,
-};
+use biplane_kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, WallTime};
 use sha2::{Digest, Sha256};
 
 use super::IdentityError;
@@ -129,13 +127,20 @@ impl Tokens {
     }
 }
 
+/// Parses one line. An error quotes no word of it: the word may be a pasted token, and the error
+/// becomes the text of an alarm.
 fn read_line(line: &str) -> Result<TokenEntry, String> {
     let mut words = line.split_whitespace();
     let (Some(name), Some(role), Some(hash)) = (words.next(), words.next(), words.next()) else {
         return Err("write NAME ROLE SHA256".to_owned());
     };
-    let name = PrincipalName::new(name).map_err(|error| error.to_string())?;
-    let role: AccessRole = role.parse().map_err(|error: NoSuchRole| error.to_string())?;
+    let name = PrincipalName::new(name).map_err(|_| {
+        "the first word is not a name: use 1 to 63 of the characters a-z 0-9 and -, with a letter or digit at both ends"
+    })?;
+    let role: AccessRole = role.parse().map_err(|_| {
+        let roles = AccessRole::ALL.map(AccessRole::as_str).join(", ");
+        format!("the second word is not a role: write one of {roles}")
+    })?;
     if hash.len() != 64 || !hash.bytes().all(|b| b.is_ascii_hexdigit()) {
         return Err("the hash is 64 hex digits, the SHA-256 of the token".to_owned());
     }
@@ -144,26 +149,45 @@ fn read_line(line: &str) -> Result<TokenEntry, String> {
         hash: hash.to_ascii_lowercase(),
         expires: None,
     };
-    for word in words {
+    for (number, word) in (4..).zip(words) {
         match word.split_once('=') {
             Some(("groups", groups)) if role != AccessRole::Admin => {
                 let names = groups.split(',').map(GroupName::new);
-                entry.principal.groups =
-                    names.collect::<Result<_, _>>().map_err(|error| error.to_string())?;
+                entry.principal.groups = names
+                    .collect::<Result<_, _>>()
+                    .map_err(|_| "`groups` is not a list of names: write groups=A,B")?;
             }
             Some(("groups", _)) => {
                 return Err("an admin cannot be limited to some groups".to_owned());
             }
             Some(("until", date)) => {
                 let until = WallTime::of_date(date);
-                entry.expires = Some(until.ok_or_else(|| {
-                    format!(
-                        "`{date}` is not a day: write until=YYYY-MM-DD, its first moment in UTC"
-                    )
-                })?);
+                let why = "`until` is not a day: write until=YYYY-MM-DD, its first moment in UTC";
+                entry.expires = Some(until.ok_or(why)?);
             }
-            _ => return Err(format!("`{word}` is not groups=A,B or until=YYYY-MM-DD")),
+            _ => return Err(format!("word {number} is not groups=A,B or until=YYYY-MM-DD")),
         }
     }
     Ok(entry)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn error_names_the_line_and_does_not_quote_a_pasted_token() {
+        let (token, hash) = new_token([7; 32]);
+        for line in [
+            format!("{token} viewer {hash}"),
+            format!("ann {token} {hash}"),
+            format!("ann viewer {token}"),
+            format!("ann viewer {hash} {token}"),
+            format!("ann viewer {hash} groups={token}"),
+            format!("ann viewer {hash} until={token}"),
+        ] {
+            let said = Tokens::parse(&format!("\n{line}")).unwrap_err().to_string();
+            assert!(said.starts_with("line 2: ") && !said.contains(&token), "{said}");
+        }
+    }
 }

@@ -4,17 +4,19 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use biplane_config::{NodeSettings, parse_node, text_of};
 use biplane_edge::dns::Transfers;
-use biplane_edge::identity::{Current, Tokens, watch_bundle};
+use biplane_edge::identity::{Current, TokenFileError, Tokens, watch_bundle};
 use biplane_edge::notify::Notifier;
 use biplane_kernel::controller::WatchedCertificate;
+use biplane_kernel::domain::FieldValue;
 
 use crate::node::NodeError;
 use crate::node::dns::transfers;
 use crate::node::parts::notifier;
-use crate::reload::keep_loading;
+use crate::reload::{keep_loading, require_file};
 
 /// The tokens and secrets in use. Clones share them.
 #[derive(Clone, Debug)]
@@ -25,6 +27,8 @@ pub struct Secrets {
     latest: Current<Arc<NodeSettings>>,
     serves_api: bool,
     pub(crate) tokens: Current<Arc<Tokens>>,
+    /// Whether the last check found no token in the token file.
+    was_empty: Arc<AtomicBool>,
     pub(crate) notifier: Current<Notifier>,
     /// The expiry of each receiver's `ca` file.
     pub(crate) authorities: Current<Vec<WatchedCertificate>>,
@@ -42,6 +46,7 @@ impl Secrets {
             started,
             serves_api,
             tokens: Current::new(Arc::new(tokens)),
+            was_empty: Arc::default(),
             notifier: Current::new(notifier(settings)?),
             authorities: Current::new(authorities(settings)),
             faults: std::array::from_fn(|_| Current::new(None)),
@@ -73,12 +78,30 @@ impl Secrets {
         if !self.serves_api {
             return Ok(());
         }
-        let tokens = Tokens::load(&self.started.tokens).map_err(|error| error.without_advice())?;
+        let file = self.started.tokens.display();
+        let rejected = |why: String| format!("{file}: {why}; its old tokens stay valid");
+        let read = std::fs::read_to_string(&self.started.tokens).map(|text| Tokens::parse(&text));
+        let is_empty = matches!(read, Ok(Err(TokenFileError::Empty)));
+        let was_empty = self.was_empty.swap(is_empty, Ordering::Relaxed);
+        if is_empty {
+            // `cp` empties a file before it writes, which must not lock out the gateways.
+            if was_empty {
+                self.use_tokens(Tokens::default());
+            }
+            return Err(format!(
+                "{file} holds no token. Its old tokens are revoked nevertheless, but a restart would fail: write NAME admin SHA256"
+            ));
+        }
+        let parsed = read.map_err(|error| rejected(error.to_string()))?;
+        self.use_tokens(parsed.map_err(|error| rejected(error.to_string()))?);
+        Ok(())
+    }
+
+    fn use_tokens(&self, tokens: Tokens) {
         if tokens != *self.tokens.get() {
             self.tokens.set(Arc::new(tokens));
             tracing::info!("tokens reloaded");
         }
-        Ok(())
     }
 
     fn load_receivers(&self, node_file: Option<&Path>) -> Result<(), String> {
@@ -86,6 +109,7 @@ impl Secrets {
             Some(file) => Arc::new(read_settings(file)?),
             None => Arc::clone(&self.started),
         };
+        require_receiver_files(&settings)?;
         self.notifier.set(notifier(&settings).map_err(|error| match error {
             NodeError::Identity(error) => error.without_advice(),
             other => other.to_string(),
@@ -125,7 +149,110 @@ fn read_settings(file: &Path) -> Result<NodeSettings, String> {
     settings.map_err(|_| format!("{name} is not valid: `biplane config check {name}` shows why"))
 }
 
+fn require_receiver_files(settings: &NodeSettings) -> Result<(), String> {
+    for (name, local) in &settings.notify {
+        let password = local.fields.basic_auth.as_ref().map(|auth| Path::new(&auth.password_file));
+        let keys = [
+            ("secret", local.secret.as_deref()),
+            ("token", local.token.as_deref()),
+            ("ca", local.ca.as_deref()),
+            ("basic_auth.password", password),
+        ];
+        for (key, path) in keys {
+            let Some(path) = path else { continue };
+            require_file(&format!("`{key}` in [notify.{name}]"), path)?;
+        }
+        for (header, value) in &local.fields.headers {
+            let FieldValue::File { file, .. } = value else { continue };
+            require_file(&format!("the header `{header}` in [notify.{name}]"), Path::new(file))?;
+        }
+    }
+    Ok(())
+}
+
 fn authorities(settings: &NodeSettings) -> Vec<WatchedCertificate> {
     let files = settings.notify.iter().filter_map(|(name, local)| Some((name, local.ca.as_ref()?)));
     files.flat_map(|(name, ca)| watch_bundle(&format!("receiver {name}"), ca)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use biplane_edge::identity::token_hash;
+    use biplane_kernel::domain::WallTime;
+    use tempfile::TempDir;
+
+    use super::*;
+
+    const NODE: &str = "member = 'a'\ncluster = 'cluster.toml'\ndata_dir = 'data'\nca = 'ca.crt'\n\
+                        certificate = 'a.crt'\nkey = 'a.key'\ntokens = 'tokens'\n";
+
+    fn write(dir: &TempDir, name: &str, text: &str) -> PathBuf {
+        let file = dir.path().join(name);
+        std::fs::write(&file, text).unwrap();
+        file
+    }
+
+    /// Returns the secrets of a controller whose only token is `bp_ann`.
+    fn started() -> (TempDir, Secrets) {
+        let dir = tempfile::tempdir().unwrap();
+        write(&dir, "tokens", &format!("ann admin {}\n", token_hash("bp_ann")));
+        let settings = parse_node(&write(&dir, "node.toml", NODE), NODE).unwrap();
+        let secrets = Secrets::read(&settings, true).unwrap();
+        (dir, secrets)
+    }
+
+    fn admits_ann(secrets: &Secrets) -> bool {
+        secrets.tokens.get().check("bp_ann", WallTime(0)).is_ok()
+    }
+
+    #[test]
+    fn token_file_that_stays_empty_revokes_its_tokens() {
+        let (dir, secrets) = started();
+        write(&dir, "tokens", "# nobody\n");
+        secrets.load_tokens().unwrap_err();
+        assert!(admits_ann(&secrets), "the file may be in the middle of a copy");
+        let said = secrets.load_tokens().unwrap_err();
+        assert!(!admits_ann(&secrets) && said.contains("a restart would fail"), "{said}");
+    }
+
+    #[test]
+    fn invalid_or_missing_token_file_says_that_its_old_tokens_stay_valid() {
+        let (dir, secrets) = started();
+        let file = write(&dir, "tokens", "bob admin\n");
+        let invalid = secrets.load_tokens().unwrap_err();
+        std::fs::remove_file(file).unwrap();
+        for said in [invalid, secrets.load_tokens().unwrap_err()] {
+            assert!(said.ends_with("its old tokens stay valid"), "{said}");
+        }
+        assert!(admits_ann(&secrets));
+    }
+
+    #[test]
+    fn secret_pasted_in_place_of_a_path_is_not_quoted() {
+        let (dir, secrets) = started();
+        for (key, line) in [
+            ("`token`", "token = 'PASTED'"),
+            ("`secret`", "secret = 'PASTED'"),
+            ("`ca`", "ca = 'PASTED'"),
+            (
+                "`basic_auth.password`",
+                "basic_auth = { user = 'ann', password = { file = 'PASTED' } }",
+            ),
+            ("`x-key`", "headers = { x-key = { file = 'PASTED' } }"),
+        ] {
+            let file = write(&dir, "node.toml", &format!("{NODE}[notify.pager]\n{line}\n"));
+            let said = secrets.load_receivers(Some(&file)).unwrap_err();
+            let named = format!("{key} in [notify.pager]");
+            assert!(said.contains(&named) && !said.contains("PASTED"), "{said}");
+        }
+    }
+
+    #[test]
+    fn empty_token_of_a_receiver_gets_no_advice_to_create_a_random_one() {
+        let (dir, secrets) = started();
+        write(&dir, "pager.token", "");
+        let text = format!("{NODE}[notify.pager]\ntoken = 'pager.token'\n");
+        let said = secrets.load_receivers(Some(&write(&dir, "node.toml", &text))).unwrap_err();
+        assert!(said.contains("pager.token") && !said.contains("urandom"), "{said}");
+    }
 }
