@@ -234,13 +234,17 @@ impl RunningGateway {
         }
     }
 
-    /// Checks that a changed CA file still gives access to the same controllers.
-    pub(super) async fn may_trust(&self, parts: &GatewayParts) -> Result<(), String> {
-        if parts.trust == self.parts.trust || parts.controllers != self.parts.controllers {
-            return Ok(());
-        }
+    /// Tries a changed token or CA file on a controller, because a bad one would lose the leases.
+    /// A CA file that changes together with `controllers` is taken on trust.
+    pub(super) async fn may_adopt(&self, parts: &GatewayParts) -> Result<(), String> {
+        let changed = match (parts.trust != self.parts.trust, parts.token != self.parts.token) {
+            (true, true) => "`ca` and `token` give",
+            (false, true) => "`token` gives",
+            (true, false) if parts.controllers == self.parts.controllers => "`ca` gives",
+            (_, false) => return Ok(()),
+        };
         let tried = self.clients[0].may_adopt(&parts.client()).await;
-        tried.map_err(|error| format!("its changed `ca` gives no access to a controller: {error}"))
+        tried.map_err(|error| format!("its changed {changed} no access to a controller: {error}"))
     }
 
     /// Applies new settings, except those that need a new process.

@@ -10,7 +10,7 @@ use biplane_config::{self as config, parse_gateway, text_of};
 use biplane_edge::agent::AgentStoreError;
 use biplane_edge::telemetry::Metrics;
 use biplane_gateway::{
-    Gateway, HttpMode, Predecessor, Sockets, Successor, TakeoverFault, TakeoverListener, hand_over,
+    Gateway, Predecessor, Sockets, Successor, TakeoverFault, TakeoverListener, hand_over,
 };
 use tokio::process::Command;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -22,6 +22,7 @@ use crate::gateway::{GatewayParts, GatewayStartError, RunningGateway};
 use crate::limits::{
     GATEWAY_DESCRIPTORS, GATEWAY_FILES_EVERY, TAKEOVER_DIRECTORY, TAKEOVER_ROUTES,
 };
+use crate::reload::{off_thread, require_file};
 use crate::{descriptors, service};
 
 /// The start options of a gateway process.
@@ -203,9 +204,28 @@ fn own_program() -> Option<PathBuf> {
 
 /// Returns the files that the gateway's configuration depends on.
 fn file_names(file: &Path, settings: &config::GatewaySettings) -> Vec<PathBuf> {
-    let http = settings.listen.iter().filter_map(|listen| listen.http.as_ref());
-    let own = [file, &settings.ca, &settings.token];
-    own.into_iter().chain(http.flat_map(HttpMode::files)).map(Path::to_owned).collect()
+    let named = named_files(settings).into_iter().map(|(_, path)| path);
+    std::iter::once(file).chain(named).map(Path::to_owned).collect()
+}
+
+/// Returns the files that `gateway.toml` names, each after a description of its key.
+fn named_files(settings: &config::GatewaySettings) -> Vec<(String, &Path)> {
+    let mut all = vec![
+        ("`ca`".to_owned(), settings.ca.as_path()),
+        ("`token`".to_owned(), settings.token.as_path()),
+    ];
+    for listen in &settings.listen {
+        let Some(http) = &listen.http else { continue };
+        for (number, files) in (1..).zip(&http.certificates) {
+            let entry = format!("entry {number} of `certificates` at {}", listen.address);
+            all.push((format!("`certificate` in {entry}"), &files.certificate));
+            all.push((format!("`key` in {entry}"), &files.key));
+        }
+        all.extend(http.upstreams.iter().filter_map(|(route, upstream)| {
+            Some((format!("`ca` in [upstreams.{route}]"), upstream.tls.as_ref()?.ca.as_deref()?))
+        }));
+    }
+    all
 }
 
 async fn stamps(files: &[PathBuf]) -> Vec<Stamp> {
@@ -246,6 +266,20 @@ impl Signals {
     }
 }
 
+/// The reason why a reload changed nothing.
+struct Rejection {
+    /// The text for the log, which may quote `gateway.toml`.
+    why: String,
+    /// The text for the alarm. It leaves the host, so it must not quote what may be a secret.
+    alarm: String,
+}
+
+impl From<String> for Rejection {
+    fn from(why: String) -> Self {
+        Self { alarm: why.lines().next().unwrap_or_default().to_owned(), why }
+    }
+}
+
 /// The state of a running gateway process.
 struct GatewayProcess {
     file: PathBuf,
@@ -260,7 +294,7 @@ struct GatewayProcess {
     /// The stamps of the configuration files when they were last read.
     seen: Vec<Stamp>,
     /// Whether the last reload failed because no controller could be reached with the changed `ca`
-    /// file. It may work later without another change of the file, so the reload is retried.
+    /// or `token`. They may work later without another change, so the reload is retried.
     distrusted: bool,
 }
 
@@ -316,33 +350,25 @@ impl GatewayProcess {
         self.running.leave().await;
     }
 
+    /// Reads the files, tries changed credentials and applies the new settings.
+    async fn load(&mut self) -> Result<config::GatewaySettings, Rejection> {
+        let file = self.file.clone();
+        let settings = off_thread(move || Ok(read_settings(&file))).await??;
+        self.watched = file_names(&self.file, &settings);
+        let (named, metrics) = (settings.clone(), self.metrics.clone());
+        let parts = off_thread(move || read_parts(&named, metrics)).await?;
+        self.running.may_adopt(&parts).await.inspect_err(|_| self.distrusted = true)?;
+        self.running.change(parts).await.map_err(|error| error.to_string())?;
+        Ok(settings)
+    }
+
     /// Reloads the configuration. An invalid file changes nothing.
     async fn reload(&mut self) {
-        let file = self.file.clone();
-        let metrics = self.metrics.clone();
-        let read = tokio::task::spawn_blocking(move || read(&file, metrics)).await;
-        let read =
-            read.unwrap_or_else(|error| Err(format!("reading it ended in a panic: {error}")));
         let told = std::mem::take(&mut self.distrusted);
-        let read = match read {
-            Ok((settings, parts)) => {
-                self.watched = file_names(&self.file, &settings);
-                let tried = self.running.may_trust(&parts).await;
-                self.distrusted = tried.is_err();
-                tried.map(|()| (settings, parts))
-            }
-            Err(why) => Err(why),
-        };
+        let changed = self.load().await;
         if told && self.distrusted {
             return;
         }
-        let changed = match read {
-            Ok((settings, parts)) => {
-                let changed = self.running.change(parts).await.map_err(|error| error.to_string());
-                changed.map(|()| settings)
-            }
-            Err(why) => Err(why),
-        };
         let file = self.file.display();
         match changed {
             Ok(settings) => {
@@ -375,12 +401,10 @@ impl GatewayProcess {
                     ..settings
                 };
             }
-            Err(why) => {
+            Err(Rejection { why, alarm }) => {
                 service::status(&format!("{file} is not used: {why}"));
                 tracing::error!("{file} is not used, and nothing has changed: {why}");
-                // Report only the first line. The others quote the file, and do not belong in an
-                // alarm.
-                self.running.report_rejected(why.lines().next().unwrap_or_default().to_owned());
+                self.running.report_rejected(alarm);
             }
         }
     }
@@ -460,13 +484,23 @@ async fn accept_takeover_request(
     }
 }
 
-fn read(file: &Path, metrics: Metrics) -> Result<(config::GatewaySettings, GatewayParts), String> {
+fn read_settings(file: &Path) -> Result<config::GatewaySettings, Rejection> {
     let name = file.display().to_string();
-    let bytes = std::fs::read(file).map_err(|error| error.to_string())?;
-    let text = text_of(&name, bytes).map_err(|faults| faults.to_string())?;
-    let settings = parse_gateway(file, &text).map_err(|faults| faults.to_string())?;
-    let parts = GatewayParts::read(&settings, Some(metrics)).map_err(|error| error.to_string())?;
-    Ok((settings, parts))
+    let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
+    text_of(&name, bytes).and_then(|text| parse_gateway(file, &text)).map_err(|faults| {
+        let line = faults.list().first().map_or(1, |fault| faults.position(fault).line);
+        let alarm =
+            format!("line {line} of {name} is not valid: `biplane config check {name}` shows why");
+        Rejection { why: faults.to_string(), alarm }
+    })
+}
+
+fn read_parts(
+    settings: &config::GatewaySettings,
+    metrics: Metrics,
+) -> Result<GatewayParts, String> {
+    named_files(settings).iter().try_for_each(|(key, path)| require_file(key, path))?;
+    GatewayParts::read(settings, Some(metrics)).map_err(|error| error.to_string())
 }
 
 /// Returns the changed keys that take effect only in a new process.

@@ -75,7 +75,11 @@ impl GatewayParts {
             std::fs::read_to_string(path)
                 .map_err(|error| IdentityError::File { file, why: error.to_string() })
         };
-        let token = text(&settings.token)?;
+        let token = text(&settings.token)?.trim_start_matches('\u{feff}').trim().to_owned();
+        if token.is_empty() {
+            let file = settings.token.display().to_string();
+            return Err(IdentityError::File { file, why: "holds no token".to_owned() }.into());
+        }
         let authority = text(&settings.ca)?;
         let trust = Trust::parse(&settings.ca, authority.as_bytes())?;
         Ok(Self {
@@ -84,7 +88,7 @@ impl GatewayParts {
             tls: Some(trusting_client_tls(&trust)?),
             trust,
             authority,
-            token: token.trim_start_matches('\u{feff}').trim().to_owned(),
+            token,
             credential: credential(&settings.token, "gateway.toml", settings.name.as_str()),
             kernel_gate: settings.kernel_gate.clone(),
             host: settings.host.clone(),

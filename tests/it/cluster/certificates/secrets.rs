@@ -1,5 +1,5 @@
-//! Tests that running controllers load changed tokens and receivers' secrets, and that commands
-//! name a controller that cannot deliver alarms.
+//! Tests that running controllers and gateways load changed tokens and receivers' secrets, and that
+//! commands name a controller that cannot deliver alarms.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -53,6 +53,57 @@ fn token_file_is_reloaded_and_one_wrong_token_raises_no_alarm() {
     until_exit(|| ann.run(&["status"]), 1);
 }
 
+/// Waits until the gateway's alarm about its files contains `text`, and returns all alarms.
+fn gateway_alarm_says(world: &World, text: &str) -> String {
+    until(3 * LIMIT, || {
+        let said = alarms_are(world, &["files of gateway gateway-1"]);
+        if said.contains(text) { Ok(said) } else { Err(said) }
+    })
+}
+
+#[test]
+fn gateway_keeps_its_token_if_the_new_one_is_empty_or_refused() {
+    let _turn = alone();
+    let world = World::steady();
+    let token = read(&world, "gateway.token");
+    // Only a gateway that still has a valid token can report the alarm.
+    for (bad, text) in [("", "holds no token"), ("bp_wrong", "its changed `token` gives no access")]
+    {
+        write(&world, "gateway.token", bad);
+        gateway_alarm_says(&world, text);
+        write(&world, "gateway.token", &token);
+        alarms_are(&world, &[]);
+    }
+}
+
+#[test]
+fn gateway_alarm_does_not_quote_a_pasted_token() {
+    let _turn = alone();
+    let world = World::steady();
+    let good = read(&world, "gateway.toml");
+    for (bad, text) in [
+        (good.replace("gateway.token", "bp_pasted"), "cannot find the file of `token`"),
+        (format!("host = \"bp_pasted\"\n{good}"), "line 1 of"),
+    ] {
+        write(&world, "gateway.toml", &bad);
+        let said = gateway_alarm_says(&world, text);
+        assert!(!said.contains("bp_pasted"), "{said}");
+        write(&world, "gateway.toml", &good);
+        alarms_are(&world, &[]);
+    }
+}
+
+#[test]
+fn gateway_loads_a_token_file_that_arrives_after_it_was_named() {
+    let _turn = alone();
+    let world = World::steady();
+    let next = read(&world, "gateway.toml").replace("gateway.token", "next.token");
+    write(&world, "gateway.toml", &next);
+    alarms_are(&world, &["files of gateway gateway-1"]);
+    write(&world, "next.token", &read(&world, "gateway.token"));
+    alarms_are(&world, &[]);
+}
+
 /// Accepts one webhook request over TLS.
 fn accept(stream: TcpStream, files: CompanyFiles) -> Option<()> {
     let tls = ServerConnection::new(sites_tls(&[files]).ok()?).ok()?;
@@ -90,8 +141,8 @@ fn receiver_is_added_and_changes_its_authority_without_a_restart() {
     write(&world, "receiver-ca.crt", &old.certificate);
     write(&world, "secret", "0123456789abcdef");
     let table = "[notify.pager]\nsecret = \"../secret\"\nca = \"../receiver-ca.crt\"\n";
-    for node in 0..2 {
-        append(&world, &format!("{}/node.toml", NODES[node]), table);
+    for (node, name) in NODES.iter().enumerate().take(2) {
+        append(&world, &format!("{name}/node.toml"), table);
         world.node_mut(node).wait_for_line("[notify] tables of node.toml reloaded", LIMIT);
     }
     let url = format!("https://{}/", start_receiver(&world));
