@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use biplane_kernel::domain::{Address, EventId};
 use biplane_kernel::ledger::LoggedEvent;
@@ -36,6 +35,8 @@ pub struct EventWatch {
     last: Option<EventId>,
     open: Option<(Address, Stream)>,
     ready: VecDeque<EventUpdate>,
+    /// The addresses that the current round of connection attempts has not tried yet.
+    untried: VecDeque<(usize, Address)>,
     failures: u32,
 }
 
@@ -47,7 +48,14 @@ impl std::fmt::Debug for EventWatch {
 
 impl EventWatch {
     pub(super) const fn new(client: Arc<ApiClient>, last: Option<EventId>) -> Self {
-        Self { client, last, open: None, ready: VecDeque::new(), failures: 0 }
+        Self {
+            client,
+            last,
+            open: None,
+            ready: VecDeque::new(),
+            untried: VecDeque::new(),
+            failures: 0,
+        }
     }
 
     /// Returns the id after which the watch resumes.
@@ -95,7 +103,7 @@ impl EventWatch {
     }
 
     /// Connects to the next controller in turn. Pauses after each round in which all have failed.
-    async fn connect(&self) -> Result<(Address, Stream), Lost> {
+    async fn connect(&mut self) -> Result<(Address, Stream), Lost> {
         let client = &self.client;
         let count = u32::try_from(client.count()).unwrap_or(u32::MAX).max(1);
         let rounds = (self.failures / count).min(16);
@@ -103,16 +111,22 @@ impl EventWatch {
             let pause = client.times.backoff_min.saturating_mul(1 << (rounds - 1));
             tokio::time::sleep(pause.min(client.times.backoff_max)).await;
         }
-        let Some((index, controller)) = client.in_turn().next() else {
+        if self.untried.is_empty() {
+            self.untried.extend(client.in_turn());
+        }
+        let Some((index, controller)) = self.untried.pop_front() else {
             let nowhere = Address::Socket(([0, 0, 0, 0], 0).into());
             tokio::time::sleep(client.times.backoff_max).await;
             return Err((nowhere, "no controller is configured".to_owned().into()));
         };
         // The next attempt goes to the next controller, even if this one succeeds.
-        client.preferred.store((index + 1) % client.count().max(1), Ordering::Relaxed);
+        client.prefer_next(index);
         let after = self.last.map(|last| last.to_string());
         match Stream::open(client, &controller, "/v1/events/watch", after).await {
-            Ok(stream) => Ok((controller, stream)),
+            Ok(stream) => {
+                self.untried.clear();
+                Ok((controller, stream))
+            }
             Err(broken) => Err((controller, broken)),
         }
     }

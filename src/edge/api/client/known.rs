@@ -53,12 +53,21 @@ impl Addresses {
         without(&self.announced, &self.configured)
     }
 
+    /// Returns the configured addresses that are not announced: other names, and outdated ones.
+    fn unannounced(&self) -> Vec<Address> {
+        without(&self.configured, &self.announced)
+    }
+
     fn order(&self) -> Order {
         if self.outdated.is_empty() {
             return Order { current: self.configured.clone(), fallback: self.missing() };
         }
-        let current = [without(&self.configured, &self.outdated), self.missing()].concat();
-        Order { current, fallback: self.outdated.clone() }
+        // A configured address that is not announced may be another name of an announced one. As a
+        // current address, it would make one controller count twice.
+        let unannounced = self.unannounced();
+        let current = [without(&self.configured, &unannounced), self.missing()].concat();
+        let fallback = [without(&unannounced, &self.outdated), self.outdated.clone()].concat();
+        Order { current, fallback }
     }
 }
 
@@ -120,7 +129,7 @@ impl KnownControllers {
         (!addresses.outdated.is_empty()).then(|| {
             format!(
                 "`controllers` in {name} is outdated: replace {} by {}",
-                list(&addresses.outdated),
+                list(&addresses.unannounced()),
                 list(&addresses.missing())
             )
         })
@@ -179,8 +188,7 @@ impl ApiClient {
         Self { known: Some(known.clone()), ..self }
     }
 
-    /// Returns the configured addresses. If some are outdated, the announced addresses that the
-    /// file lacks replace them.
+    /// Returns the configured addresses. If some are outdated, returns the announced ones instead.
     pub fn current_controllers(&self) -> Vec<Address> {
         self.address_order().current
     }
@@ -195,7 +203,7 @@ impl ApiClient {
         if missing.is_empty() {
             return;
         }
-        let silent = self.silent(without(&before.configured, &before.announced)).await;
+        let silent = self.silent(before.unannounced()).await;
         let outdated = if silent == before.outdated || silent.is_empty() {
             silent
         } else if self.silent(missing).await.is_empty() {
@@ -238,6 +246,7 @@ mod tests {
     use axum::http::HeaderValue;
     use tokio::net::{TcpListener, TcpSocket};
 
+    use super::super::EventUpdate;
     use super::*;
 
     fn at(port: u16) -> Address {
@@ -326,5 +335,33 @@ mod tests {
         announce(&known, &[&up, &down]);
         client(&known).check_addresses().await;
         assert_eq!(known.advice("agent.toml"), None);
+    }
+
+    #[tokio::test]
+    async fn controller_with_two_names_counts_once_after_another_has_moved() {
+        let ((_a, stays), (_b, alias)) = (listening().await, listening().await);
+        let ((_c, old), (_d, new)) = (refusing(), listening().await);
+        let known = KnownControllers::load(vec![old.clone(), alias.clone()], None);
+        announce(&known, &[&new, &stays]);
+        let client = client(&known);
+        client.check_addresses().await;
+        let advice = known.advice("agent.toml").unwrap();
+        assert!(advice.ends_with(&format!("replace {old}, {alias} by {new}, {stays}")), "{advice}");
+        assert_eq!(client.current_controllers(), [new.clone(), stays.clone()]);
+        assert_eq!(client.controllers(), [new, stays, alias, old]);
+    }
+
+    #[tokio::test]
+    async fn event_watch_tries_unchecked_addresses_only_after_all_configured_ones() {
+        let ((_a, first), (_b, second), (_c, unchecked)) = (refusing(), refusing(), refusing());
+        let known = KnownControllers::load(vec![first.clone(), second.clone()], None);
+        announce(&known, &[&unchecked]);
+        let client = client(&known);
+        client.prefer_next(0);
+        let mut events = std::sync::Arc::new(client).events(None);
+        for expected in [second, first, unchecked] {
+            let EventUpdate::Lost { controller, .. } = events.next().await else { panic!() };
+            assert_eq!(controller, expected);
+        }
     }
 }
