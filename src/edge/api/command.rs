@@ -234,7 +234,8 @@ async fn read_switch(
 pub(super) fn accepted_loss(text: Option<&str>) -> Result<Option<AcceptedLoss>, Problem> {
     let parsed = text.map(str::parse::<AcceptedLoss>).transpose();
     parsed.map_err(|why| {
-        Problem::new(ProblemKind::Unprocessable, format!("`accept_loss`: {why}"), "write it so")
+        let next = "correct the value, and send the request again";
+        Problem::new(ProblemKind::Unprocessable, format!("`accept_loss`: {why}"), next)
     })
 }
 
