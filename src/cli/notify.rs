@@ -14,6 +14,7 @@ use biplane_runtime::node::test_alarm;
 use futures_util::future::join_all;
 use serde::Serialize;
 
+use crate::client::client_dir::DirSources;
 use crate::client::reach::{self, Reach};
 use crate::exit::{Exit, Failure};
 use crate::output::render::printable;
@@ -73,6 +74,43 @@ struct Tested {
     controllers: Vec<ControllerResult>,
 }
 
+/// The reason why no controller reported the result of a test.
+#[derive(Debug)]
+enum Untested {
+    /// The cluster cannot run the test for this user, and has sent nothing. A test from this host
+    /// may take its place.
+    NoAccess(Failure),
+    /// Any other failure. A test from this host could page twice, or hide the failure.
+    Failed(Failure),
+}
+
+impl From<Failure> for Untested {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
+impl From<ApiError> for Untested {
+    fn from(error: ApiError) -> Self {
+        if is_no_access(&error) { Self::NoAccess(error.into()) } else { Self::Failed(error.into()) }
+    }
+}
+
+/// Returns whether a controller is unreachable, rejects this user, or is too old to have the route.
+fn is_no_access(error: &ApiError) -> bool {
+    match error {
+        ApiError::Unreachable(_) => true,
+        // An unknown receiver is a 404 too, so only the wording identifies an unknown route.
+        ApiError::Problem(it) if it.status == 404 => it.detail.starts_with("there is nothing at "),
+        _ => matches!(error.status(), Some(401 | 403)),
+    }
+}
+
+/// Picks the error that stands for all controllers. It is `NoAccess` only if every one is.
+fn gravest<'a>(errors: impl Iterator<Item = &'a ApiError>) -> Option<Untested> {
+    errors.min_by_key(|error| is_no_access(error)).map(|error| error.clone().into())
+}
+
 fn named(text: &str) -> Result<NotifyName, String> {
     NotifyName::new(text).map_err(|error| error.to_string())
 }
@@ -87,15 +125,18 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
     if let Some(node) = node {
         return test_here(name, node, context);
     }
-    let asked = Reach::open(&context.shared).and_then(|reach| block_on(ask_all(&reach, name))?);
+    let asked = match DirSources::of_this_process(context.shared.dir.clone()).directory() {
+        Ok(dir) => block_on(ask_all(&Reach::in_directory(&dir)?, name))?,
+        Err(failure) => Err(Untested::NoAccess(failure)),
+    };
     let Tested { format, controllers } = match asked {
-        // On a controller's host, which usually has no client directory, any failure leads to a
-        // test from this host alone.
-        Err(failure) if Path::new(INSTALLED).exists() => {
+        Ok(tested) => tested,
+        // Scripts run this command on a controller's host, which usually has no client directory.
+        Err(Untested::NoAccess(failure)) if Path::new(INSTALLED).exists() => {
             say(&format!("note: testing only from this host, with {INSTALLED}: {}", failure.what));
             return test_here(name, Path::new(INSTALLED), context);
         }
-        asked => asked?,
+        Err(Untested::NoAccess(failure) | Untested::Failed(failure)) => return Err(failure),
     };
     let format = word(&format);
     let taken = controllers.iter().all(|it| it.fault.is_none());
@@ -122,16 +163,18 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
 }
 
 /// Asks every controller of the active configuration. Fails if none of them ran the test.
-async fn ask_all(reach: &Reach, name: &NotifyName) -> Result<Tested, Failure> {
+async fn ask_all(reach: &Reach, name: &NotifyName) -> Result<Tested, Untested> {
     let (config, _) = reach.read::<ConfigBody>("/v1/config", false).await?;
-    let cluster = parse_cluster("the active configuration", &text_of(config)?)?.cluster;
+    // Older controllers do not store the text, and lack the route for the test too.
+    let text = text_of(config).map_err(Untested::NoAccess)?;
+    let cluster = parse_cluster("the active configuration", &text).map_err(Failure::from)?.cluster;
     let notify = receiver(&cluster, name, "the active configuration")?;
     let members = || cluster.members.values();
     let answers = join_all(members().map(|member| ask(reach, member, name, notify))).await;
     if !answers.iter().flatten().any(Result::is_ok)
-        && let Some(Err(error)) = answers.iter().flatten().next()
+        && let Some(untested) = gravest(answers.iter().flatten().filter_map(|it| it.as_ref().err()))
     {
-        return Err(error.clone().into());
+        return Err(untested);
     }
     let checks = statuses(reach).await.into_iter().filter(|it| it.name == *name);
     let checks: Vec<_> = checks.flat_map(|it| it.controllers).collect();
@@ -234,5 +277,33 @@ pub(crate) async fn warn_of_unusable_receivers(reach: &Reach) {
     }
     for warning in receivers.iter().flat_map(ReceiverStatus::warnings) {
         say(&format!("warning: {}", printable(&warning)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use biplane_edge::api::{Problem, ProblemKind};
+
+    use super::*;
+
+    #[test]
+    fn local_test_replaces_only_one_that_no_controller_could_be_asked_for() {
+        let problem = |kind, detail| ApiError::Problem(Box::new(Problem::new(kind, detail, "")));
+        let falls_back =
+            |errors: &[ApiError]| matches!(gravest(errors.iter()), Some(Untested::NoAccess(_)));
+        let down = ApiError::Unreachable(Vec::new());
+        assert!(falls_back(&[
+            down.clone(),
+            problem(ProblemKind::Unauthorized, ""),
+            problem(ProblemKind::Forbidden, ""),
+            problem(ProblemKind::NotFound, "there is nothing at /v1/receivers/pager/test"),
+        ]));
+        for other in [
+            ApiError::UnknownOutcome { why: "silent".to_owned(), settle: String::new() },
+            problem(ProblemKind::NotFound, "there is no receiver called `pager`"),
+            problem(ProblemKind::Internal, ""),
+        ] {
+            assert!(!falls_back(&[down.clone(), other.clone()]), "{other}");
+        }
     }
 }
