@@ -50,14 +50,17 @@ pub(crate) fn open(dir: &Path) -> Result<Authority, Failure> {
 /// Returns the expiry date of a new certificate: `wanted`, or that of the authority if it is
 /// earlier. In that case, prints a warning.
 pub(crate) fn granted_until(authority: &Authority, wanted: (i32, u8, u8)) -> String {
-    let ends = authority.ends().filter(|ends| day_of(*ends) < wanted);
-    if let Some(ends) = ends {
-        say(&format!(
-            "warning: the authority is valid only until {ends}, so its certificates end then too"
-        ));
+    if let Some(warning) = cut_short(authority, wanted) {
+        say(&format!("warning: {warning}"));
     }
-    let (year, month, day) = ends.map_or(wanted, day_of);
+    let (year, month, day) = authority.ends().map_or(wanted, |ends| day_of(ends).min(wanted));
     format!("{year:04}-{month:02}-{day:02}")
+}
+
+/// Returns a warning if the authority expires before `wanted`, the expiry date of a new certificate.
+pub(crate) fn cut_short(authority: &Authority, wanted: (i32, u8, u8)) -> Option<String> {
+    let ends = authority.ends().filter(|ends| day_of(*ends) < wanted)?;
+    Some(format!("the authority is valid only until {ends}, so its certificates end then too"))
 }
 
 /// Reads a cluster file.

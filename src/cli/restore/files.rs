@@ -33,6 +33,11 @@ impl From<InitError> for Failure {
     }
 }
 
+/// Returns the expiry date of the new certificates, unless the authority expires earlier.
+pub(super) fn certificates_until() -> (i32, u8, u8) {
+    day_of(in_days(CERTIFICATE_DAYS))
+}
+
 pub(super) fn check_empty(out: &Path) -> Result<(), Failure> {
     if out.join("cluster.toml").exists() {
         return Err(Failure::failed(
@@ -93,7 +98,7 @@ fn write_all(
 ) -> Result<(), Failure> {
     let cluster = &plan.file.cluster;
     let options = InitOptions {
-        certificates_until: day_of(in_days(CERTIFICATE_DAYS)),
+        certificates_until: certificates_until(),
         dir: writer.dir.to_owned(),
         cluster: cluster.name.clone(),
         members: cluster.members.values().map(NewMember::from).collect(),

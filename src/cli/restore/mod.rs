@@ -20,6 +20,7 @@ use biplane_runtime::clock::Clock;
 use cluster_file::NewFile;
 use routes::RouteArgs;
 
+use crate::certificate::authority_dir::cut_short;
 use crate::exit::{Exit, Failure};
 use crate::setup::new_cluster::entropy;
 use crate::{Context, backup, print};
@@ -107,6 +108,7 @@ impl<'a> Plan<'a> {
             file.check_controllers_stopped(backup)?;
             let warnings = [
                 authority::of_another_cluster(&new.authority, &backup.ledger),
+                cut_short(&authority, files::certificates_until()),
                 new.routes.unchecked(&backup.ledger, &looked),
             ];
             (authority, warnings.into_iter().flatten().collect())
