@@ -164,7 +164,7 @@ async fn longest_page(
 ) -> Result<Vec<AuditLine>, Failure> {
     let mut best: Vec<AuditLine> = Vec::new();
     let mut refused = None;
-    for client in reach.each() {
+    for client in reach.each().await {
         match client.get_json::<AuditPage>(&format!("/v1/audit?from={from}")).await {
             Ok(page) => {
                 let lines = gapless_prefix(page.lines, before, head.index);
@@ -185,7 +185,7 @@ async fn longest_page(
         return Ok(best);
     }
     // Every controller has a gap here. Continue with the entries after it, if any.
-    for client in reach.each() {
+    for client in reach.each().await {
         match client.get_json::<AuditPage>(&format!("/v1/audit?from={from}")).await {
             Ok(page) if !page.lines.is_empty() => {
                 return Ok(gapless_prefix(page.lines, None, head.index));

@@ -22,7 +22,7 @@ pub(super) struct Survey {
 impl Survey {
     /// Queries every controller. Fails if none responds.
     pub(super) async fn take(reach: &Reach) -> Result<Self, Failure> {
-        let clients: Vec<_> = reach.each().collect();
+        let clients = reach.each().await;
         let asked =
             clients.iter().map(|one| one.get_json::<PartiesBody>("/v1/certificates?stale=true"));
         let mut survey = Self::default();

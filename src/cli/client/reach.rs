@@ -10,7 +10,8 @@ use biplane_config::{Credential, Faults, parse_client, text_of};
 use biplane_edge::api::ReasonBody;
 use biplane_edge::api::client::{ApiClient, ApiError, KnownControllers};
 use biplane_edge::identity::{Trust, api_client_tls, certified_client_tls};
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use tokio::sync::OnceCell;
 
 use crate::GlobalOptions;
 use crate::client::client_dir::{CLIENT_FILE, DirSources};
@@ -25,6 +26,8 @@ pub(crate) struct Reach {
     /// The path of `client.toml`.
     file: PathBuf,
     controllers: SavedOnDrop,
+    /// Set once `each` has checked the controllers' addresses.
+    addresses_checked: OnceCell<()>,
     /// The error that forced a stale read from a single controller, if there was one.
     stale_cause: OnceLock<Failure>,
     _known: KnownGeneration,
@@ -65,6 +68,7 @@ impl Reach {
             client,
             file,
             controllers: SavedOnDrop(controllers),
+            addresses_checked: OnceCell::new(),
             stale_cause: OnceLock::new(),
             _known: known,
         })
@@ -118,9 +122,16 @@ impl Reach {
         sent.map(drop).map_err(|error| Failure::unsettled(error, next))
     }
 
-    /// Returns a separate client for each controller.
-    pub(crate) fn each(&self) -> impl Iterator<Item = ApiClient> + '_ {
-        self.client.current_controllers().into_iter().map(|controller| self.client.of(controller))
+    /// Returns a separate client for each controller, at its new address if it has moved.
+    pub(crate) async fn each(&self) -> Vec<ApiClient> {
+        let check = || async {
+            // Any authenticated response announces the addresses. The caller's own requests will
+            // report a failure.
+            let _ = self.client.get_json::<IgnoredAny>("/v1/whoami").await;
+            self.client.check_addresses().await;
+        };
+        self.addresses_checked.get_or_init(check).await;
+        self.client.current_controllers().into_iter().map(|one| self.client.of(one)).collect()
     }
 
     /// Returns advice to correct `client.toml`, if it names addresses from which controllers have
@@ -209,4 +220,44 @@ fn bytes_of(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?.take(FILE.max + 1).read_to_end(&mut bytes)?;
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::net::TcpListener;
+
+    use biplane_kernel::domain::Address;
+
+    use super::*;
+
+    #[test]
+    fn each_finds_a_moved_controller_without_an_earlier_command() {
+        let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let [old, stays, new] =
+            listeners.each_ref().map(|it| Address::from(it.local_addr().unwrap()));
+        let [closed, serving, _moved] = listeners;
+        drop(closed);
+        let answer = format!(
+            "HTTP/1.1 200 OK\r\nbiplane-controllers: {stays}, {new}\r\ncontent-length: 2\r\n\r\n{{}}"
+        );
+        std::thread::spawn(move || {
+            let (mut stream, _) = serving.accept().unwrap();
+            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+            stream.write_all(answer.as_bytes()).unwrap();
+        });
+        let dir = tempfile::tempdir().unwrap();
+        let configured = vec![old, stays.clone()];
+        let known = KnownControllers::load(configured.clone(), None);
+        let reach = Reach {
+            client: ApiClient::new(configured, None, String::new()).learning(&known),
+            file: dir.path().join(CLIENT_FILE),
+            controllers: SavedOnDrop(known),
+            addresses_checked: OnceCell::new(),
+            stale_cause: OnceLock::new(),
+            _known: KnownGeneration::read(dir.path(), &Trust::default()),
+        };
+        let each = crate::block_on(reach.each()).unwrap();
+        assert_eq!(each.iter().flat_map(ApiClient::controllers).collect::<Vec<_>>(), [stays, new]);
+    }
 }

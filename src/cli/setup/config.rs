@@ -23,8 +23,8 @@ use crate::{Context, block_on, output, print, print_exactly, print_json, say};
 pub enum ConfigCommand {
     /// Check files and show each error with its position. The name of a file tells its kind
     Check {
-        /// cluster.toml, node.toml, observer.toml, gateway.toml, agent.toml or client.toml. The name must begin like one of
-        /// them
+        /// cluster.toml, node.toml, observer.toml, gateway.toml, agent.toml, driver.toml or client.toml. If the name
+        /// begins like none of them, the contents tell the kind
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
         /// Also fail on warnings, such as a certificate with which the process would not start on this machine
@@ -161,7 +161,10 @@ fn apply(args: ApplyArgs, context: &Context) -> Result<Exit, Failure> {
 /// Reads and validates a cluster file locally, so that errors can name the file.
 fn read_checked(file: &Path) -> Result<String, Failure> {
     let text = reach::read(file)?;
-    for warning in parse_cluster(&file.display().to_string(), &text)?.warnings {
+    let name = file.display().to_string();
+    let checked = parse_cluster(&name, &text)?;
+    let idle = config_check::idle_warnings(&name, checked.idle.as_ref());
+    for warning in checked.warnings.into_iter().chain(idle) {
         say(&format!("warning: {}", render::printable(&warning)));
     }
     Ok(text)
@@ -206,7 +209,8 @@ async fn apply_to(
     }
     let risky = !removals.is_empty() || !doubts.is_empty();
     let attended = stdin().is_terminal() && stderr().is_terminal();
-    if risky && attended && !args.yes && plan.obstacle.is_none() {
+    // Ask even if the plan names an obstacle, because that may pass before the real request.
+    if risky && attended && !args.yes {
         if json || !stdout().is_terminal() {
             say(planned(&plan).trim_end());
         }

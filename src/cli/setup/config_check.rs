@@ -15,17 +15,23 @@ use crate::output::render::printable;
 use crate::serve::driver;
 use crate::setup::check_files;
 use crate::setup::programs::{self, Source};
-use crate::setup::start_check;
+use crate::setup::start_check::{self, Findings};
 use crate::setup::tls_files;
-use crate::{Context, print};
+use crate::{Context, print, say};
+
+/// The finding for a file whose credentials are all missing.
+const NO_CREDENTIALS: &str = "its credentials were not checked, because none of them exists on this machine: check the file \
+                              on the host of its process";
 
 /// The `--json` output for one file.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct FileReport {
     file: String,
     ok: bool,
     faults: Vec<FaultReport>,
     warnings: Vec<String>,
+    /// What could not be checked here. Notes do not fail `--strict`.
+    notes: Vec<String>,
 }
 
 /// One error. Line and column start at 1, and are absent if the file could not be read.
@@ -45,7 +51,7 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
     let mut reports = Vec::new();
     let mut words = String::new();
     for file in files {
-        let (report, text) = check(file);
+        let (report, text) = check(file, strict);
         words.push_str(&text);
         reports.push(report);
     }
@@ -55,15 +61,33 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
         print(&format!("{json}\n"));
     } else {
         print(&words);
+        // Use standard error, because scripts that check files for other hosts compare the output.
+        for report in reports.iter().filter(|it| it.notes.iter().any(|it| it == NO_CREDENTIALS)) {
+            say(&format!("note: {}: {NO_CREDENTIALS}", printable(&report.file)));
+        }
     }
     let passes = |report: &FileReport| report.ok && (!strict || report.warnings.is_empty());
     Ok(if reports.iter().all(passes) { Exit::Done } else { Exit::Failed })
 }
 
-/// Returns the faults of a file as text, or `None` if it is valid.
-pub(crate) fn faults_of(file: &Path) -> Option<String> {
-    let (report, words) = check(file);
-    (!report.ok).then_some(words)
+/// Judges a file as its process would. Returns warnings about keys without effect, which the
+/// process accepts, or else the faults as text.
+pub(crate) fn accepted(file: &Path) -> Result<Vec<String>, String> {
+    let name = file.display().to_string();
+    let text = reach::read_or(file).map_err(|failure| format!("{failure}\n"))?;
+    let found = text.and_then(|text| findings_of(file, &name, &text));
+    let idle = found.map_err(|faults| format!("{faults}\n"))?.idle;
+    Ok(idle_warnings(&name, idle.as_ref()).iter().map(|warning| printable(warning)).collect())
+}
+
+/// Returns one line for each key without effect in the cluster file `name`.
+pub(crate) fn idle_warnings(name: &str, idle: Option<&Faults>) -> Vec<String> {
+    let Some(idle) = idle else { return Vec::new() };
+    let warning = |fault: &Fault| {
+        let Fault { path, what, write, .. } = fault;
+        format!("{name}:{}: `{path}`: {what}; {write}", idle.position(fault).line)
+    };
+    idle.list().iter().map(warning).collect()
 }
 
 /// Checks the certificates that a valid file names. Returns the reason why its process could not
@@ -81,29 +105,36 @@ pub(crate) fn tls_fault_of(file: &Path) -> Option<String> {
     fault.map(|fault| printable(&fault))
 }
 
-fn check(file: &Path) -> (FileReport, String) {
+fn check(file: &Path, strict: bool) -> (FileReport, String) {
     let name = file.display().to_string();
     let told = printable(&name);
-    match reach::read_or(file).map(|read| read.and_then(|text| warnings_of(file, &name, &text))) {
-        Ok(Ok(warnings)) => {
+    match reach::read_or(file).map(|read| read.and_then(|text| findings_of(file, &name, &text))) {
+        Ok(Ok(Findings { mut warnings, mut hints, lacks_credentials, idle: None })) => {
+            if lacks_credentials && strict {
+                warnings.push(NO_CREDENTIALS.to_owned());
+            }
             let mut words = format!("{told}: ok\n");
             for warning in &warnings {
                 words.push_str(&format!("  warning: {}\n", printable(warning)));
             }
-            (FileReport { file: name, ok: true, faults: Vec::new(), warnings }, words)
+            for hint in &hints {
+                words.push_str(&format!("  note: {}\n", printable(hint)));
+            }
+            if lacks_credentials && !strict {
+                hints.push(NO_CREDENTIALS.to_owned());
+            }
+            (FileReport { file: name, ok: true, faults: Vec::new(), warnings, notes: hints }, words)
         }
-        Ok(Err(faults)) => {
+        Ok(Err(faults) | Ok(Findings { idle: Some(faults), .. })) => {
             let list = faults.list().iter().map(|fault| of_fault(&faults, fault)).collect();
-            let report = FileReport { file: name, ok: false, faults: list, warnings: Vec::new() };
+            let report = FileReport { file: name, faults: list, ..FileReport::default() };
             (report, format!("{faults}\n"))
         }
         Err(failure) => {
             let words = format!("{failure}\n");
             let Failure { what, next: write, .. } = failure;
             let fault = FaultReport { line: None, column: None, path: String::new(), what, write };
-            let report =
-                FileReport { file: name, ok: false, faults: vec![fault], warnings: Vec::new() };
-            (report, words)
+            (FileReport { file: name, faults: vec![fault], ..FileReport::default() }, words)
         }
     }
 }
@@ -140,31 +171,31 @@ fn kind_of(file: &Path, text: &str) -> &'static str {
     }
 }
 
-/// Parses a file according to its kind, and returns its warnings or errors.
-fn warnings_of(file: &Path, name: &str, text: &str) -> Result<Vec<String>, Faults> {
+/// Parses a file according to its kind, and returns its findings or errors.
+fn findings_of(file: &Path, name: &str, text: &str) -> Result<Findings, Faults> {
     let source = &Source { file, text };
     match kind_of(file, text) {
         "node" => parse_node(file, text).map(|node| {
-            [start_check::of_node(source, &node), programs::of_node(file, text, &node)].concat()
+            start_check::of_node(source, &node).and(programs::of_node(file, text, &node))
         }),
         "observer" => parse_observer(file, text).map(|it| start_check::of_observer(source, &it)),
         "gateway" => parse_gateway(file, text).map(|it| start_check::of_gateway(source, &it)),
         "agent" => parse_agent(file, text).map(|agent| {
-            [start_check::of_agent(source, &agent), programs::of_agent(file, text, &agent)].concat()
+            start_check::of_agent(source, &agent).and(programs::of_agent(file, text, &agent))
         }),
-        "driver" => parse_driver(file, text).map(|driver| {
-            [start_check::of_driver(source, &driver), driver::warnings(&driver)].concat()
-        }),
+        "driver" => parse_driver(file, text)
+            .map(|driver| start_check::of_driver(source, &driver).and(driver::warnings(&driver))),
         "client" => parse_client(file, text).map(|it| start_check::of_client(source, &it)),
         _ => {
             let checked = parse_cluster(name, text)?;
-            if let Some(idle) = checked.idle {
-                return Err(idle);
-            }
-            let mut warnings = checked.warnings;
-            warnings.extend(programs::of_members(&checked.cluster));
-            warnings.extend(check_files::of_nodes(&checked.cluster));
-            Ok(warnings)
+            let cluster = &checked.cluster;
+            let hints = [programs::of_members(cluster), check_files::of_nodes(cluster)];
+            Ok(Findings {
+                warnings: checked.warnings,
+                hints: hints.into_iter().flatten().collect(),
+                lacks_credentials: false,
+                idle: checked.idle,
+            })
         }
     }
 }
@@ -185,5 +216,47 @@ mod tests {
         assert_eq!(kind("mine.toml", "cluster = \"x\"\n[planes.east]"), "cluster");
         assert_eq!(kind("mine.toml", "data_dir = \"data\"\n[targets.dns]"), "driver");
         assert_eq!(kind("mine.toml", ""), "cluster");
+    }
+
+    /// Writes the example cluster file into `dir`, with `check` as a further health check.
+    fn cluster_with(dir: &Path, check: &str) -> PathBuf {
+        let file = dir.join("cluster.toml");
+        let example = include_str!("../../../config/cluster.toml");
+        std::fs::write(&file, format!("{example}\n[services.web.checks.more]\n{check}\n")).unwrap();
+        file
+    }
+
+    #[test]
+    fn key_without_effect_fails_config_check_but_only_warns_before_an_upgrade() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = cluster_with(dir.path(), "kind = \"http\"\ntls_verify = true");
+        assert!(!check(&file, false).0.ok);
+        let warnings = accepted(&file).unwrap();
+        assert!(matches!(&warnings[..], [one] if one.contains("more.tls_verify`")), "{warnings:?}");
+        assert!(accepted(&cluster_with(dir.path(), "kind = \"none\"")).is_err());
+    }
+
+    #[test]
+    fn programs_and_files_of_other_hosts_are_notes_not_warnings() {
+        let dir = tempfile::tempdir().unwrap();
+        for more in [
+            "kind = \"exec\"\nprogram = \"/opt/check\"",
+            "kind = \"http\"\ntls = true\nca = \"/opt/ca.crt\"",
+        ] {
+            let (report, words) = check(&cluster_with(dir.path(), more), true);
+            assert_eq!((report.ok, report.warnings.len()), (true, 0), "{words}");
+            assert!(words.contains("  note: `services.web.checks.more"), "{words}");
+        }
+    }
+
+    #[test]
+    fn lack_of_all_credentials_is_a_note_and_a_warning_if_strict() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("client.toml");
+        let text = "controllers = [\"127.0.0.1:7400\"]\nca = \"ca.crt\"\ntoken = \"token\"\n";
+        std::fs::write(&file, text).unwrap();
+        let (lenient, strict) = (check(&file, false).0, check(&file, true).0);
+        assert_eq!((lenient.warnings.len(), strict.notes.len()), (0, 0));
+        assert_eq!([lenient.notes, strict.warnings], [[NO_CREDENTIALS]; 2]);
     }
 }

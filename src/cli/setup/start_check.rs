@@ -8,8 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use biplane_config::{
-    AgentSettings, ClientSettings, Credential, DriverSettings, GatewaySettings, NodeSettings,
-    ObserverSettings,
+    AgentSettings, ClientSettings, Credential, DriverSettings, Faults, GatewaySettings,
+    NodeSettings, ObserverSettings,
 };
 use biplane_edge::identity::{
     CompanyTls, OwnCertificate, TlsFiles, Tokens, certified_client_tls, watch_bundle, webhook_tls,
@@ -29,15 +29,35 @@ use crate::client::reach;
 /// A file, and the key that names it.
 type Named<'a> = (&'a str, &'a Path);
 
+/// What `config check` has found in a file that its process can parse.
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    pub(crate) warnings: Vec<String>,
+    /// Advice on what only the check of another file can verify.
+    pub(crate) hints: Vec<String>,
+    /// Whether none of the process's credentials exists on this machine.
+    pub(crate) lacks_credentials: bool,
+    /// The keys without effect in a cluster file.
+    pub(crate) idle: Option<Faults>,
+}
+
+impl Findings {
+    /// Adds warnings.
+    pub(crate) fn and(mut self, warnings: impl IntoIterator<Item = String>) -> Self {
+        self.warnings.extend(warnings);
+        self
+    }
+}
+
 /// Returns a warning for each file that cannot be opened, or the warnings of `read` if all can. If
-/// none of the files exists, they are assumed to be on another machine, and there is no warning.
+/// none of the files exists, they may be on another machine, so only that fact is returned.
 fn with_files(
     source: &Source<'_>,
     named: &[Named<'_>],
     read: impl FnOnce() -> Vec<String>,
-) -> Vec<String> {
+) -> Findings {
     if named.iter().all(|(_, path)| path.try_exists().is_ok_and(|exists| !exists)) {
-        return Vec::new();
+        return Findings { lacks_credentials: true, ..Findings::default() };
     }
     let unreadable = |(key, path): &Named<'_>| {
         let error = File::open(path).err()?;
@@ -45,7 +65,7 @@ fn with_files(
         Some(source.warning_at(&[key], &why))
     };
     let warnings: Vec<String> = named.iter().filter_map(unreadable).collect();
-    if warnings.is_empty() { read() } else { warnings }
+    Findings::default().and(if warnings.is_empty() { read() } else { warnings })
 }
 
 /// Returns a warning if the certificate has expired, or would raise an alarm.
@@ -75,7 +95,7 @@ fn tls_files(ca: &Path, certificate: &Path, key: &Path) -> TlsFiles {
 }
 
 /// Returns warnings about the files of a controller, and about settings that have no effect.
-pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
+pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Findings {
     let NodeSettings { ca, certificate, key, tokens, .. } = settings;
     let cluster = tls_files::cluster_of(&settings.cluster).map(Arc::new);
     let mut members = cluster.iter().flat_map(|cluster| cluster.members.values());
@@ -83,28 +103,29 @@ pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Vec<Strin
     let mut named: Vec<Named<'_>> = vec![("ca", ca), ("certificate", certificate), ("key", key)];
     named.extend((!is_witness).then_some(("tokens", tokens.as_path())));
     let files = tls_files(ca, certificate, key);
-    let optional = optional_files(source, settings);
-    let mut warnings = with_files(source, &named, || {
-        let mut found = own_certificate(source, &files, tls_files::of_node(settings));
+    let (optional, mut endings) = optional_files(source, settings);
+    let mut faults = with_files(source, &named, || {
+        let fault = tls_files::of_node(settings);
+        let mut found = Vec::new();
+        let list = if fault.is_some() { &mut found } else { &mut endings };
+        list.extend(own_certificate(source, &files, fault));
         if !is_witness && let Err(error) = Tokens::load(tokens) {
             found.push(source.warning_at(&["tokens"], &error.without_advice()));
         }
         found
             .extend(no_store(&settings.data_dir).map(|why| source.warning_at(&["data_dir"], &why)));
         found
-    });
+    })
+    .and(optional);
     // `NodeParts::read` is the controller's own startup code. It stops at the first fault, which
-    // could repeat a warning from above, so run it only if there is none.
+    // could repeat a fault from above, so run it only if there is none.
     if let Some(cluster) = cluster.as_ref().filter(|_| certificate.exists())
-        && warnings.is_empty()
-        && optional.is_empty()
+        && faults.warnings.is_empty()
         && let Err(error) = NodeParts::read(settings, Arc::clone(cluster), None)
     {
-        warnings.push(format!("{}: {error}", source.file.display()));
+        faults.warnings.push(format!("{}: {error}", source.file.display()));
     }
-    warnings.extend(optional);
-    warnings.extend(ignored::of_node(source, settings, &files, cluster.as_deref()));
-    warnings
+    faults.and(endings).and(ignored::of_node(source, settings, &files, cluster.as_deref()))
 }
 
 /// Returns why a controller would not start with this data directory, if it holds neither a store
@@ -115,17 +136,17 @@ fn no_store(dir: &Path) -> Option<String> {
     is_empty.then(|| StoreError::NoBirth(dir.to_owned()).to_string())
 }
 
-/// Returns warnings about the files for a controller's console, its receivers of alarms and its
-/// secondary DNS servers.
-fn optional_files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
-    let mut warnings = Vec::new();
+/// Checks the files for a controller's console, its receivers of alarms and its secondary DNS
+/// servers. Returns the faults, and the warnings about expiry.
+fn optional_files(source: &Source<'_>, settings: &NodeSettings) -> (Vec<String>, Vec<String>) {
+    let (mut warnings, mut expiring) = (Vec::new(), Vec::new());
     let mut warn = |key: &str, why: String| warnings.push(source.warning_at(&[key], &why));
     if let Some(files) = &settings.console {
         match CompanyTls::read(files) {
             Ok(tls) => {
                 let watched = tls.watched(&files.certificate);
                 let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
-                endings.for_each(|why| warn("console", why));
+                expiring.extend(endings.map(|why| source.warning_at(&["console"], &why)));
             }
             Err(error) => warn("console", error.to_string()),
         }
@@ -139,14 +160,14 @@ fn optional_files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
     for ca in settings.notify.values().filter_map(|local| local.ca.as_ref()) {
         let watched = watch_bundle("", ca);
         let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
-        endings.for_each(|why| warn("notify", why));
+        expiring.extend(endings.map(|why| source.warning_at(&["notify"], &why)));
     }
     warnings.extend(webhook_tls(None).err().map(|error| error.to_string()));
-    warnings
+    (warnings, expiring)
 }
 
 /// Returns warnings about the files of a standalone observer.
-pub(crate) fn of_observer(source: &Source<'_>, settings: &ObserverSettings) -> Vec<String> {
+pub(crate) fn of_observer(source: &Source<'_>, settings: &ObserverSettings) -> Findings {
     let ObserverSettings { observer, ca, certificate, key, cluster: file, .. } = settings;
     with_files(source, &[("ca", ca), ("certificate", certificate), ("key", key)], || {
         let files = tls_files(ca, certificate, key);
@@ -167,7 +188,7 @@ pub(crate) fn of_observer(source: &Source<'_>, settings: &ObserverSettings) -> V
 }
 
 /// Returns warnings about the files with which a process logs in by token.
-fn of_token_user(source: &Source<'_>, ca: &Path, token: &Path) -> Vec<String> {
+fn of_token_user(source: &Source<'_>, ca: &Path, token: &Path) -> Findings {
     with_files(source, &[("ca", ca), ("token", token)], || {
         let mut found =
             Vec::from_iter(tls_files::of_ca(ca).map(|why| source.warning_at(&["ca"], &why)));
@@ -181,7 +202,7 @@ fn of_token_user(source: &Source<'_>, ca: &Path, token: &Path) -> Vec<String> {
 }
 
 /// Returns warnings about the credentials of a gateway, and the certificates of its listeners.
-pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Vec<String> {
+pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Findings {
     let unusable = |listen: &Listen| {
         let why = Tls::read(listen.http.as_ref()?).err()?;
         Some(GatewayError::Tls { address: listen.address, why }.to_string())
@@ -190,23 +211,22 @@ pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Vec
     let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
     let of_listeners = settings.listen.iter().filter_map(unusable).chain(endings);
     let of_listeners = of_listeners.chain(ignored::of_listeners(&settings.listen));
-    let mut warnings = of_token_user(source, &settings.ca, &settings.token);
-    warnings.extend(of_listeners.map(|why| format!("{}: {why}", source.file.display())));
-    warnings
+    of_token_user(source, &settings.ca, &settings.token)
+        .and(of_listeners.map(|why| format!("{}: {why}", source.file.display())))
 }
 
 /// Returns warnings about the credentials of an agent.
-pub(crate) fn of_agent(source: &Source<'_>, settings: &AgentSettings) -> Vec<String> {
+pub(crate) fn of_agent(source: &Source<'_>, settings: &AgentSettings) -> Findings {
     of_token_user(source, &settings.ca, &settings.token)
 }
 
 /// Returns warnings about the credentials of a driver.
-pub(crate) fn of_driver(source: &Source<'_>, settings: &DriverSettings) -> Vec<String> {
+pub(crate) fn of_driver(source: &Source<'_>, settings: &DriverSettings) -> Findings {
     of_token_user(source, &settings.ca, &settings.token)
 }
 
 /// Returns warnings about the credentials of a client.
-pub(crate) fn of_client(source: &Source<'_>, settings: &ClientSettings) -> Vec<String> {
+pub(crate) fn of_client(source: &Source<'_>, settings: &ClientSettings) -> Findings {
     let ca = &settings.ca;
     match &settings.credential {
         Credential::Token(token) => of_token_user(source, ca, token),

@@ -53,7 +53,8 @@ async fn ask(client: ApiClient) -> Option<(MemberName, Option<String>, Option<Up
 }
 
 async fn controllers(reach: &Reach, status: &Status) -> Vec<Controller> {
-    let answers: Vec<_> = join_all(reach.each().map(ask)).await.into_iter().flatten().collect();
+    let answers = join_all(reach.each().await.into_iter().map(ask)).await;
+    let answers: Vec<_> = answers.into_iter().flatten().collect();
     let mut rulesets = BTreeMap::new();
     for known in answers.iter().filter_map(|(_, _, upgrade)| Some(&upgrade.as_ref()?.known)) {
         rulesets.extend(known.iter().filter_map(|(name, ruleset)| Some((name, (*ruleset)?))));
@@ -142,7 +143,7 @@ pub(super) async fn run(
     let all = controllers(reach, &status).await;
     let mut problems = problems_of(&status, &all);
     let name = format!("configuration {}", config.version);
-    let warnings = match config.text.map(|text| parse_cluster(&name, &text)) {
+    let mut warnings = match config.text.map(|text| parse_cluster(&name, &text)) {
         Some(Ok(checked)) => warnings_of(&checked.cluster, status.ruleset),
         Some(Err(faults)) => {
             problems.push(format!("this program rejects the active configuration:\n{faults}"));
@@ -150,7 +151,12 @@ pub(super) async fn run(
         }
         None => Vec::new(),
     };
-    problems.extend(files.iter().filter_map(|file| config_check::faults_of(file)));
+    for file in files {
+        match config_check::accepted(file) {
+            Ok(idle) => warnings.extend(idle),
+            Err(faults) => problems.push(faults),
+        }
+    }
     problems.extend(files.iter().filter_map(|file| config_check::tls_fault_of(file)));
     let next = next_of(&all).map(|next| &next.name);
     if context.shared.json {

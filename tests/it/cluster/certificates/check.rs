@@ -1,11 +1,19 @@
 //! Tests that `config check` finds the files with which a process would not start, and the settings
-//! that it would ignore.
+//! that it would ignore, and that commands warn of an authority that expires soon.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, SystemTime};
+
+use biplane::edge::identity::Authority;
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 
 use super::super::super::process::BIPLANE;
+use super::super::super::world::{NODES, World};
+use super::super::alone;
+use super::super::config::in_force;
+use super::{done, write};
 
 fn biplane(dir: &Path, args: &[&str]) -> (Option<i32>, String) {
     let ended = Command::new(BIPLANE).args(args).current_dir(dir).output().unwrap();
@@ -54,4 +62,52 @@ fn config_check_warns_of_unusable_files_and_ignored_settings() {
         assert_eq!(biplane(&dir, &["config", "check", checked]).0, Some(0), "{said}");
         fs::write(dir.join(file), before).unwrap();
     }
+}
+
+/// Returns the certificate and the key of an old authority that expires in three days.
+fn expiring_authority() -> (String, String) {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, "expiring");
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.not_after = (SystemTime::now() + Duration::from_hours(72)).into();
+    let key = KeyPair::generate().unwrap();
+    (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
+}
+
+#[test]
+fn warning_of_expiry_does_not_hide_an_error_at_the_start() {
+    let temp = tempfile::tempdir().unwrap();
+    assert_eq!(biplane(temp.path(), &["init", "prod", "--cluster", "shop"]).0, Some(0));
+    let dir = temp.path().join("prod");
+    let (ca, key) = expiring_authority();
+    let authority = Authority::open(&ca, &key).unwrap();
+    let own = authority.issue_member("shop", "a", &["127.0.0.1".to_owned()], (2099, 1, 1)).unwrap();
+    let cluster = fs::read_to_string(dir.join("cluster.toml")).unwrap();
+    for (file, text) in [
+        ("a/ca.crt", ca),
+        ("a/member.crt", own.certificate),
+        ("a/member.key", own.key),
+        ("cluster.toml", cluster.replace("[members.a]", "[members.z]")),
+    ] {
+        fs::write(dir.join(file), text).unwrap();
+    }
+    let (_, said) = biplane(&dir, &["config", "check", "a/node.toml"]);
+    assert!(said.contains("expires soon") && said.contains("has no member `a`"), "{said}");
+}
+
+#[test]
+fn restore_warns_if_the_authority_cuts_the_new_certificates_short() {
+    let _turn = alone();
+    let mut world = World::steady();
+    // A restore needs the text of the configuration, which the first leader logs.
+    in_force(&world);
+    let [backup, out, dir] = [world.file("backup"), world.file("new"), world.cluster_dir()]
+        .map(|path| path.display().to_string());
+    done(&world, &["backup", &backup]);
+    (0..NODES.len()).for_each(|node| world.kill_node(node));
+    let (ca, key) = expiring_authority();
+    write(&world, "ca.crt", &ca);
+    write(&world, "ca.key", &key);
+    let said = done(&world, &["restore", &backup, &out, "--authority", &dir, "--routes", "backup"]);
+    assert!(said.contains("warning: the authority is valid only until"), "{said}");
 }

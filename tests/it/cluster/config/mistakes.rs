@@ -109,7 +109,18 @@ fn removal_at_a_terminal_needs_a_confirmation() {
         (ended.status.code(), asked, version(&world))
     };
     assert_eq!(at_terminal(&file, "\n"), (Some(1), true, 1.into()));
+    // The wrong version is an obstacle in the dry run. Other obstacles can pass at any moment.
+    assert_eq!(at_terminal(&format!("{file} --version 9"), "\n"), (Some(1), true, 1.into()));
     assert_eq!(at_terminal(&file, "yes\n"), (Some(0), true, 2.into()));
     assert_eq!(at_terminal("--kept 1", ""), (Some(0), false, 3.into()));
     assert_eq!(at_terminal("--kept 2 --yes", ""), (Some(0), false, 4.into()));
+}
+
+#[test]
+fn diff_warns_of_a_key_without_effect() {
+    let _turn = alone();
+    let world = World::steady();
+    let idle = ("kind = \"http\"", "kind = \"http\"\ntls_verify = true");
+    let said = run_ok(&world, &["config", "diff", &written(&world, &in_force(&world), &[idle])]);
+    assert!(said.contains("tls_verify`: does nothing"), "{said}");
 }
