@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::time::{Instant, timeout_at};
 
 use super::interface::{Failure, Observed, Reply, Target, Wanted};
@@ -20,6 +20,37 @@ pub(super) struct Replica {
     /// The server's address, for messages.
     pub(super) name: String,
     pub(super) target: Box<dyn Target>,
+}
+
+impl Replica {
+    /// Reads the server. A failure about the zone's content gets the server's name, because the
+    /// other servers may not have that content.
+    async fn read(&self, wanted: &Wanted) -> Result<Observed, Failure> {
+        let named = |text| format!("on {}, {text}", self.name);
+        self.target.observe(wanted).await.map_err(|failure| match failure {
+            Failure::Foreign(text) => Failure::Foreign(named(text)),
+            Failure::Invalid(text) => Failure::Invalid(named(text)),
+            other => other,
+        })
+    }
+
+    /// Writes to a server that the last observation missed. It must be read first, for a
+    /// precondition.
+    async fn catch_up(&self, wanted: &Wanted) -> Result<(), Failure> {
+        let seen = self.read(wanted).await?;
+        match compare(wanted, &seen)? {
+            Inspection::InSync => Ok(()),
+            Inspection::Differs => self.target.apply(wanted, &seen).await,
+            Inspection::Ahead => Err(Failure::Newer),
+        }
+    }
+
+    /// Checks that the server can be read, too: one that cannot is never written, and `combine`
+    /// hides its failure.
+    async fn check(&self, wanted: &Wanted) -> Result<(), Failure> {
+        self.read(wanted).await?;
+        self.target.check(wanted).await
+    }
 }
 
 #[derive(Debug)]
@@ -91,8 +122,7 @@ impl Target for Replicas {
         for (server, seen) in self.servers.iter().zip(&expected.replicas) {
             calls.push(match seen {
                 Some(seen) => server.target.apply(wanted, seen),
-                // Without a precondition, the server must be read first.
-                None => Box::pin(std::future::ready(Err(Failure::Newer))),
+                None => Box::pin(server.catch_up(wanted)),
             });
         }
         Box::pin(async move {
@@ -104,15 +134,91 @@ impl Target for Replicas {
     }
 
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
-        let calls = self.servers.iter().map(|server| server.target.check(wanted)).collect();
+        let calls = self.servers.iter().map(|server| server.check(wanted).boxed()).collect();
         Box::pin(async move { worst(&self.gather(calls, self.timeout).await).map_or(Ok(()), Err) })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::{Arc, Mutex, PoisonError};
+
     use super::super::interface::tests::wanted;
     use super::*;
+
+    /// A server whose reads have this result, and which allows every write.
+    #[derive(Clone, Debug)]
+    struct Server(Arc<Mutex<Result<Observed, Failure>>>);
+
+    impl Server {
+        fn set(&self, read: Result<Observed, Failure>) {
+            *self.0.lock().unwrap() = read;
+        }
+
+        fn get(&self) -> Result<Observed, Failure> {
+            self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        }
+    }
+
+    impl Target for Server {
+        fn observe<'a>(&'a self, _: &'a Wanted) -> Reply<'a, Observed> {
+            Box::pin(async { self.get() })
+        }
+
+        fn apply<'a>(&'a self, wanted: &'a Wanted, _: &'a Observed) -> Reply<'a, ()> {
+            self.set(Ok(serving(wanted)));
+            Box::pin(async { Ok(()) })
+        }
+
+        fn check<'a>(&'a self, _: &'a Wanted) -> Reply<'a, ()> {
+            Box::pin(async { Ok(()) })
+        }
+    }
+
+    fn serving(route: &Wanted) -> Observed {
+        Observed { stamp: Some(route.stamp()), matches: true, ..Observed::default() }
+    }
+
+    /// Returns a target on two servers that serve `route`, and the second of them.
+    fn pair(route: &Wanted) -> (Replicas, Server) {
+        let [a, b] = [(); 2].map(|()| Server(Arc::new(Mutex::new(Ok(serving(route))))));
+        let servers = [("a:53", a), ("b:53", b.clone())]
+            .map(|(name, server)| Replica { name: name.to_owned(), target: Box::new(server) });
+        (Replicas { servers: servers.into(), timeout: Duration::from_secs(60) }, b)
+    }
+
+    #[tokio::test]
+    async fn permission_check_fails_and_names_a_server_that_cannot_be_read() {
+        let route = wanted(5, "east", 0);
+        let (target, b) = pair(&route);
+        assert_eq!(target.check(&route).await, Ok(()));
+        for failure in [Failure::of_cname("www"), Failure::of_several_stamps("_biplane.www")] {
+            b.set(Err(failure.clone()));
+            let found = target.check(&route).await.unwrap_err();
+            assert_eq!(found.word(), failure.word());
+            assert!(found.to_string().contains("b:53"), "{found}");
+        }
+    }
+
+    #[tokio::test]
+    async fn server_that_returns_after_the_last_read_is_written_unless_its_stamp_forbids_it() {
+        let [old, new, newer] = [5, 6, 7].map(|counter| wanted(counter, "east", 0));
+        let foreign = Wanted { owner: "test".to_owned(), ..old.clone() };
+        let away = Err(Failure::Unknown("away".to_owned()));
+        for (before, result, after) in [
+            (Ok(serving(&old)), Ok(()), Ok(serving(&new))),
+            (Ok(serving(&newer)), Ok(()), Ok(serving(&newer))),
+            (Ok(serving(&foreign)), Err("foreign"), Ok(serving(&foreign))),
+            (away.clone(), Ok(()), away.clone()),
+        ] {
+            let (target, b) = pair(&old);
+            b.set(away.clone());
+            let seen = target.observe(&old).await.unwrap();
+            b.set(before);
+            assert_eq!(target.apply(&new, &seen).await.map_err(|it| it.word()), result);
+            assert_eq!(b.get(), after);
+        }
+    }
 
     #[test]
     fn servers_that_answer_decide_and_the_newest_stamp_counts() {
