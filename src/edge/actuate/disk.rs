@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use tokio::task::block_in_place;
 
-use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
+use super::interface::{ConfigVersion, Failure, Observed, Reply, Stamp, Target, Wanted};
 use super::limits;
 
 /// The reason why a driver cannot lock its data directory.
@@ -171,8 +171,11 @@ impl Drop for Candidate {
     }
 }
 
+/// Takes the place of the digest of a route's settings while a write changes them.
+const UNKNOWN_VALUES: u32 = 0;
+
 /// Adds a write precondition to a target that has none. The `Stamp` of the last write is stored in
-/// a file, and reaches the disk before the target is changed.
+/// a file. Its epoch reaches the disk before the target is changed.
 #[derive(Debug)]
 pub(super) struct EpochOnDisk {
     file: PathBuf,
@@ -218,10 +221,18 @@ impl Target for EpochOnDisk {
             if old != expected.stamp || old.as_ref().is_some_and(is_newer) {
                 return Err(Failure::Newer);
             }
-            if old.as_ref() != Some(&new) {
-                self.store(&new)?;
+            // A program does not report its upstreams, so only the stamp shows that a change of
+            // them has failed. Until the write succeeds, the stamp claims neither the old nor the
+            // new values: the target may have either.
+            let config = wanted.config();
+            let old_values = old.as_ref().and_then(|old| old.config).map(|it| it.values);
+            let values = old_values.filter(|it| *it == config.values).unwrap_or(UNKNOWN_VALUES);
+            let begun = Stamp { config: Some(ConfigVersion { values, ..config }), ..new.clone() };
+            if old.as_ref() != Some(&begun) {
+                self.store(&begun)?;
             }
-            self.inner.apply(wanted, expected).await
+            self.inner.apply(wanted, expected).await?;
+            if begun == new { Ok(()) } else { self.store(&new) }
         })
     }
 
@@ -241,7 +252,49 @@ impl Target for EpochOnDisk {
 mod tests {
     use std::os::unix::fs::{chown, lchown, symlink};
 
+    use super::super::interface::tests::wanted;
+    use super::super::standing::{Inspection, compare};
     use super::*;
+
+    /// A program that always reports the wanted plane, and whose writes have this result.
+    #[derive(Debug)]
+    struct Program(Result<(), Failure>);
+
+    impl Target for Program {
+        fn observe<'a>(&'a self, _: &'a Wanted) -> Reply<'a, Observed> {
+            Box::pin(async { Ok(Observed { matches: true, ..Observed::default() }) })
+        }
+
+        fn apply<'a>(&'a self, _: &'a Wanted, _: &'a Observed) -> Reply<'a, ()> {
+            Box::pin(async { self.0.clone() })
+        }
+
+        fn check<'a>(&'a self, _: &'a Wanted) -> Reply<'a, ()> {
+            Box::pin(async { Ok(()) })
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn failed_change_of_upstream_stores_the_epoch_but_is_not_in_sync() {
+        let dir = tempfile::tempdir().unwrap();
+        let [working, failing] = [Ok(()), Err(Failure::Unknown("broke".to_owned()))]
+            .map(|result| EpochOnDisk::new(dir.path().join("epoch"), Box::new(Program(result))));
+        let standing = async |route: &Wanted| compare(route, &working.observe(route).await?);
+        let write = async |target: &EpochOnDisk, route: &Wanted| {
+            target.apply(route, &target.observe(route).await?).await
+        };
+        // The first write, a change of upstream, and one with a new epoch but a lower revision, as
+        // after a restore.
+        for (counter, revision, host) in [(5, 10, "a"), (5, 20, "b"), (6, 15, "c")] {
+            let mut route = Wanted { revision, ..wanted(counter, "east", 0) };
+            route.upstream.get_mut("east").unwrap().host = host.to_owned();
+            write(&failing, &route).await.unwrap_err();
+            assert_eq!(standing(&route).await, Ok(Inspection::Differs), "{host}");
+            assert_eq!(standing(&wanted(counter - 1, "east", 0)).await, Ok(Inspection::Ahead));
+            write(&working, &route).await.unwrap();
+            assert_eq!(standing(&route).await, Ok(Inspection::InSync), "{host}");
+        }
+    }
 
     fn replace(file: &Path) -> Result<(), Failure> {
         Candidate::write(file, "new", b"new")?.install()

@@ -260,7 +260,7 @@ pub trait Target: fmt::Debug + Send + Sync {
     fn observe<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, Observed>;
 
     /// Writes `wanted` if the target still has the stamp of `expected`, and fails with
-    /// [`Failure::Newer`] otherwise. The new stamp is stored together with the values or before
+    /// [`Failure::Newer`] otherwise. The new epoch is stored together with the values or before
     /// them, never after them.
     fn apply<'a>(&'a self, wanted: &'a Wanted, expected: &'a Observed) -> Reply<'a, ()>;
 
