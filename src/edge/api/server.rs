@@ -30,7 +30,7 @@ use super::limits::{
 use super::problem::{Problem, ProblemKind};
 use super::stall::StallGuard;
 use super::{ApiSettings, ApiState, CheckCertificate, router};
-use crate::identity::{ApiTls, CompanyTls, Current};
+use crate::identity::{ApiTls, CompanyTls, Current, first_to_expire};
 use crate::stream::Stream;
 
 /// Listens and serves until `shutdown`, and then gives connections a short time to finish.
@@ -139,10 +139,10 @@ impl ApiListener {
                     return self.http(Box::new(stream), stranger, seat).await;
                 };
                 let certified = (self.check_certificate)(&chain);
-                let trust = tls.get().trust;
-                let signer = trust.signer(&chain);
-                let first_to_end = trust.expiries(&chain).into_iter().min_by_key(|it| it.until);
-                let alarm_from = first_to_end.map(|it| it.alarm_from);
+                let signer = tls.get().trust.signer(&chain);
+                // The alarm names the expiry in `certified`, so it must ignore the root in `ca.crt`
+                // too. A login still works after that root has expired.
+                let alarm_from = first_to_expire(&chain).map(|it| it.alarm_from);
                 let peer = Peer { address, certified, signer, alarm_from };
                 let distrusted =
                     async { while reloads.next().await.trust.signer(&chain).is_some() {} };

@@ -145,8 +145,8 @@ impl Authority {
         Ok(Self { issuer, ends: None, intermediates: String::new(), now: None, issued })
     }
 
-    /// Loads an existing authority from PEM text. From a bundle, it takes the first certificate
-    /// that matches the key.
+    /// Loads an existing authority from PEM text. If several certificates of a bundle match the
+    /// key, as after a renewal, it takes the one that expires last.
     pub fn open(certificate: &str, key: &str) -> Result<Self, IdentityError> {
         let issued = Issued { certificate: certificate.to_owned(), key: key.to_owned() };
         let key = KeyPair::from_pem(&without_marks(key.as_bytes())).map_err(issue)?;
@@ -156,15 +156,15 @@ impl Authority {
             })
         };
         let bundle = certificates_in(Path::new("ca.crt"), certificate.as_bytes())?;
-        let own = bundle.iter().position(has_key).ok_or_else(|| {
+        let links = Link::all(&bundle);
+        let with_key = links.iter().filter(|link| has_key(&bundle[link.position]));
+        let own = with_key.max_by_key(|link| link.until).ok_or_else(|| {
             let why =
                 "ca.key belongs to no certificate in ca.crt: take both from the same directory";
             IdentityError::Issue(why.to_owned())
         })?;
-        let issuer = Issuer::from_ca_cert_der(&bundle[own], key).map_err(issue)?;
-        let links = Link::all(&bundle);
-        let own = links.iter().filter(|link| link.position == own);
-        let path: Vec<&Link> = own.flat_map(|own| own.path(&links)).collect();
+        let issuer = Issuer::from_ca_cert_der(&bundle[own.position], key).map_err(issue)?;
+        let path: Vec<&Link> = own.path(&links).collect();
         let sections = pem_sections(certificate);
         let below_root = path.iter().filter(|link| !link.is_root());
         let intermediates =

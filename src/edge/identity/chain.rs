@@ -110,7 +110,12 @@ pub(super) fn expiries(links: &[Link]) -> Vec<Expiry> {
 
 /// Returns the earliest expiry among the leaf of a chain and its issuers in that chain.
 pub fn chain_ends(chain: &[CertificateDer<'_>]) -> Option<WallTime> {
-    expiries(&Link::all(chain)).iter().map(|it| it.until).min()
+    first_to_expire(chain).map(|it| it.until)
+}
+
+/// Like [`chain_ends`], together with the time at which that expiry raises an alarm.
+pub(crate) fn first_to_expire(chain: &[CertificateDer<'_>]) -> Option<Expiry> {
+    expiries(&Link::all(chain)).into_iter().min_by_key(|it| it.until)
 }
 
 pub(super) fn watched(used_by: &str, file: &Path, found: Vec<Expiry>) -> Vec<WatchedCertificate> {

@@ -23,6 +23,7 @@ mod tests;
 pub use authority::{
     Authority, Issued, SigningRequest, client_name, member_server_name, observer_name,
 };
+pub(crate) use chain::first_to_expire;
 pub use chain::{chain_ends, watch_bundle, watch_listener};
 pub use company::{CompanyError, CompanyFiles, CompanyTls};
 pub use current::{Changes, Current};
@@ -31,6 +32,7 @@ pub use pem::certificate_ends;
 pub(crate) use pem::certificates;
 pub use sites::{SiteError, site_ends, sites_tls, unused_sites};
 pub(crate) use system::SYSTEM_ROOTS;
+pub use system::check_ssl_cert_file;
 pub use tls::{
     ALPN, ApiTls, MemberTls, TlsFiles, api_client_tls, certified_client_tls, key_is_exposed,
     member_tls, peer_client, peer_member, peer_observer, read_secret, read_token,

@@ -126,6 +126,17 @@ fn token_count_limit_is_exact() {
 
 /// Signs a certificate that is valid from one day to another. `by` is `None` for a root.
 fn signed(name: &str, by: Option<&Issued>, from: (i32, u8, u8), until: (i32, u8, u8)) -> Issued {
+    signed_for(&rcgen::KeyPair::generate().unwrap(), name, by, from, until)
+}
+
+/// Like `signed`, for an existing key.
+fn signed_for(
+    key: &rcgen::KeyPair,
+    name: &str,
+    by: Option<&Issued>,
+    from: (i32, u8, u8),
+    until: (i32, u8, u8),
+) -> Issued {
     use rcgen::{
         BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd,
     };
@@ -138,13 +149,12 @@ fn signed(name: &str, by: Option<&Issued>, from: (i32, u8, u8), until: (i32, u8,
     params.use_authority_key_identifier_extension = true;
     params.not_before = date_time_ymd(from.0, from.1, from.2);
     params.not_after = date_time_ymd(until.0, until.1, until.2);
-    let key = KeyPair::generate().unwrap();
     let certificate = match by {
-        None => params.self_signed(&key),
+        None => params.self_signed(key),
         Some(by) => {
             let issuer =
                 Issuer::from_ca_cert_pem(&by.certificate, KeyPair::from_pem(&by.key).unwrap());
-            params.signed_by(&key, &issuer.unwrap())
+            params.signed_by(key, &issuer.unwrap())
         }
     };
     Issued { certificate: certificate.unwrap().pem(), key: key.serialize_pem() }
@@ -210,6 +220,33 @@ fn issued_certificate_has_its_intermediate_and_never_outlives_it() {
     assert_eq!(own.expiries()[0].until, day("2035-01-01"));
     let refused = issue("2035-01-02").unwrap_err().to_string();
     assert!(refused.contains("was valid until 2035-01-01"), "{refused}");
+}
+
+#[test]
+fn authority_renewed_with_the_same_key_issues_under_its_later_certificate() {
+    let root = signed("root", None, (2020, 1, 1), (2040, 1, 1));
+    let key = rcgen::KeyPair::generate().unwrap();
+    let [old, new] = [2031, 2035]
+        .map(|year| signed_for(&key, "issuing", Some(&root), (2030, 1, 1), (year, 1, 1)));
+    for bundle in [[&root, &old, &new], [&root, &new, &old]] {
+        let bundle = bundle.map(|it| it.certificate.as_str()).concat();
+        let authority = Authority::open(&bundle, &new.key).unwrap().issuing_at(day("2032-01-01"));
+        let issued = authority.issue_member("shop", "a", &[], (2045, 1, 1)).unwrap();
+        let (own, files) = own(&root.certificate, &issued.certificate, &issued.key);
+        own.check(&files, true, day("2034-01-01")).unwrap();
+    }
+}
+
+#[test]
+fn alarm_of_presented_chain_begins_before_the_date_that_it_names() {
+    let root = signed("root", None, (2020, 1, 1), (2030, 2, 1));
+    let issuing = signed("issuing", Some(&root), (2020, 1, 1), (2030, 7, 31));
+    let leaf = signed("ann.shop.biplane", Some(&issuing), (2030, 1, 1), (2031, 1, 1));
+    let chain = [leaf, issuing]
+        .map(|it| CertificateDer::from_pem_slice(it.certificate.as_bytes()).unwrap());
+    let expiry = first_to_expire(&chain).unwrap();
+    assert_eq!((expiry.alarm_from, expiry.until), (day("2030-07-01"), day("2030-07-31")));
+    assert_eq!(chain_ends(&chain), Some(expiry.until));
 }
 
 #[test]

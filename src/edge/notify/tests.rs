@@ -80,6 +80,14 @@ async fn webhook_body_has_verifiable_signature() {
     assert_ne!(signature, super::signature(SECRET, seconds + 1, body));
 }
 
+#[tokio::test]
+async fn delivery_without_trusted_authorities_names_ssl_cert_file() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("https://{}/hook", listener.local_addr().unwrap());
+    let error = hook().tell(told(NotifyKind::Webhook { url })).await.unwrap_err().to_string();
+    assert!(error.contains("SSL_CERT_FILE") && error.contains("[notify] table"), "{error}");
+}
+
 /// Uses the key and the text of RFC 4231, test case 2, with the time prefixed to the text.
 #[test]
 fn signature_is_hmac_sha_256() {

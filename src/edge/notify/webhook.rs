@@ -111,7 +111,9 @@ pub(super) async fn connect(
         return Ok(Box::new(stream));
     }
     let tls = tls.ok_or_else(|| {
-        "this node trusts no certificate authority: write `ca` in its [notify] table".to_owned()
+        "this node trusts no certificate authority: install ca-certificates, set SSL_CERT_FILE to \
+         a readable file of certificates, or write `ca` in its [notify] table"
+            .to_owned()
     })?;
     let name = ServerName::try_from(address.host.trim_end_matches('.').to_owned())
         .map_err(|_| format!("`{}` cannot be the name in a certificate", address.host))?;

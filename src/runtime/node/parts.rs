@@ -174,8 +174,8 @@ fn listens_at(address: &Address) -> SocketAddr {
 
 /// Reads this controller's local settings and secrets for notification targets.
 pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
-    // A wrong `SSL_CERT_FILE` must not stop a controller. Instead, the periodic check of each
-    // `https` receiver reports that there are no trusted CAs.
+    // A wrong `SSL_CERT_FILE` must not stop a controller. `webhook_tls` logs it, and the periodic
+    // check of each `https` receiver reports that there are no trusted CAs.
     let system = webhook_tls(None).unwrap_or_default();
     let mut all = BTreeMap::new();
     for (name, local) in &settings.notify {
