@@ -222,4 +222,16 @@ mod tests {
         assert!(take(2, 20));
         assert!(!take(1, 200), "slowly is no contest");
     }
+
+    #[test]
+    fn copies_of_a_running_machine_contest_a_slot_although_they_have_the_same_run() {
+        let door = Admission::default();
+        let now = Instant::now();
+        let copies = [1, 2].map(|last| Origin { address: address(last), run: Some(Run(7)) });
+        let take =
+            |turn: usize| PeerSlot::take(&door, (MemberId(2), Lane::Normal), copies[turn % 2], now);
+        let turns: Vec<_> = (0..=CONTEST).map(take).collect();
+        let rival = turns[CONTEST].1.map(|origin| origin.address);
+        assert_eq!(rival, Some(copies[(CONTEST - 1) % 2].address));
+    }
 }
