@@ -15,6 +15,8 @@ pub(super) struct Followed {
     /// The routes that this gateway serves.
     mine: BTreeSet<ServiceName>,
     entries: BTreeMap<ServiceName, Arc<RouteEntry>>,
+    /// For each of `entries`, the revision of the last table that confirmed it.
+    revisions: BTreeMap<ServiceName, u64>,
     epochs: BTreeMap<GroupName, Epoch>,
     /// The served routes that were missing from the last table.
     lacked: BTreeSet<ServiceName>,
@@ -45,6 +47,7 @@ impl Followed {
     pub(super) fn carry<'a>(&mut self, mine: impl Iterator<Item = &'a ServiceName>) {
         self.mine = mine.cloned().collect();
         self.entries.retain(|name, _| self.mine.contains(name));
+        self.revisions.retain(|name, _| self.mine.contains(name));
         self.lacked.retain(|name| self.mine.contains(name));
     }
 
@@ -61,7 +64,9 @@ impl Followed {
         let mut news = TableChanges::default();
         for (name, entry) in &table.routes {
             let known = self.epochs.get(&entry.group);
-            if known.is_some_and(|known| entry.epoch < *known) {
+            if known.is_some_and(|known| entry.epoch < *known)
+                || self.has_earlier_group(name, entry, table.revision)
+            {
                 news.older += 1;
                 continue;
             }
@@ -69,7 +74,11 @@ impl Followed {
                 self.epochs.insert(entry.group.clone(), entry.epoch);
                 news.epochs = true;
             }
-            if self.mine.contains(name) && self.differs(name, entry) {
+            if !self.mine.contains(name) {
+                continue;
+            }
+            self.revisions.insert(name.clone(), table.revision);
+            if self.differs(name, entry) {
                 let entry = Arc::new(entry.clone());
                 self.entries.insert(name.clone(), Arc::clone(&entry));
                 news.entries.push(entry);
@@ -97,6 +106,22 @@ impl Followed {
             self.epochs.retain(|group, _| named.contains(group));
         }
         news
+    }
+
+    /// Returns whether `entry` dates from before the route's group was renamed, or the route was
+    /// given to another group.
+    fn has_earlier_group(&self, name: &ServiceName, entry: &RouteEntry, revision: u64) -> bool {
+        let Some(known) = self.entries.get(name).filter(|known| known.group != entry.group) else {
+            return false;
+        };
+        // An epoch keeps growing across a rename and its undo.
+        if known.former_groups.contains(&entry.group) || entry.former_groups.contains(&known.group)
+        {
+            return entry.epoch < known.epoch;
+        }
+        // The epochs of different groups cannot be compared, but revisions can.
+        let confirmed = self.revisions.get(name).copied().unwrap_or_default();
+        (entry.epoch.generation, revision) < (known.epoch.generation, confirmed)
     }
 
     /// Returns whether `entry` should replace the stored one. An epoch determines the plane and
@@ -165,6 +190,41 @@ mod tests {
         let news = followed.take(&table(3, "east"));
         assert!(news.epochs);
         assert_eq!(plane(&followed), "east");
+    }
+
+    /// Returns `table` at this revision, with its route in a group that has these former names.
+    fn in_group(mut table: RouteTable, revision: u64, group: &str, former: &[&str]) -> RouteTable {
+        let name = |name: &str| GroupName::new(name).expect("a good name");
+        for entry in table.routes.values_mut() {
+            entry.group = name(group);
+            entry.former_groups = former.iter().copied().map(name).collect();
+        }
+        RouteTable { revision, ..table }
+    }
+
+    #[test]
+    fn table_from_before_a_rename_is_ignored_and_its_undo_is_followed() {
+        let mut followed = Followed::new([web()].into());
+        followed.take(&table(5, "east"));
+        // A table from the disk has revision 0.
+        followed.take(&in_group(table(9, "west"), 0, "store", &["shop"]));
+        assert_eq!(followed.take(&table(5, "east")).older, 1);
+        assert_eq!(plane(&followed), "west");
+        assert_eq!(
+            followed.take(&in_group(table(12, "west"), 12, "shop", &["store"])).names,
+            [web()]
+        );
+        assert_eq!(followed.take(&in_group(table(10, "east"), 10, "store", &["shop"])).older, 1);
+    }
+
+    #[test]
+    fn table_from_before_a_route_got_another_group_is_ignored() {
+        let mut followed = Followed::new([web()].into());
+        followed.take(&in_group(table(5, "east"), 10, "shop", &[]));
+        followed.take(&in_group(table(2, "west"), 20, "mail", &[]));
+        assert_eq!(followed.take(&in_group(table(5, "east"), 10, "shop", &[])).older, 1);
+        assert_eq!(plane(&followed), "west");
+        assert_eq!(followed.take(&in_group(table(5, "east"), 30, "shop", &[])).names, [web()]);
     }
 
     #[test]

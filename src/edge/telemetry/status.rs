@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::{FurtherGroups, GroupStatus, MemberStatus, Status};
-use biplane_kernel::domain::{HealthState, PlaneName};
+use biplane_kernel::domain::HealthState;
 use biplane_kernel::ledger::AlarmKind;
 
 use super::names::{
@@ -21,28 +21,26 @@ pub const LABELLED_GROUPS: usize = 500;
 /// No service can have this name.
 const FURTHER_SERVICES: &str = "(others)";
 
-/// The labels of one `biplane_verdict`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct VerdictLabels {
-    service: String,
-    plane: String,
-}
+/// The gauges of groups and services that were set from one status, by name and labels.
+#[derive(Debug, Default)]
+struct Written(BTreeSet<(&'static str, Vec<(&'static str, String)>)>);
 
-impl VerdictLabels {
-    fn set(&self, value: f64) {
-        let Self { service, plane } = self.clone();
-        metrics::gauge!(VERDICT, "service" => service, "plane" => plane).set(value);
+impl Written {
+    fn set(&mut self, name: &'static str, labels: &[(&'static str, String)], value: f64) {
+        let labels = labels.to_vec();
+        metrics::gauge!(name, &labels).set(value);
+        self.0.insert((name, labels));
     }
 }
 
 /// Exports the status of a cluster of any size.
 ///
 /// The recorder keeps the last value of a gauge for ever, which would keep an alert firing for a
-/// service or controller that has left the configuration. The verdict of such a service and the
-/// gauges of such a controller are therefore set to NaN.
+/// group, service or controller that the status no longer has. Their gauges are therefore set to
+/// NaN.
 #[derive(Debug, Default)]
 pub struct StatusGauges {
-    verdicts: BTreeSet<VerdictLabels>,
+    written: Written,
     members: BTreeSet<String>,
 }
 
@@ -50,19 +48,11 @@ impl StatusGauges {
     /// Sets the gauges of `status`, which has at most [`LABELLED_GROUPS`] groups. `further` sums up
     /// the other groups.
     pub fn record(&mut self, status: &Status, further: &FurtherGroups) {
-        record_with(status, further);
-        let services = status.groups.iter().flat_map(|group| &group.services);
-        let own = services.flat_map(|service| {
-            let labels = |plane: &PlaneName| VerdictLabels {
-                service: service.name.to_string(),
-                plane: plane.to_string(),
-            };
-            service.planes.keys().map(labels)
-        });
-        let verdicts: BTreeSet<_> =
-            own.chain(further.verdicts.keys().map(further_labels)).collect();
-        self.verdicts.difference(&verdicts).for_each(|gone| gone.set(f64::NAN));
-        self.verdicts = verdicts;
+        let written = record_with(status, further);
+        for (name, labels) in self.written.0.difference(&written.0) {
+            metrics::gauge!(*name, labels).set(f64::NAN);
+        }
+        self.written = written;
         let members: BTreeSet<_> = status.members.iter().map(|it| it.name.to_string()).collect();
         for gone in self.members.difference(&members) {
             for gauge in [CERTIFICATE_DAYS, LAG, CLOCK_DIFFERENCE] {
@@ -73,17 +63,13 @@ impl StatusGauges {
     }
 }
 
-fn further_labels(plane: &PlaneName) -> VerdictLabels {
-    VerdictLabels { service: FURTHER_SERVICES.to_owned(), plane: plane.to_string() }
-}
-
 /// Sets the gauges of the cluster's status. Unlike `StatusGauges`, it leaves the gauges of removed
-/// services and controllers at their last value.
+/// groups, services and controllers at their last value.
 pub fn record_status(status: &Status) {
     record_with(status, &FurtherGroups::default());
 }
 
-fn record_with(status: &Status, further: &FurtherGroups) {
+fn record_with(status: &Status, further: &FurtherGroups) -> Written {
     let leads = status.leader.as_ref() == Some(&status.node);
     metrics::gauge!(LEADER).set(flag(leads));
     metrics::gauge!(QUORUM).set(flag(status.quorum));
@@ -99,13 +85,16 @@ fn record_with(status: &Status, further: &FurtherGroups) {
     if groups > 0 {
         metrics::gauge!(DRILL_COVERAGE).set(number(drilled as u64) / number(groups as u64));
     }
+    let mut written = Written::default();
     for (plane, verdicts) in &further.verdicts {
         let values = verdicts.iter().map(|it| verdict(it.as_str()));
-        further_labels(plane).set(values.fold(f64::NAN, f64::min));
+        let labels = [("service", FURTHER_SERVICES.to_owned()), ("plane", plane.to_string())];
+        written.set(VERDICT, &labels, values.fold(f64::NAN, f64::min));
     }
     for group in status.groups.iter().take(LABELLED_GROUPS) {
-        record_group(status, group);
+        record_group(&mut written, status, group);
     }
+    written
 }
 
 /// Sets the alarm gauge for every kind, so that a cleared alarm returns to zero.
@@ -129,21 +118,21 @@ fn record_member(member: &MemberStatus) {
     }
 }
 
-fn record_group(status: &Status, group: &GroupStatus) {
+fn record_group(written: &mut Written, status: &Status, group: &GroupStatus) {
     let name = group.name.as_str();
-    metrics::gauge!(ROUTE_EPOCH, "group" => name.to_owned()).set(number(group.epoch.counter));
+    let own = [("group", name.to_owned())];
+    written.set(ROUTE_EPOCH, &own, number(group.epoch.counter));
     for plane in &status.planes {
         let labels = [("group", name.to_owned()), ("plane", plane.name.to_string())];
-        metrics::gauge!(ACTIVE_PLANE, &labels).set(flag(plane.name == group.plane));
+        written.set(ACTIVE_PLANE, &labels, flag(plane.name == group.plane));
     }
     if let Some(drilled) = group.drilled {
-        metrics::gauge!(DRILLED, "group" => name.to_owned()).set(number(drilled.0) / 1_000.0);
+        written.set(DRILLED, &own, number(drilled.0) / 1_000.0);
     }
-    metrics::gauge!(DRILL_OVERDUE, "group" => name.to_owned()).set(flag(group.drill_overdue));
+    written.set(DRILL_OVERDUE, &own, flag(group.drill_overdue));
     if let Some(readiness) = &group.readiness {
-        metrics::gauge!(GROUP_READY, "group" => name.to_owned()).set(flag(readiness.ready));
-        metrics::gauge!(GROUP_UNPROVEN, "group" => name.to_owned())
-            .set(number(readiness.unproven as u64));
+        written.set(GROUP_READY, &own, flag(readiness.ready));
+        written.set(GROUP_UNPROVEN, &own, number(readiness.unproven as u64));
     }
     if let Some(tried) = &group.tried {
         // Zero the other series. Otherwise an earlier trial with the opposite result would remain
@@ -151,24 +140,24 @@ fn record_group(status: &Status, group: &GroupStatus) {
         for well in [true, false] {
             let labels = [("group", name.to_owned()), ("well", well.to_string())];
             let at = if tried.well == well { number(tried.at.0) / 1_000.0 } else { 0.0 };
-            metrics::gauge!(TRIED, &labels).set(at);
+            written.set(TRIED, &labels, at);
         }
     }
     if let Some(lag) = &group.lag {
         // The active plane has no lag. Overwrite the value from its time as standby.
         for (plane, ms) in [(&lag.plane, lag.lag_ms), (&group.plane, 0)] {
             let labels = [("group", name.to_owned()), ("plane", plane.to_string())];
-            metrics::gauge!(REPLICATION_LAG, &labels).set(number(ms) / 1_000.0);
+            written.set(REPLICATION_LAG, &labels, number(ms) / 1_000.0);
         }
     }
     for service in &group.services {
         for (plane, on_plane) in &service.planes {
             let labels = [("service", service.name.to_string()), ("plane", plane.to_string())];
-            metrics::gauge!(VERDICT, &labels).set(verdict(&on_plane.verdict));
+            written.set(VERDICT, &labels, verdict(&on_plane.verdict));
             for (observer, state) in &on_plane.reports {
                 let [service, plane] = labels.clone();
                 let labels = [("observer", observer.to_string()), service, plane];
-                metrics::gauge!(REPORT, &labels).set(report(*state));
+                written.set(REPORT, &labels, report(*state));
             }
         }
     }

@@ -179,6 +179,22 @@ fn further_groups_share_their_worst_verdict_and_removed_services_have_none() {
 }
 
 #[test]
+fn gauges_of_a_group_that_leaves_the_status_are_nan() {
+    let (recorder, metrics) = local();
+    let mut gauges = StatusGauges::default();
+    for (groups, gone) in [(2, false), (1, true), (2, false)] {
+        let status = status(groups);
+        ::metrics::with_local_recorder(&recorder, || gauges.record(&status, &Default::default()));
+        let text = metrics.render();
+        for (group, nan) in [("group=\"g0\"", false), ("group=\"g1\"", gone)] {
+            let lines = text.lines().filter(|line| line.contains(group));
+            let nans: Vec<bool> = lines.map(|line| line.ends_with(" NaN")).collect();
+            assert_eq!(nans, [nan; 4], "{text}");
+        }
+    }
+}
+
+#[test]
 fn every_metric_renders_with_its_help_and_type() {
     let (recorder, metrics) = local();
     ::metrics::with_local_recorder(&recorder, || {

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use biplane_config::DriverSettings;
 use biplane_edge::actuate::TargetSettings;
 use biplane_edge::api::PartyKind;
-use biplane_edge::api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog, SharedConnections};
+use biplane_edge::api::client::{
+    ApiClient, ClientTimes, KnownControllers, NewestLog, SharedConnections,
+};
 use biplane_edge::identity::{Trust, trusting_client_tls};
 
 use crate::holder_client::credential;

@@ -1,6 +1,7 @@
 //! Oracle for changes of the configuration: they move no users. A group, DNS name or gateway route
-//! is on another plane than before only if a switchover took it there. This holds across a rename,
-//! and across a removal and its undo.
+//! is on another plane than before only if a switchover took it there. Groups are followed across a
+//! rename, and groups and DNS names across a removal and its undo. No simulated DNS name or gateway
+//! route outlasts a rename: `extra` has no route, and its DNS name changes with it.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,8 @@
 //! Checks that a scenario refers only to parts that its run has. A fault or an expectation about a
 //! missing part would prove nothing.
 
+use std::collections::BTreeMap;
+
 use biplane_kernel::domain::GroupName;
 
 use super::expect::{Expectation, Fact};
@@ -9,7 +11,7 @@ use super::words::{MEMBERS, SERVICES};
 use super::{Scenario, Trigger};
 use crate::action::{Action, ProcessSelector};
 use crate::client::ClientOperation;
-use crate::cluster::{EXTRA, OTHERS, WITH_EXTRA, WITH_EXTRA_SHARED};
+use crate::cluster::{EXTRA, OTHERS, SPARE, WITH_EXTRA, WITH_EXTRA_SHARED, WITH_SPARE};
 use crate::holders::{AGENTS, gateway_at};
 use crate::lifecycle::LifecycleAction;
 use crate::paths::Via;
@@ -29,18 +31,19 @@ const OBSERVERS: &str = "there is no such observer: write `cluster observers N` 
 const GATEWAYS: &str = "there is one gateway: write `world gateways 2` above";
 const GROUPS: &str = "there is one group: write `cluster groups 2` above";
 const NO_EXTRA: &str = "there is no group `extra` without `configure 3`";
+const NO_SPARE: &str = "there is no group `spare` without `configure 8`";
 
 /// Returns an error for each line that refers to a missing part. `lines` holds the line numbers of
 /// the timed actions, and `on` those of the triggers.
 pub(super) fn missing(scenario: &Scenario, lines: &[usize], on: &[usize]) -> Vec<ScenarioError> {
     let params = &scenario.params;
-    let extra = brings_extra(scenario);
+    let absent = &absent_groups(scenario);
     let at = scenario.actions.iter().map(|(_, action)| action).zip(lines);
     let acts = at.chain(scenario.triggers.iter().map(|(_, action)| action).zip(on));
-    let acts = acts.filter_map(|(action, line)| Some((*line, lacks(params, extra, action)?)));
+    let acts = acts.filter_map(|(action, line)| Some((*line, lacks(params, absent, action)?)));
     let demands = scenario.expectations.iter();
     let demands = demands
-        .filter_map(|(line, demand)| Some((*line, expectation_error(params, extra, demand)?)));
+        .filter_map(|(line, demand)| Some((*line, expectation_error(params, absent, demand)?)));
     let said = acts.chain(demands);
     said.map(|(line, what)| ScenarioError { line, what: what.to_owned() }).collect()
 }
@@ -48,26 +51,34 @@ pub(super) fn missing(scenario: &Scenario, lines: &[usize], on: &[usize]) -> Vec
 /// Removes the actions and triggers that refer to parts which the run does not have.
 pub fn keep_what_makes_sense(scenario: &mut Scenario) {
     let params = scenario.params.clone();
-    let extra = brings_extra(scenario);
-    let there = |action: &Action| lacks(&params, extra, action).is_none();
+    let absent = &absent_groups(scenario);
+    let there = |action: &Action| lacks(&params, absent, action).is_none();
     scenario.actions.retain(|(_, action)| there(action));
     scenario.triggers.retain(|(_, action): &(Trigger, Action)| there(action));
 }
 
-/// Returns whether an action applies a configuration that has the group `extra`.
-fn brings_extra(scenario: &Scenario) -> bool {
+/// The groups that a run does not have, each with the error message for a line that names it.
+type AbsentGroups = BTreeMap<&'static str, &'static str>;
+
+fn absent_groups(scenario: &Scenario) -> AbsentGroups {
+    let mut absent = BTreeMap::from([(EXTRA, NO_EXTRA), (SPARE, NO_SPARE)]);
+    if !scenario.params.shape.two_groups {
+        absent.insert(SECOND_GROUP.0, GROUPS);
+    }
     let at = scenario.actions.iter().map(|(_, action)| action);
-    let mut acts = at.chain(scenario.triggers.iter().map(|(_, action)| action));
-    acts.any(|action| {
-        let Action::Ask { wish: ClientOperation::Configure(which), .. } = action else {
-            return false;
+    for action in at.chain(scenario.triggers.iter().map(|(_, action)| action)) {
+        let Action::Ask { wish: ClientOperation::Configure(which), .. } = action else { continue };
+        match *which {
+            WITH_EXTRA | WITH_EXTRA_SHARED => absent.remove(EXTRA),
+            WITH_SPARE => absent.remove(SPARE),
+            _ => None,
         };
-        matches!(*which, WITH_EXTRA | WITH_EXTRA_SHARED)
-    })
+    }
+    absent
 }
 
 /// Returns an error message if the action is invalid or needs a part that the run does not have.
-fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> {
+fn lacks(params: &Params, absent: &AbsentGroups, action: &Action) -> Option<&'static str> {
     if params.cluster.is_some() {
         // These checks apply only to the built-in cluster, not to a user's cluster file.
         return None;
@@ -138,7 +149,7 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
         Action::DiskRots(_) => {
             (params.redb, "the model log has no bits: write `world storage redb` above")
         }
-        Action::Ask { wish, .. } => request_subject_exists(params, extra, wish),
+        Action::Ask { wish, .. } => request_subject_exists(params, absent, wish),
         _ => (true, ""),
     };
     (!there).then_some(what)
@@ -148,29 +159,19 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
 /// not.
 fn request_subject_exists(
     params: &Params,
-    extra: bool,
+    absent: &AbsentGroups,
     wish: &ClientOperation,
 ) -> (bool, &'static str) {
-    let group = |group: &GroupName| params.shape.two_groups || group.as_str() != SECOND_GROUP.0;
+    let all_exist = |groups: &[GroupName]| {
+        let error = groups.iter().find_map(|group| absent.get(group.as_str()));
+        error.map_or((true, ""), |error| (false, *error))
+    };
     match wish {
         ClientOperation::Switch { group, .. }
         | ClientOperation::Propose { group, .. }
         | ClientOperation::Drill { group, .. }
-        | ClientOperation::Shift { group, .. }
-            if !extra && group.as_str() == EXTRA =>
-        {
-            (false, NO_EXTRA)
-        }
-        ClientOperation::Freeze { groups, .. }
-            if !extra && groups.iter().any(|group| group.as_str() == EXTRA) =>
-        {
-            (false, NO_EXTRA)
-        }
-        ClientOperation::Switch { group: name, .. }
-        | ClientOperation::Propose { group: name, .. }
-        | ClientOperation::Drill { group: name, .. }
-        | ClientOperation::Shift { group: name, .. } => (group(name), GROUPS),
-        ClientOperation::Freeze { groups, .. } => (groups.iter().all(group), GROUPS),
+        | ClientOperation::Shift { group, .. } => all_exist(std::slice::from_ref(group)),
+        ClientOperation::Freeze { groups, .. } => all_exist(groups),
         ClientOperation::Remove(which) => {
             (params.shape.exclusive.is_some() && *which < AGENTS, NO_AGENTS)
         }
@@ -198,7 +199,11 @@ const fn lasts(action: &Action) -> Option<Micros> {
 
 /// Returns an error message if the expectation has an empty time window, or refers to a part that
 /// the run does not have.
-fn expectation_error(params: &Params, extra: bool, demand: &Expectation) -> Option<&'static str> {
+fn expectation_error(
+    params: &Params,
+    absent: &AbsentGroups,
+    demand: &Expectation,
+) -> Option<&'static str> {
     if demand.after >= demand.before {
         return Some("`after` is not before `before`: there is no such time");
     }
@@ -215,9 +220,5 @@ fn expectation_error(params: &Params, extra: bool, demand: &Expectation) -> Opti
         return Some("both planes act for a shared group: write `cluster exclusive TIME` above");
     }
     // A fact about a missing group can never occur, so even `never` is a mistake.
-    match group {
-        EXTRA if !extra => Some(NO_EXTRA),
-        name if name == SECOND_GROUP.0 && !params.shape.two_groups => Some(GROUPS),
-        _ => None,
-    }
+    absent.get(group).copied()
 }

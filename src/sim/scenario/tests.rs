@@ -325,6 +325,8 @@ fn rejects_missing_parts_and_bad_values_with_their_line() {
     refused("at 5s disk of east rots", 1, "write `world storage redb`");
     refused("at 5s switch extra to east", 1, "without `configure 3`");
     refused("at 5s configure 2\nnever extra on west", 2, "without `configure 3`");
+    refused("at 5s configure 7\nat 6s freeze spare", 2, "without `configure 8`");
+    refused("at 5s configure 7\nnever spare on west", 2, "without `configure 8`");
     refused("at 5s configure 9", 1, "configurations are 0 to 8");
     refused("at 5s cut east from east", 1, "a member has no link to itself");
     refused("at 5s clock of leader runs -1000000", 1, "at most");

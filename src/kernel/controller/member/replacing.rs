@@ -40,7 +40,16 @@ impl<'a> PeerStatus<'a> {
         let at = peers.heard();
         let apart = peers.apart();
         let applied = peers.applied();
-        Self { me: cx.me, now: cx.now, wall: cx.wall_now(), at, apart, applied, cards, reports: None }
+        Self {
+            me: cx.me,
+            now: cx.now,
+            wall: cx.wall_now(),
+            at,
+            apart,
+            applied,
+            cards,
+            reports: None,
+        }
     }
 
     pub(crate) const fn with_reports(self, reports: &'a PathReports) -> Self {

@@ -116,8 +116,10 @@ fn freeze_newcomers(
     let Some(placed) = placed.filter(|placed| placed.by == CALENDAR) else { return };
     let added = new.groups.keys().filter(|group| !old.groups.contains_key(*group));
     for group in added.filter(|it| window.groups.is_empty() || window.groups.contains(*it)) {
-        // A renamed or returning group may bring a longer freeze.
-        if ledger.groups().get(group).is_some_and(|state| ends_before(state, &placed)) {
+        let Some(state) = ledger.groups().get(group) else { continue };
+        // A renamed group stays thawed, and a returning one may bring a longer freeze.
+        let renamed = state.former_names.iter().any(|former| old.groups.contains_key(former));
+        if !renamed && ends_before(state, &placed) {
             set_frozen(ledger, group, Some(&why), Some(&placed));
         }
     }

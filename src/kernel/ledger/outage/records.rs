@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::faults::store_faults;
 use super::state::{Outage, OutageEnd, OutageResult, Outages, SharedFault};
 use crate::domain::{GroupName, MemberId, OutageId, Reasons, Stamp};
-use crate::ledger::{EVIDENCE_SINCE, Evidence, Ledger, limits};
+use crate::ledger::{EVIDENCE_SINCE, Evidence, GroupState, Ledger, limits};
 use crate::switchover::{Delay, FailedCheck, Switchover};
 
 impl Outage {
@@ -158,6 +158,24 @@ pub(super) fn close_record(ledger: &mut Ledger, group: &GroupName) {
     let records = Arc::make_mut(&mut ledger.outages.records);
     records.open.remove(group);
     records.forget_old();
+}
+
+/// Continues the outage of the group `from` under its new name `to`, whose state is `state`.
+pub(crate) fn rename_outage(
+    ledger: &mut Ledger,
+    from: &GroupName,
+    to: &GroupName,
+    state: &mut GroupState,
+) {
+    let Some(old) = ledger.groups().get(from) else { return };
+    (state.ill_since, state.out_since, state.outage) = (old.ill_since, old.out_since, old.outage);
+    (state.downtime, state.delays) = (old.downtime.clone(), old.delays.clone());
+    change(ledger, from, |_, outage| outage.group = to.clone());
+    if let Some(id) = ledger.outages.records.open.get(from).copied() {
+        let open = &mut Arc::make_mut(&mut ledger.outages.records).open;
+        open.remove(from);
+        open.insert(to.clone(), id);
+    }
 }
 
 /// Ends the outages of groups that a new configuration lacks.

@@ -56,6 +56,11 @@ impl Anchor {
         all
     }
 
+    /// Returns whether this is the data of a service that is critical in `cluster`.
+    pub(super) fn is_critical_data(&self, cluster: &Cluster) -> bool {
+        matches!(self, Self::Data(name) if cluster.services.get(name).is_some_and(|it| it.critical))
+    }
+
     pub(super) fn reason(&self) -> Reason {
         match self {
             Self::Data(service) => reasons::setting_service_data(&service),

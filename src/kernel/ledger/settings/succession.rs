@@ -8,6 +8,7 @@ use super::cluster::Cluster;
 use super::removed::{Anchor, RemovedGroup, forget_oldest, last_plane, record_of};
 use crate::domain::{Epoch, GroupName, PlaneName, Reason, Route, reasons};
 use crate::ledger::lease::exclusivity::operation_in_progress;
+use crate::ledger::outage::records::rename_outage;
 use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{EventKind, GroupState, RefusalReason, limits};
@@ -20,6 +21,9 @@ pub(super) struct Succession<'a> {
     /// For each added group that continues another one, the last name of that group.
     predecessors: BTreeMap<GroupName, GroupName>,
 }
+
+/// Returns the group that an added group continues, if the rule finds one.
+type MatchRule<'a> = &'a dyn Fn(&GroupName) -> Option<GroupName>;
 
 /// A removal, rename or return, for the event log.
 pub(super) struct GroupChange {
@@ -42,7 +46,7 @@ impl<'a> Succession<'a> {
         let declared = |name: &GroupName| new.groups.get(name)?.renamed_from.clone();
         // In order of precedence. A group that still runs has newer state than a removed one.
         // Former names let an older file, which has no `renamed_from`, undo a rename.
-        let rules: [&dyn Fn(&GroupName) -> Option<GroupName>; 5] = [
+        let rules: [MatchRule<'_>; 5] = [
             &|name| declared(name).filter(|from| leaving.contains_key(from)),
             &|name| leaving_by_former.get(name).map(|it| (*it).clone()),
             &|name| removed.contains_key(name).then(|| name.clone()),
@@ -112,7 +116,9 @@ impl<'a> Succession<'a> {
                 return Err(RefusalReason::StillFenced(earlier.clone()));
             }
             let evacuation = || ledger.evacuating().map(|id| reasons::in_progress(&id));
-            let operation = operation_in_progress(ledger, earlier).or_else(evacuation);
+            let hook = || pending_after_hook(ledger, earlier);
+            let operation =
+                operation_in_progress(ledger, earlier).or_else(evacuation).or_else(hook);
             if let Some(why) = operation.filter(|_| runs) {
                 return Err(RefusalReason::RenameHeld(earlier.clone(), why));
             }
@@ -120,11 +126,10 @@ impl<'a> Succession<'a> {
         Ok(())
     }
 
-    /// Refuses an entirely new group that takes over the gateway routes, DNS names or data of a
-    /// removed group, but would start on the other plane.
+    /// Refuses an entirely new group that takes over the gateway routes or DNS names of a removed
+    /// group on the other plane, and any exclusive group that takes over data on the other plane.
     pub(super) fn check_anchors(&self, ledger: &Ledger) -> Result<(), RefusalReason> {
-        let fresh: Vec<_> = self.added().filter(|name| self.earlier(name).is_none()).collect();
-        if fresh.is_empty() || ledger.ruleset() < SAFE_CHANGES_SINCE {
+        if ledger.ruleset() < SAFE_CHANGES_SINCE {
             return Ok(());
         }
         let (had, has) = (Anchor::by_group(self.old), Anchor::by_group(self.new));
@@ -138,19 +143,28 @@ impl<'a> Succession<'a> {
             let Some(plane) = last_plane(ledger, group) else { continue };
             for anchor in anchors {
                 // `would_move` checks the gateway routes and DNS names of groups that stay.
-                if self.new.groups.contains_key(*group) {
+                if self.new.groups.contains_key(*group) && !anchor.is_critical_data(self.old) {
                     planes.remove(anchor);
                 } else {
                     planes.insert(anchor, plane);
                 }
             }
         }
-        for group in fresh {
-            let Some(to) = self.plane_of(ledger, group) else { continue };
-            for anchor in has.get(group).into_iter().flatten() {
-                if let Some(from) = planes.get(anchor).filter(|from| ***from != to) {
-                    let (what, from, group) = (anchor.reason(), (*from).clone(), group.clone());
-                    return Err(RefusalReason::WouldMove { what, from, to, group });
+        for (group, anchors) in has {
+            let earlier = self.earlier(group);
+            let home = self.new.groups.get(group).map(|settings| &settings.home);
+            let Some(to) = earlier.and_then(|it| last_plane(ledger, it)).or(home) else { continue };
+            for anchor in
+                anchors.iter().filter(|it| earlier.is_none() || it.is_critical_data(self.new))
+            {
+                if let Some(from) = planes.get(anchor).filter(|from| **from != to) {
+                    let (from, to, group) = ((*from).clone(), to.clone(), group.clone());
+                    return Err(RefusalReason::WouldMove {
+                        what: anchor.reason(),
+                        from,
+                        to,
+                        group,
+                    });
                 }
             }
         }
@@ -221,6 +235,9 @@ impl<'a> Succession<'a> {
         }
         let excess = state.former_names.len().saturating_sub(limits::FORMER_NAMES_KEPT);
         state.former_names.drain(..excess);
+        if let Some(earlier) = earlier.filter(|it| self.old.groups.contains_key(*it)) {
+            rename_outage(ledger, earlier, name, &mut state);
+        }
         ledger.groups.insert(name.clone(), state);
 
         let epoch = epoch?;
@@ -242,6 +259,13 @@ impl<'a> Succession<'a> {
         };
         Some(GroupChange { group: name.clone(), text })
     }
+}
+
+/// Returns the `after` hook that the group's last switchover still has to run, as a reason. The
+/// hook is looked up by the group's name in the switchover's record.
+fn pending_after_hook(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
+    let last = ledger.last_switchover(group).filter(|last| last.handover.owes_after)?;
+    ledger.hooks(last)?.after.as_ref().map(|_| reasons::after_hook_pending(&last.id))
 }
 
 fn by_former_name<'a>(

@@ -206,3 +206,24 @@ fn group_added_during_a_window_for_all_groups_is_frozen() {
         assert_eq!((is_frozen(&book, "mail"), is_frozen(&book, "shop")), (None, None));
     }
 }
+
+#[test]
+fn group_thawed_during_a_window_stays_thawed_when_it_is_renamed() {
+    let mut cluster = Cluster::clone(guarded().ledger.config().unwrap());
+    cluster.freezes.get_mut(&release()).unwrap().groups.clear();
+    let mut book = TestLedger::empty();
+    book.log(vec![
+        Command::Raise { ruleset: RULESET },
+        Command::Configure(Box::new(cluster.clone())),
+    ]);
+    let window = window_command(&book, 1_800);
+    book.log(vec![window]);
+    let mut thaw = book.freeze(false);
+    if let Command::Freeze { groups, .. } = &mut thaw {
+        groups.insert(group("shop"));
+    }
+    book.settle(thaw);
+    book.configure(succession::shop_as("store", true, cluster));
+    let frozen = |name| book.ledger.groups()[&group(name)].frozen.is_some();
+    assert_eq!((frozen("store"), frozen("mail")), (false, true));
+}

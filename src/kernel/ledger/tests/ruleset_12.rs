@@ -1,20 +1,36 @@
-//! Tests of ruleset 12, which stores the result of path verification and adds two alarms about
-//! paths.
+//! Tests of ruleset 12, which stores the result of path verification, adds two alarms about paths,
+//! remembers renamed and removed groups and changed checks, and can set the wall time back.
 
 use super::golden::golden;
+use super::succession::{checking, shop_as};
 use super::*;
 use crate::domain::{Verification, VerificationResult, reasons};
+
+/// Applies a command, and adds its entry to `written`.
+fn append(book: &mut TestLedger, written: &mut Vec<u8>, command: Command) {
+    let entry = book.entry(vec![command]);
+    book.ledger.apply(book.ledger.index() + 1, 1, &entry);
+    written.extend(entry.into_iter().chain([b'\n']));
+}
+
+fn rewind_by_a_day(book: &TestLedger) -> Command {
+    Command::RewindTime { to: WallTime(book.ledger.wall().0 - 86_400_000) }
+}
+
+pub(super) fn story_of_rewinds(mut each: impl FnMut(&str, Vec<u8>)) {
+    let (mut book, _) = broken_switchover(12);
+    let bytes = golden("rewind-time.json", &book.entry(vec![rewind_by_a_day(&book)]));
+    each("rewind-time", bytes.clone());
+    book.ledger.apply(book.ledger.index() + 1, 1, &bytes);
+    assert!(book.ledger.rewind.is_some());
+}
 
 /// Logs a forced switchover that ends with a broken path, and from ruleset 12 on an alarm about it.
 /// Returns the ledger and its log.
 fn broken_switchover(ruleset: u32) -> (TestLedger, Vec<u8>) {
     let mut book = TestLedger::empty();
     let mut written = Vec::new();
-    let mut log = |book: &mut TestLedger, command| {
-        let entry = book.entry(vec![command]);
-        book.ledger.apply(book.ledger.index() + 1, 1, &entry);
-        written.extend(entry.into_iter().chain([b'\n']));
-    };
+    let mut log = |book: &mut TestLedger, command| append(book, &mut written, command);
     log(&mut book, Command::Raise { ruleset });
     log(&mut book, Command::Configure(Box::new(cluster())));
     let switch = book.switch_command(Kind::Forced, "shop", "west");
@@ -63,7 +79,16 @@ fn verification_is_stored_only_from_ruleset_12() {
 
 #[test]
 fn golden_log_of_ruleset_12_ends_in_its_golden_snapshot() {
-    let (book, written) = broken_switchover(12);
+    let (mut book, mut written) = broken_switchover(12);
+    let mut changed = shop_as("store", true, checking(80));
+    changed.groups.remove("mail");
+    changed.zones.remove("mail.test");
+    let change = Command::Reconfigure(book.config_command(1, changed));
+    for command in [change, rewind_by_a_day(&book)] {
+        append(&mut book, &mut written, command);
+    }
+    let Ledger { settings, rewind, .. } = &book.ledger;
+    assert!(!settings.removed().is_empty() && !settings.unproven().is_empty() && rewind.is_some());
     assert_eq!(golden("ruleset-12.log", &written), written);
     let snapshot = golden("snapshot-12.json", &book.ledger.to_bytes());
     assert_eq!(snapshot, book.ledger.to_bytes());

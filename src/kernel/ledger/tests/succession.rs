@@ -8,6 +8,7 @@ use crate::domain::{CheckName, Endpoint, ProbeKind, ProbeTarget};
 use crate::health::Check;
 use crate::lease::Proof;
 use crate::policy::{Decision, Hold};
+use crate::switchover::{Hook, HookProgram};
 
 fn book_of(ruleset: u32, cluster: Cluster) -> TestLedger {
     let mut book = TestLedger::empty();
@@ -51,7 +52,7 @@ fn without_shop(mut cluster: Cluster) -> Cluster {
 }
 
 /// Gives `shop` another name, with or without `renamed_from`.
-fn shop_as(name: &str, declared: bool, mut cluster: Cluster) -> Cluster {
+pub(super) fn shop_as(name: &str, declared: bool, mut cluster: Cluster) -> Cluster {
     let settings = cluster.groups.remove("shop").unwrap();
     let renamed_from = declared.then(|| group("shop"));
     cluster.groups.insert(group(name), Group { renamed_from, ..settings });
@@ -162,6 +163,70 @@ fn group_is_not_renamed_during_its_switchover() {
 }
 
 #[test]
+fn group_is_not_renamed_until_its_after_hook_has_ended() {
+    let mut hooked = cluster();
+    let after = HookProgram { program: vec!["/bin/true".to_owned()], timeout: secs(1) };
+    hooked.groups.get_mut("shop").unwrap().hooks.after = Some(after);
+    let renamed = || shop_as("store", true, hooked.clone());
+    let mut book = failed_over(RULESET, hooked.clone());
+    assert!(matches!(refusal(&mut book, renamed()), RefusalReason::RenameHeld(..)));
+
+    let mut unhooked = book.clone();
+    apply(&mut unhooked, cluster());
+    apply(&mut unhooked, shop_as("store", true, cluster()));
+
+    let text = Reason::default();
+    let receipt = HookReceipt { hook: Hook::After, passed: true, text, lag_ms: None, fence: None };
+    book.log(vec![Command::HookEnded { switchover: book.last("shop").unwrap(), receipt }]);
+    apply(&mut book, renamed());
+}
+
+#[test]
+fn outage_continues_across_a_rename() {
+    let mut book = book_of(RULESET, cluster());
+    book.all_report("web=dd");
+    book.pass(secs(10));
+    apply(&mut book, shop_as("store", true, cluster()));
+    book.pass(secs(10));
+    book.all_report("web=uu");
+    let outages = book.ledger.outages().map(|it| (it.group, it.end.map(|end| end.result)));
+    assert_eq!(outages.collect::<Vec<_>>(), [(group("store"), Some(OutageResult::Recovered))]);
+    let month = book.ledger.months().values().next().unwrap();
+    assert_eq!((month.outages, month.with_failover_ms), (1, Some(20_000)));
+}
+
+#[test]
+fn critical_service_moves_between_exclusive_groups_only_on_one_plane() {
+    // The exclusive group `shop` is on east, and has `web` and `imap`.
+    let mut joined = exclusive();
+    joined.groups.remove("mail");
+    joined.zones.remove("mail.test");
+    let mut split = joined.clone();
+    joined.groups.get_mut("shop").unwrap().services.push(service("imap"));
+    let mut with_mail = |home: &str, services: [&[&str]; 2]| {
+        let [of_shop, of_mail] = services.map(|names| settings(names).services);
+        let shop = Group { services: of_shop, ..split.groups["shop"].clone() };
+        let mail = Group { services: of_mail, home: plane(home), ..shop.clone() };
+        split.groups = [(group("shop"), shop), (group("mail"), mail)].into();
+        split.clone()
+    };
+    let (apart, swapped): ([&[&str]; 2], [&[&str]; 2]) =
+        ([&["web"], &["imap"]], [&["imap"], &["web"]]);
+    let would_move = |book: &mut TestLedger, cluster| {
+        assert!(matches!(refusal(book, cluster), RefusalReason::WouldMove { .. }));
+    };
+    let mut book = book_of(RULESET, joined.clone());
+    would_move(&mut book, with_mail("west", apart));
+    apply(&mut book, with_mail("east", apart));
+    apply(&mut book, with_mail("east", swapped));
+
+    let mut book = book_of(RULESET, with_mail("west", apart));
+    would_move(&mut book, with_mail("west", swapped));
+    would_move(&mut book, joined);
+    apply(&mut book, with_mail("east", apart));
+}
+
+#[test]
 fn exclusive_group_resumes_its_plane_and_is_renamed_only_after_its_service_has_stopped() {
     let with_home = |home: &str| {
         let mut cluster = exclusive();
@@ -252,7 +317,7 @@ fn endpoint(port: u16) -> Endpoint {
 }
 
 /// Returns [`cluster`] with a check of `web` that has this port on east.
-fn checking(port: u16) -> Cluster {
+pub(super) fn checking(port: u16) -> Cluster {
     let target = |port| {
         Arc::new(ProbeTarget { endpoint: endpoint(port), kind: ProbeKind::Tcp, timeout: secs(1) })
     };

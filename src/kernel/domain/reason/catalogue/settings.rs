@@ -3,6 +3,7 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
+    after_hook_pending(id) = "the hook `after` of {id} has not ended";
     config_applied(version, by, reason) = "configuration {version} in force, by {by}[: {reason}]";
     first_leader() = "the first leader";
     group_left_configuration(group, plane) = "group {group} is removed; it was on {plane}";
