@@ -309,6 +309,8 @@ pub const ROUTES_CHECKED: usize = 500;
 pub const LISTENERS_REPORTED: usize = 64;
 /// Maximum number of characters in the cause of a failed path check.
 pub const PATH_FAULT_CHARS: usize = 200;
+/// Maximum number of characters in the fault of a driver's target, which ends with advice.
+pub const TARGET_FAULT_CHARS: usize = 600;
 /// Maximum number of addresses in DNS responses that controllers check because no health check
 /// covers them. Further ones stay unproven.
 pub const ADDRESSES_CHECKED: usize = 200;

@@ -51,6 +51,20 @@ fn push_escaped(shown: &mut String, c: char) {
     }
 }
 
+/// Returns at most `most` characters of `text`. A longer text ends with `…`, after a whole word
+/// unless that would drop more than half of it.
+pub fn shortened(text: &str, most: usize) -> String {
+    if text.chars().nth(most).is_none() {
+        return text.to_owned();
+    }
+    let mut short: String = text.chars().take(most).collect();
+    match short.rfind(' ').filter(|space| *space >= short.len() / 2) {
+        Some(space) => short.truncate(space),
+        None => drop(short.pop()),
+    }
+    short + "…"
+}
+
 /// Wraps a sentence for a terminal of 80 columns. All lines but the first begin with `indent`.
 pub fn wrapped(text: &str, indent: &str) -> String {
     let mut lines = vec![String::new()];
@@ -96,5 +110,12 @@ mod tests {
         let shown = lines(&text);
         assert!(shown.chars().all(|c| c == '\n' || !steers(c)), "{shown}");
         assert_eq!(serde_json::from_str::<serde_json::Value>(&shown).expect("JSON"), value);
+    }
+
+    #[test]
+    fn long_text_is_cut_after_a_word() {
+        assert_eq!(shortened("check the key", 13), "check the key");
+        assert_eq!(shortened("check the key", 12), "check the…");
+        assert_eq!(shortened("a äöüäöüäöü", 6), "a äöü…");
     }
 }

@@ -12,7 +12,7 @@ use crate::controller::credential_report::WatchedCertificate;
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{GatewayName, GroupName, MemberId, Moment, PlaneName};
+use crate::domain::{GatewayName, GroupName, MemberId, Moment, PlaneName, legible};
 use crate::ledger::{Cluster, EVIDENCE_SINCE, Ledger};
 
 /// Receives path reports, and passes them on to the other controllers.
@@ -164,12 +164,17 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
     report.listeners.truncate(limits::LISTENERS_REPORTED);
     report.addresses.truncate(limits::LISTENERS_REPORTED);
     report.controllers.retain(|name| config.members.values().any(|member| member.name == *name));
-    report.fault.iter_mut().for_each(shorten);
+    report.fault.iter_mut().for_each(|fault| shorten_to(fault, limits::TARGET_FAULT_CHARS));
     report
 }
 
 fn shorten(text: &mut String) {
-    *text = text.chars().filter(|c| !c.is_control()).take(limits::PATH_FAULT_CHARS).collect();
+    shorten_to(text, limits::PATH_FAULT_CHARS);
+}
+
+fn shorten_to(text: &mut String, most: usize) {
+    text.retain(|c| !c.is_control());
+    *text = legible::shortened(text, most);
 }
 
 /// Records the planes that have served users between two reports of one gateway.
