@@ -39,7 +39,7 @@ use crate::service;
 
 /// The epoch reported for a target that is not known to serve any route, or that the driver may not
 /// write to. It is lower than every route's.
-const UNCONFIRMED: Epoch = Epoch { generation: 0, counter: 0 };
+pub(crate) const UNCONFIRMED: Epoch = Epoch { generation: 0, counter: 0 };
 
 /// An error that stops a driver, with advice for the operator.
 #[derive(Debug, thiserror::Error)]
@@ -228,14 +228,15 @@ async fn report(
 }
 
 /// Reads the routes, then reads all targets concurrently and checks their permissions. It changes
-/// nothing, so it can run beside a driver. The results are in the order of `settings.targets`.
+/// nothing, so it can run beside a driver. The results, each with its warnings, are in the order of
+/// `settings.targets`.
 ///
 /// # Errors
 ///
 /// Fails if no controller responds.
 pub async fn check(
     settings: &DriverSettings,
-) -> Result<Vec<Result<Inspection, Failure>>, DriverError> {
+) -> Result<Vec<Result<(Inspection, Vec<String>), Failure>>, DriverError> {
     let client = access::client(settings).map_err(DriverError)?;
     let client = client.learning(&access::known_controllers(settings));
     let table: RouteTable = client
@@ -247,7 +248,8 @@ pub async fn check(
     let one = async |target: &TargetSettings, driver: Box<dyn Target>| {
         let entry = table.routes.get(&target.route);
         let wanted = wanted(settings.owner.as_str(), &target.route, entry, table.revision)?;
-        inspect(&*driver, &wanted, target.timing.timeout).await
+        let found = inspect(&*driver, &wanted, target.timing.timeout).await?;
+        Ok((found, target.warnings(&wanted, found)))
     };
     let all = settings.targets.iter().zip(drivers);
     Ok(join_all(all.map(|(target, driver)| one(target, driver))).await)

@@ -33,6 +33,7 @@ struct TargetCheck<'a> {
     ok: bool,
     state: &'static str,
     detail: String,
+    warnings: &'a [String],
 }
 
 pub(crate) fn run(args: &DriverArgs, context: &Context) -> Result<Exit, Failure> {
@@ -71,19 +72,27 @@ fn check(settings: &DriverSettings, context: &Context) -> Result<Exit, Failure> 
     let mut all = Vec::new();
     for (target, result) in settings.targets.iter().zip(&results) {
         let (state, detail) = match result {
-            Ok(Inspection::InSync) => ("in-sync", "it serves the route".to_owned()),
-            Ok(Inspection::Differs) => ("differs", "the driver would write the route".to_owned()),
-            Ok(Inspection::Ahead) => ("ahead", "it has a newer epoch than the route".to_owned()),
+            Ok((Inspection::InSync, _)) => ("in-sync", "it holds the route".to_owned()),
+            Ok((Inspection::Differs, _)) => {
+                ("differs", "the driver would write the route".to_owned())
+            }
+            Ok((Inspection::Ahead, _)) => {
+                ("ahead", "it has a newer epoch than the route".to_owned())
+            }
             Err(failure) => (failure.word(), failure.to_string()),
         };
-        all.push(TargetCheck { target: &target.name, ok: result.is_ok(), state, detail });
+        let warnings = result.as_ref().map_or(&[][..], |(_, warnings)| warnings);
+        all.push(TargetCheck { target: &target.name, ok: result.is_ok(), state, detail, warnings });
     }
     if context.shared.json {
         print_json(&all)?;
     } else {
-        for TargetCheck { target, ok, state, detail } in &all {
+        for TargetCheck { target, ok, state, detail, warnings } in &all {
             let word = if *ok { "ok" } else { state };
             print(&wrapped(&format!("{target}: {word}: {}", printable(detail)), "  "));
+            for warning in *warnings {
+                print(&wrapped(&format!("{target}: warning: {}", printable(warning)), "  "));
+            }
         }
     }
     Ok(if results.iter().all(Result::is_ok) { Exit::Done } else { Exit::Failed })

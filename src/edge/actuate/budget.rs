@@ -173,7 +173,7 @@ mod tests {
             budget.admit(priority, 0).await;
             order.lock().unwrap().push(priority);
         };
-        join_all([Priority::Routine, Priority::Read, Priority::Write].map(|it| request(it))).await;
+        join_all([Priority::Routine, Priority::Read, Priority::Write].map(&request)).await;
         assert_eq!(*order.lock().unwrap(), [Priority::Write, Priority::Read, Priority::Routine]);
     }
 

@@ -180,6 +180,8 @@ pub struct Observed {
     pub version: String,
     /// For a target with several servers, the state of each. `None` if it could not be read.
     pub replicas: Vec<Option<Self>>,
+    /// Why some of those servers could not be read. The text names them.
+    pub unread: Option<Failure>,
 }
 
 /// The reason why a call failed. Each text says what happened and what to check.
@@ -281,7 +283,7 @@ pub trait Target: fmt::Debug + Send + Sync {
 
 /// Turns text from a target into one short line without control characters.
 pub(super) fn detail(text: &str) -> String {
-    let short: String = text.trim().chars().take(limits::DETAIL_CHARS).collect();
+    let short = legible::shortened(text.trim(), limits::DETAIL_CHARS);
     legible::one_line(&short.replace('\n', "; "))
 }
 

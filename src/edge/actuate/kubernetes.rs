@@ -103,7 +103,7 @@ impl Target for Kubernetes {
             let edit = self.edit(&object, wanted)?;
             let matches =
                 edit.values.iter().all(|(path, value)| object.pointer(path) == Some(value));
-            Ok(Observed { stamp: stamp.transpose()?, matches, version, replicas: Vec::new() })
+            Ok(Observed { stamp: stamp.transpose()?, matches, version, ..Observed::default() })
         })
     }
 

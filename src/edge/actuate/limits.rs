@@ -44,6 +44,8 @@ pub const REPAIRS: usize = 3;
 pub const REPAIRS_WINDOW: Duration = Duration::from_secs(900);
 /// Time to wait for the other servers of a target after the first has answered.
 pub const REPLICA_WAIT: Duration = Duration::from_secs(2);
+/// Time to wait for the other servers of a target after a read has found one that needs a write.
+pub const REPLICA_WAIT_BEFORE_WRITE: Duration = Duration::from_millis(50);
 /// Maximum number of record sets in one listing of Route 53.
 pub const RECORD_SETS: usize = 300;
 /// Maximum number of records in one change batch of Route 53. More take several batches.

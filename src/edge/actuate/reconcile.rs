@@ -72,6 +72,8 @@ pub enum State {
     Converging,
     /// The last observation showed the route.
     InSync,
+    /// The servers that answer show the route, but others of the target cannot be read.
+    Partial(Failure),
     /// The target serves the last route, but the driver reaches no controller.
     CutOff,
     /// Another writer keeps changing the target, and the driver keeps repairing it.
@@ -87,7 +89,9 @@ impl State {
     pub fn fault(&self) -> Option<String> {
         match self {
             Self::NoRoute | Self::Converging | Self::InSync => None,
-            Self::RouteMissing(failure) | Self::Failed(failure) => Some(failure.to_string()),
+            Self::RouteMissing(failure) | Self::Partial(failure) | Self::Failed(failure) => {
+                Some(failure.to_string())
+            }
             Self::CutOff => Some("the driver reaches no controller: see its log".to_owned()),
             Self::Contested => Some(CONTESTED.to_owned()),
             Self::Ahead(epoch) => Some(format!("it has the newer epoch {epoch}")),
@@ -105,8 +109,8 @@ pub struct Status {
     pub wanted: Option<Arc<Wanted>>,
     /// The target's state, or the failure of its permission check.
     pub state: State,
-    /// The epoch that the target was last seen to serve. `None` after a failure, including a
-    /// refused permission check.
+    /// The epoch that the target was last seen to serve, on the servers that answer. `None` after a
+    /// failure, including a refused permission check.
     pub confirmed: Option<Epoch>,
 }
 
@@ -241,7 +245,7 @@ impl Reconciler {
         let request = if now >= self.due {
             let differs = std::mem::take(&mut self.differs);
             self.seen.take_if(|_| differs).map_or(Request::Observe, Request::Apply)
-        } else if self.state == State::InSync && now >= self.check_due.max(self.busy_until) {
+        } else if self.is_served() && now >= self.check_due.max(self.busy_until) {
             Request::Check
         } else {
             return None;
@@ -288,9 +292,7 @@ impl Reconciler {
     pub fn wake_at(&self) -> Moment {
         match &self.running {
             Some((_, deadline)) => *deadline,
-            None if self.state == State::InSync => {
-                self.due.min(self.check_due.max(self.busy_until))
-            }
+            None if self.is_served() => self.due.min(self.check_due.max(self.busy_until)),
             None => self.due,
         }
     }
@@ -303,6 +305,9 @@ impl Reconciler {
     pub fn status(&self) -> Status {
         let state = match (&self.state, &self.check_failure) {
             (State::InSync, Some(failure)) => State::Failed(failure.clone()),
+            (State::Partial(_), Some(failure)) if failure.is_lasting() => {
+                State::Failed(failure.clone())
+            }
             (State::InSync | State::Converging, _) if self.repairs.is_contested() => {
                 State::Contested
             }
@@ -315,6 +320,11 @@ impl Reconciler {
     /// Returns and clears the events recorded since the last call.
     pub fn news(&mut self) -> Vec<ReconcileEvent> {
         std::mem::take(&mut self.news)
+    }
+
+    /// Returns whether nothing is left to write, so that permissions can be checked.
+    const fn is_served(&self) -> bool {
+        matches!(self.state, State::InSync | State::Partial(_))
     }
 
     fn is_refused(&self) -> bool {
@@ -343,11 +353,14 @@ impl Reconciler {
             self.note_revision(config.revision);
         }
         let written = self.written.take().filter(|written| is_same_route(written, wanted));
+        let unread = seen.unread.clone().filter(|_| standing == Inspection::InSync);
         (self.highest, self.seen) = (self.highest.max(epoch), Some(seen));
         self.due = now + self.timing.interval;
         if let Some(highest) = self.highest.filter(|highest| *highest > wanted.epoch) {
             (self.confirmed, self.failures) = (Some(highest), 0);
             self.enter(State::Ahead(highest), ReconcileEvent::Ahead(highest));
+        } else if let Some(failure) = unread {
+            self.partly_served(now, wanted.epoch, failure);
         } else if standing == Inspection::InSync {
             (self.confirmed, self.failures) = (Some(wanted.epoch), 0);
             self.repairs.held(now);
@@ -366,6 +379,20 @@ impl Reconciler {
             }
             (self.differs, self.due) = (true, now);
         }
+    }
+
+    /// Handles a read that found the route on some servers, and failed on the others.
+    fn partly_served(&mut self, now: Moment, epoch: Epoch, failure: Failure) {
+        let news = ReconcileEvent::Failed(failure.clone());
+        if failure.is_lasting() {
+            self.confirmed = None;
+            return self.enter(State::Failed(failure), news);
+        }
+        // The epoch counts, or the loss of a site with one server would leave its failover stuck.
+        (self.confirmed, self.failures) = (Some(epoch), 0);
+        // A server that returns gives users its old route until the next read.
+        self.due = self.due.min(now + limits::BACKOFF_MAX);
+        self.enter(State::Partial(failure), news);
     }
 
     fn drifted(&mut self, now: Moment) {
@@ -414,6 +441,12 @@ impl Reconciler {
         // One timeout or lost race says nothing about permissions, but several in a row are
         // reported as a failure of the check.
         if failure.as_ref().is_some_and(|it| !it.is_lasting()) {
+            // The state already names the server that does not answer, and each check that waits
+            // for it delays the reads.
+            if matches!(self.state, State::Partial(_)) && !self.is_refused() {
+                self.check_due = now + permission_interval;
+                return;
+            }
             self.inconclusive_checks = self.inconclusive_checks.saturating_add(1);
             if self.inconclusive_checks < limits::INCONCLUSIVE_CHECKS || self.is_refused() {
                 return;

@@ -1,8 +1,8 @@
 //! A target that several servers hold, such as a DNS name with more than one primary.
 //!
 //! Each server that answers is read and written, with its own precondition. So it does not matter
-//! whether the servers replicate to each other, and one that is down does not block a switchover.
-//! The permission check needs them all.
+//! whether the servers replicate to each other, and one that is down does not delay the others. The
+//! target is in sync only when all of them show the route.
 
 use std::time::Duration;
 
@@ -34,10 +34,13 @@ impl Replica {
         })
     }
 
-    /// Writes to a server that the last observation missed. It must be read first, for a
-    /// precondition.
-    async fn catch_up(&self, wanted: &Wanted) -> Result<(), Failure> {
-        let seen = self.read(wanted).await?;
+    /// Writes to the server, unless it has the route. A server that the last observation missed is
+    /// read first, for a precondition.
+    async fn write(&self, wanted: &Wanted, seen: Option<&Observed>) -> Result<(), Failure> {
+        let seen = match seen {
+            Some(seen) => seen.clone(),
+            None => self.read(wanted).await?,
+        };
         match compare(wanted, &seen)? {
             Inspection::InSync => Ok(()),
             Inspection::Differs => self.target.apply(wanted, &seen).await,
@@ -45,8 +48,7 @@ impl Replica {
         }
     }
 
-    /// Checks that the server can be read, too: one that cannot is never written, and `combine`
-    /// hides its failure.
+    /// Checks that the server can be read, too: one that cannot is never written.
     async fn check(&self, wanted: &Wanted) -> Result<(), Failure> {
         self.read(wanted).await?;
         self.target.check(wanted).await
@@ -61,11 +63,11 @@ pub(super) struct Replicas {
 
 impl Replicas {
     /// Makes one call for each server at once, and returns the results in the servers' order. After
-    /// the first success, the others get at most `patience`.
+    /// each success, the others get at most the time that `patience` returns for it.
     async fn gather<T>(
         &self,
         calls: Vec<Reply<'_, T>>,
-        patience: Duration,
+        patience: impl Fn(&T) -> Duration,
     ) -> Vec<Result<T, Failure>> {
         let silent = |it: &Replica| Err(Failure::Unknown(format!("{} did not answer", it.name)));
         let mut results: Vec<_> = self.servers.iter().map(silent).collect();
@@ -76,12 +78,23 @@ impl Replicas {
         // Give up before the call times out, so that the failure names the server.
         let mut deadline = Instant::now() + self.timeout * 9 / 10;
         while let Ok(Some((index, result))) = timeout_at(deadline, running.next()).await {
-            if result.is_ok() {
-                deadline = deadline.min(Instant::now() + patience);
+            if let Ok(value) = &result {
+                deadline = deadline.min(Instant::now() + patience(value));
             }
             results[index] = result;
         }
         results
+    }
+
+    /// Returns a failure that names the servers whose reads failed, if there are any.
+    fn unread(&self, results: &[Result<Observed, Failure>]) -> Option<Failure> {
+        let failure = worst(results)?;
+        if failure.is_lasting() {
+            return Some(failure);
+        }
+        let failed = self.servers.iter().zip(results).filter(|(_, result)| result.is_err());
+        let names: Vec<&str> = failed.map(|(server, _)| server.name.as_str()).collect();
+        Some(Failure::Unknown(format!("{} may have an old route: {failure}", names.join(", "))))
     }
 }
 
@@ -96,7 +109,7 @@ fn worst<T>(results: &[Result<T, Failure>]) -> Option<Failure> {
 }
 
 /// Combines the servers' observations. The result has the stamp of a server that forbids a write,
-/// or else the newest stamp. Servers that could not be read are ignored, unless all failed.
+/// or else the newest stamp. Fails only if no server could be read.
 fn combine(wanted: &Wanted, results: Vec<Result<Observed, Failure>>) -> Result<Observed, Failure> {
     let failure = worst(&results);
     let replicas: Vec<Option<Observed>> = results.into_iter().map(Result::ok).collect();
@@ -108,34 +121,40 @@ fn combine(wanted: &Wanted, results: Vec<Result<Observed, Failure>>) -> Result<O
     let Some(deciding) = deciding else { return Err(failure.unwrap_or(Failure::Newer)) };
     let stamp = deciding.stamp.clone();
     let matches = replicas.iter().flatten().all(|it| compare(wanted, it) == Ok(Inspection::InSync));
-    Ok(Observed { stamp, matches, version: String::new(), replicas })
+    Ok(Observed { stamp, matches, replicas, ..Observed::default() })
 }
 
 impl Target for Replicas {
     fn observe<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, Observed> {
-        let calls = self.servers.iter().map(|server| server.target.observe(wanted)).collect();
-        Box::pin(async move { combine(wanted, self.gather(calls, limits::REPLICA_WAIT).await) })
+        let calls = self.servers.iter().map(|server| server.read(wanted).boxed()).collect();
+        // A server without a stamp may be written only if no other one has a foreign stamp, so the
+        // first write waits for all.
+        let patience = move |seen: &Observed| match compare(wanted, seen) {
+            Ok(Inspection::Differs) if seen.stamp.is_some() => limits::REPLICA_WAIT_BEFORE_WRITE,
+            _ => limits::REPLICA_WAIT,
+        };
+        Box::pin(async move {
+            let results = self.gather(calls, patience).await;
+            let unread = self.unread(&results);
+            Ok(Observed { unread, ..combine(wanted, results)? })
+        })
     }
 
+    /// Fails if any server fails, even though the others were written. Otherwise the read-back
+    /// would blame another tool for that server's old route.
     fn apply<'a>(&'a self, wanted: &'a Wanted, expected: &'a Observed) -> Reply<'a, ()> {
-        let mut calls: Vec<Reply<'a, ()>> = Vec::new();
-        for (server, seen) in self.servers.iter().zip(&expected.replicas) {
-            calls.push(match seen {
-                Some(seen) => server.target.apply(wanted, seen),
-                None => Box::pin(server.catch_up(wanted)),
-            });
-        }
+        let all = self.servers.iter().zip(&expected.replicas);
+        let calls = all.map(|(server, seen)| server.write(wanted, seen.as_ref()).boxed()).collect();
         Box::pin(async move {
-            let results = self.gather(calls, limits::REPLICA_WAIT).await;
-            // The read-back shows whether a server that failed briefly still needs the write.
-            let written = results.iter().any(Result::is_ok);
-            worst(&results).filter(|failure| failure.is_lasting() || !written).map_or(Ok(()), Err)
+            worst(&self.gather(calls, |()| limits::REPLICA_WAIT).await).map_or(Ok(()), Err)
         })
     }
 
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
         let calls = self.servers.iter().map(|server| server.check(wanted).boxed()).collect();
-        Box::pin(async move { worst(&self.gather(calls, self.timeout).await).map_or(Ok(()), Err) })
+        Box::pin(
+            async move { worst(&self.gather(calls, |()| self.timeout).await).map_or(Ok(()), Err) },
+        )
     }
 }
 
@@ -175,6 +194,27 @@ mod tests {
         }
     }
 
+    /// A server that never completes a write. It serves this route, or else answers nothing.
+    #[derive(Debug)]
+    struct Broken(Option<Wanted>);
+
+    impl Target for Broken {
+        fn observe<'a>(&'a self, _: &'a Wanted) -> Reply<'a, Observed> {
+            match &self.0 {
+                Some(route) => Box::pin(async { Ok(serving(route)) }),
+                None => Box::pin(std::future::pending()),
+            }
+        }
+
+        fn apply<'a>(&'a self, _: &'a Wanted, _: &'a Observed) -> Reply<'a, ()> {
+            Box::pin(async { Err(Failure::Unknown("a:53 answered SERVFAIL".to_owned())) })
+        }
+
+        fn check<'a>(&'a self, _: &'a Wanted) -> Reply<'a, ()> {
+            Box::pin(async { Ok(()) })
+        }
+    }
+
     fn serving(route: &Wanted) -> Observed {
         Observed { stamp: Some(route.stamp()), matches: true, ..Observed::default() }
     }
@@ -207,9 +247,9 @@ mod tests {
         let away = Err(Failure::Unknown("away".to_owned()));
         for (before, result, after) in [
             (Ok(serving(&old)), Ok(()), Ok(serving(&new))),
-            (Ok(serving(&newer)), Ok(()), Ok(serving(&newer))),
+            (Ok(serving(&newer)), Err("newer"), Ok(serving(&newer))),
             (Ok(serving(&foreign)), Err("foreign"), Ok(serving(&foreign))),
-            (away.clone(), Ok(()), away.clone()),
+            (away.clone(), Err("unknown"), away.clone()),
         ] {
             let (target, b) = pair(&old);
             b.set(away.clone());
@@ -233,5 +273,34 @@ mod tests {
         assert_eq!(standing(vec![at(4), at(5)]), Ok(Inspection::Differs));
         assert_eq!(standing(vec![at(6), at(5)]), Ok(Inspection::Ahead));
         assert_eq!(standing(vec![away(), away()]), Err(Failure::Unknown("away".to_owned())));
+    }
+
+    #[tokio::test]
+    async fn observation_names_a_server_that_cannot_be_read() {
+        let route = wanted(5, "east", 0);
+        let (target, b) = pair(&route);
+        assert_eq!(target.observe(&route).await.unwrap().unread, None);
+        b.set(Err(Failure::Unknown("away".to_owned())));
+        let unread = target.observe(&route).await.unwrap().unread.unwrap();
+        assert_eq!(unread.to_string(), "b:53 may have an old route: away");
+    }
+
+    #[tokio::test]
+    async fn write_that_one_server_fails_is_a_failure_but_reaches_the_other() {
+        let [old, new] = [5, 6].map(|counter| wanted(counter, "east", 0));
+        let (mut target, b) = pair(&old);
+        target.servers[0].target = Box::new(Broken(Some(old.clone())));
+        let seen = target.observe(&new).await.unwrap();
+        assert!(target.apply(&new, &seen).await.unwrap_err().to_string().contains("SERVFAIL"));
+        assert_eq!(b.get(), Ok(serving(&new)));
+    }
+
+    #[tokio::test]
+    async fn silent_server_does_not_delay_the_read_before_a_write() {
+        let [old, new] = [5, 6].map(|counter| wanted(counter, "east", 0));
+        let (mut target, _) = pair(&old);
+        target.servers[0].target = Box::new(Broken(None));
+        let seen = tokio::time::timeout(limits::REPLICA_WAIT / 2, target.observe(&new)).await;
+        assert_eq!(compare(&new, &seen.unwrap().unwrap()), Ok(Inspection::Differs));
     }
 }

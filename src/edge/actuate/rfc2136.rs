@@ -81,7 +81,7 @@ impl Rfc2136 {
         let expected: BTreeSet<_> =
             addresses.iter().map(|ip| (records.ttl, data_of(*ip).1)).collect();
         let matches = found.into_iter().collect::<BTreeSet<_>>() == expected;
-        Ok(Observed { stamp, matches, version: version.unwrap_or_default(), replicas: Vec::new() })
+        Ok(Observed { stamp, matches, version: version.unwrap_or_default(), ..Observed::default() })
     }
 
     async fn write(&self, wanted: &Wanted, expected: &Observed) -> Result<(), Failure> {

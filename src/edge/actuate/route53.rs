@@ -150,7 +150,7 @@ impl Route53 {
         let sets: BTreeSet<_> = found.addresses.iter().map(|set| RecordSet::parse(set)).collect();
         let version = found.all().map(|set| format!("<Set>{set}</Set>")).collect();
         let matches = sets == self.record_sets(wanted)?;
-        Ok(Observed { stamp, matches, version, replicas: Vec::new() })
+        Ok(Observed { stamp, matches, version, ..Observed::default() })
     }
 
     async fn write(&self, wanted: &Wanted, expected: &Observed) -> Result<(), Failure> {

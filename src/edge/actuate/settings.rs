@@ -11,12 +11,13 @@ use super::disk::{EpochOnDisk, read_setting};
 use super::external::External;
 use super::file::FileTarget;
 use super::http::Http;
-use super::interface::{Failure, Target};
+use super::interface::{Failure, Target, Wanted};
 use super::kubernetes::Kubernetes;
 use super::reconcile::Timing;
 use super::replicas::{Replica, Replicas};
 use super::rfc2136::Rfc2136;
 use super::route53::Accounts;
+use super::standing::Inspection;
 use super::template::Template;
 use crate::identity::TsigKey;
 use crate::names::Names;
@@ -210,6 +211,27 @@ impl TargetSettings {
         }
     }
 
+    /// Returns what an operator should know although the inspection passed with the result `found`.
+    pub fn warnings(&self, wanted: &Wanted, found: Inspection) -> Vec<String> {
+        let mut all = Vec::new();
+        let other = wanted.upstream.keys().find(|plane| **plane != wanted.plane);
+        if let Some(key) = other.and_then(|other| self.kind.same_address_from(wanted, other)) {
+            all.push(format!(
+                "both planes have the same address, so a switchover moves no users: correct {key}"
+            ));
+        }
+        if let Kind::File(FileSettings { haproxy: None, file, verify, .. }) = &self.kind
+            && (verify.is_empty() || found != Inspection::InSync)
+        {
+            let next = match verify.is_empty() {
+                true => "set `verify` if the program can tell what it serves",
+                false => "`verify` shows that once a driver has written the route",
+            };
+            all.push(format!("not checked whether a program loads {}: {next}", file.display()));
+        }
+        all
+    }
+
     /// Checks that the template, key or credentials file named in the settings can be read.
     ///
     /// # Errors
@@ -228,6 +250,89 @@ impl TargetSettings {
                 Credentials::read(Some(file), profile).map(drop)
             }
             Kind::External { .. } | Kind::Route53(_) => Ok(()),
+        }
+    }
+}
+
+impl Kind {
+    /// Returns the setting that gives the active plane and `other` the same address, if one does.
+    fn same_address_from(&self, wanted: &Wanted, other: &PlaneName) -> Option<&'static str> {
+        const UPSTREAM: &str = "`upstream` of the route";
+        match self {
+            Self::Rfc2136(Rfc2136Settings { records, .. })
+            | Self::Route53(Route53Settings { records, .. })
+            | Self::Kubernetes(KubernetesSettings {
+                object:
+                    KubernetesObject::EndpointSlice(records) | KubernetesObject::DnsEndpoint(records),
+                ..
+            }) => (records.of(wanted, &wanted.plane).ok()? == records.of(wanted, other).ok()?)
+                .then_some("`addresses` in driver.toml, or `upstream` of the route"),
+            Self::File(FileSettings { plane: None, haproxy: None, .. }) => {
+                (wanted.upstream.get(&wanted.plane) == wanted.upstream.get(other))
+                    .then_some(UPSTREAM)
+            }
+            // The others may select a plane by its name, and routers share one address on purpose.
+            Self::File(_) | Self::Kubernetes(_) | Self::External { .. } => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::super::interface::tests::wanted;
+    use super::*;
+
+    fn warnings(kind: Kind, wanted: &Wanted, found: Inspection) -> String {
+        let time = Duration::from_secs(1);
+        let target = TargetSettings {
+            name: "t".to_owned(),
+            gateway: GatewayName::new("d-t").unwrap(),
+            route: wanted.route.clone(),
+            timing: Timing { timeout: time, interval: time, permission_interval: time },
+            kind,
+        };
+        target.warnings(wanted, found).concat()
+    }
+
+    #[test]
+    fn dns_name_with_one_address_for_both_planes_causes_a_warning() {
+        let kind = Kind::Rfc2136(Rfc2136Settings {
+            servers: Vec::new(),
+            zone: String::new(),
+            key: PathBuf::new(),
+            records: Addresses::default(),
+        });
+        let mut route = wanted(1, "east", 0);
+        assert_eq!(warnings(kind.clone(), &route, Inspection::InSync), "");
+        // The ports still differ, but DNS has none.
+        route.upstream.get_mut("west").unwrap().host = "192.0.2.20".to_owned();
+        assert!(warnings(kind, &route, Inspection::InSync).contains("same address"));
+    }
+
+    #[test]
+    fn file_causes_a_warning_unless_verify_has_shown_that_it_is_loaded() {
+        for (verifies, found, warns) in [
+            (false, Inspection::InSync, true),
+            (true, Inspection::Differs, true),
+            (true, Inspection::InSync, false),
+        ] {
+            let kind = Kind::File(FileSettings {
+                template: PathBuf::new(),
+                file: PathBuf::from("web.conf"),
+                plane: None,
+                check: Vec::new(),
+                reload: Vec::new(),
+                verify: verifies
+                    .then(|| Template::parse("/bin/true").unwrap())
+                    .into_iter()
+                    .collect(),
+                expect: None,
+                haproxy: None,
+            });
+            let said = warnings(kind, &wanted(1, "east", 0), found);
+            assert_eq!(said.contains("not checked whether a program loads web.conf"), warns);
         }
     }
 }

@@ -47,6 +47,7 @@ impl Pages {
                 State::NoRoute | State::RouteMissing(_) => "no-route",
                 State::Converging => "converging",
                 State::InSync => "in-sync",
+                State::Partial(_) => "partial",
                 State::CutOff => "cut-off",
                 State::Contested => "contested",
                 State::Ahead(_) => "ahead",

@@ -272,6 +272,7 @@ fn is_significant_change(last: &CarrierReport, next: &CarrierReport) -> bool {
     last.routes != next.routes
         || last.controllers != next.controllers
         || last.fault != next.fault
+        || last.on_all_servers != next.on_all_servers
         || last.listeners != next.listeners
         || !last.users.values().map(gist).eq(next.users.values().map(gist))
 }

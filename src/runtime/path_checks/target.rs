@@ -15,9 +15,11 @@ use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 
 use super::carrier::{Carrier, Checked, FollowedRoute};
+use crate::driver::UNCONFIRMED;
 
 pub(crate) struct TargetCarrier {
     route: ServiceName,
+    has_several_servers: bool,
     blank: CarrierReport,
     status: watch::Receiver<Status>,
     names: Names,
@@ -40,7 +42,15 @@ impl TargetCarrier {
         if kind == CarrierKind::LocalTarget {
             blank.addresses = local_addresses();
         }
-        Self { route: target.route.clone(), blank, status, names, prober: Arc::default() }
+        let has_several_servers = matches!(&target.kind, Kind::Rfc2136(it) if it.servers.len() > 1);
+        Self {
+            route: target.route.clone(),
+            has_several_servers,
+            blank,
+            status,
+            names,
+            prober: Arc::default(),
+        }
     }
 }
 
@@ -68,11 +78,13 @@ impl Carrier for TargetCarrier {
     }
 
     fn describe(&mut self) -> CarrierReport {
-        let state = &self.status.borrow().state;
+        let Status { state, confirmed, .. } = &*self.status.borrow();
         // Do not report `CutOff`: a report reaches a controller only when the driver is not cut
         // off.
         let fault = state.fault().filter(|_| *state != State::CutOff);
-        CarrierReport { fault, ..self.blank.clone() }
+        let on_all = confirmed.filter(|_| !matches!(state, State::Partial(_)));
+        let on_all_servers = self.has_several_servers.then(|| on_all.unwrap_or(UNCONFIRMED));
+        CarrierReport { fault, on_all_servers, ..self.blank.clone() }
     }
 
     fn changed(&mut self) -> BoxFuture<'_, ()> {

@@ -37,7 +37,9 @@ fn name_survives_a_cut_off_driver_and_a_lost_server() {
     in_own_namespaces(|| {
         let route = "[routes.site]\ngroup = 'site'\nupstream = { east = '127.0.0.21:80', west = '127.0.0.22:80' }\n";
         let world = World::steady_of(|text| {
-            with_groups(&text, &["site"]).replace("[routes.site]", "[routes.other]") + route
+            let text = with_groups(&text, &["site"]).replace("[routes.site]", "[routes.other]");
+            // The switchover waits this long for the lost server.
+            text.replace("verify_timeout = '5m'", "verify_timeout = '15s'") + route
         });
         let dirs = PORTS.map(|_| tempfile::tempdir().unwrap());
         let servers = [0, 1].map(|index| dns::bind_at(dirs[index].path(), PORTS[index]));
@@ -100,7 +102,12 @@ fn name_survives_a_cut_off_driver_and_a_lost_server() {
             (_, said) => Err(said),
         });
         until(LIMIT, || answer(PORTS[1], "127.0.0.22"));
-        wait_for_state(ADMIN[0], "unknown");
+        wait_for_state(ADMIN[0], "partial");
+        until(LIMIT, || {
+            let records = world.api().get("/v1/switchovers?group=site")?.to_string();
+            let named = ["\"done\"", "\"unverified\"", "127.0.0.1:5311 may have an old route"];
+            if named.iter().all(|text| records.contains(text)) { Ok(()) } else { Err(records) }
+        });
         let _first = start(0);
         all_answer("127.0.0.22");
         wait_for_state(ADMIN[0], "in-sync");

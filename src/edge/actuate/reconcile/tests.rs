@@ -274,3 +274,30 @@ fn single_lost_race_with_another_driver_is_not_reported() {
     assert_eq!(bench.observes(seen(6, true)), Duration::ZERO);
     assert_eq!(bench.machine.news(), [ReconcileEvent::InSync]);
 }
+
+#[test]
+fn target_is_in_sync_only_when_all_its_servers_show_the_route() {
+    let mut bench = Bench::steady();
+    let away = Failure::Unknown("b:53 did not answer".to_owned());
+    let partly = |counter| Observed { unread: Some(away.clone()), ..seen(counter, true) };
+    bench.observes(partly(5));
+    assert_eq!(bench.machine.status().state, State::Partial(away.clone()));
+    bench.want(6, "west");
+    assert_eq!(bench.expect_call(&Request::Apply(partly(5)), Err(away.clone())), Duration::ZERO);
+    assert_eq!(bench.observes(partly(6)), Duration::ZERO);
+    assert_eq!((bench.machine.status().state, bench.confirmed()), (State::Partial(away), Some(6)));
+    // The server returns with its old route.
+    assert_eq!(bench.observes(seen(6, false)), limits::BACKOFF_MAX);
+    bench.expect_call(&Request::Apply(seen(6, false)), Ok(None));
+    bench.observes(seen(6, true));
+    assert_eq!(bench.machine.status().state, State::InSync);
+    assert!(!bench.machine.news().contains(&ReconcileEvent::Drift));
+}
+
+#[test]
+fn server_that_refuses_queries_withdraws_the_confirmation() {
+    let mut bench = Bench::steady();
+    let denied = Failure::Denied("b:53 answered REFUSED".to_owned());
+    bench.observes(Observed { unread: Some(denied.clone()), ..seen(5, true) });
+    assert_eq!((bench.machine.status().state, bench.confirmed()), (State::Failed(denied), None));
+}

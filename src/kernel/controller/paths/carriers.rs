@@ -1,6 +1,6 @@
 //! Judges the paths through gateways and drivers' targets. Both are *carriers* of a route.
 
-use super::finding::{Finding, ReadinessTopic};
+use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::location::Location;
 use super::report::{CarrierKind, CarrierReport, PathResult, PlaneChecked, RoutePaths};
 use super::survey::{Survey, Target};
@@ -121,18 +121,24 @@ impl Survey<'_> {
         let mut findings = Vec::new();
         for carrier in self.carriers(target).filter(|it| !it.silent && target.is_current(it.epoch))
         {
-            let before = findings.len();
+            let mut is_judged = false;
+            // Readiness says `no` about such a target. That its upstream is right must not read as
+            // an `ok` beside that.
+            let is_failing = target.since.is_none() && self.is_failing_target(target, &carrier);
             for name in &target.wiring.routes {
                 let paths = carrier.report.and_then(|report| report.routes.get(name));
                 let Some((paths, route)) = paths.zip(self.config.routes.get(name)) else {
                     continue;
                 };
                 let Some(upstream) = route.upstream.get(target.plane) else { continue };
-                findings.push(
-                    self.judge_leg(target, &Leg { carrier: &carrier, route, upstream, paths }),
-                );
+                let finding =
+                    self.judge_leg(target, &Leg { carrier: &carrier, route, upstream, paths });
+                is_judged = true;
+                if !is_failing || finding.result != ReadinessResult::Ok {
+                    findings.push(finding);
+                }
             }
-            if findings.len() == before {
+            if !is_judged {
                 let text = reasons::path_not_checked(&carrier.label(), target.plane);
                 findings.push(Finding::unproven(
                     carrier.topic(),
@@ -142,6 +148,14 @@ impl Survey<'_> {
             }
         }
         findings
+    }
+
+    /// Returns whether a carrier is a driver's target that has a fault or lacks the current route.
+    fn is_failing_target(&self, target: Target<'_>, carrier: &Carrier<'_>) -> bool {
+        let route = self.ledger.routes().get(target.group);
+        carrier.kind != CarrierKind::Gateway
+            && (carrier.report.is_some_and(|report| report.fault.is_some())
+                || route.is_some_and(|route| carrier.epoch < route.epoch))
     }
 
     fn judge_leg(&self, target: Target<'_>, leg: &Leg<'_>) -> Finding {

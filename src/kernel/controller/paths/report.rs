@@ -182,6 +182,10 @@ pub struct CarrierReport {
     /// Why a driver cannot write to its target.
     #[serde(default)]
     pub fault: Option<String>,
+    /// For a target with several servers, the epoch that all of them serve, or `0.0` if that is not
+    /// known. The target follows a route as soon as the servers that answer have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on_all_servers: Option<Epoch>,
 }
 
 impl CarrierReport {
@@ -200,6 +204,7 @@ impl CarrierReport {
             certificates: Vec::new(),
             rejected_files: None,
             fault: None,
+            on_all_servers: None,
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::controller::tests::fixture::*;
 use crate::controller::{GatewayReport, limits};
 use crate::domain::VerificationResult::{Broken, Unverified, Verified};
 use crate::domain::{Endpoint, Epoch, GatewayName, Incarnation, MemberId};
-use crate::ledger::{Cluster, GatewayRoute};
+use crate::ledger::{Cluster, Command, ConfigCommand, GatewayRoute};
 use crate::switchover::{Kind, State};
 
 /// The endpoints of the health checks.
@@ -311,4 +311,75 @@ fn dns_address_leading_to_other_plane_fails_readiness() {
     controller_reports(&mut f, "10.0.0.9", PathResult::OtherPlane);
     assert_eq!(readiness(&f).checks[0].text, "the DNS address 10.0.0.9 of west leads to east");
     assert!(!readiness(&f).ready);
+}
+
+#[test]
+fn group_is_not_ready_until_its_changed_check_has_passed_on_the_active_plane() {
+    let mut f = Fixture::new(routed(WEST));
+    let mut changed = routed(WEST);
+    for check in changed.services.get_mut(&web()).unwrap().checks.values_mut() {
+        Arc::make_mut(check.targets.get_mut(&plane("east")).unwrap()).endpoint.port += 1;
+    }
+    f.log(Command::Reconfigure(ConfigCommand {
+        request: f.key(),
+        by: "ann".to_owned(),
+        reason: String::new(),
+        base: f.cx.ledger.config_version(),
+        text: "changed".to_owned(),
+        cluster: Box::new(changed),
+    }));
+    f.report([Down, Up]);
+    gateway_reports(&mut f, PathResult::Passed, &[]);
+    let Readiness { ready, checks, .. } = readiness(&f);
+    assert!(!ready && checks[0].text.contains("`biplane config apply`"), "{checks:?}");
+    f.report([Up, Up]);
+    assert!(readiness(&f).ready);
+}
+
+/// Delivers reports from the remote target `edge-dns`, which follows the route.
+fn target_reports(f: &mut Fixture, on_all_servers: Epoch, fault: Option<&str>) {
+    let (name, kind) = (GatewayName::new("edge-dns").unwrap(), CarrierKind::RemoteTarget);
+    let follows = GatewayReport {
+        gateway: name.clone(),
+        incarnation: Incarnation(1),
+        groups: BTreeMap::from([(shop(), epoch(f))]),
+        connections_failed: 0,
+        lost: BTreeMap::new(),
+        traffic: BTreeMap::new(),
+    };
+    f.soft.gateways.on_report(&f.cx, &mut f.out, follows, kind);
+    f.pass(MS);
+    let report = CarrierReport {
+        sequence: f.cx.now.as_micros(),
+        routes: BTreeMap::from([(web(), RoutePaths::default())]),
+        fault: fault.map(str::to_owned),
+        on_all_servers: Some(on_all_servers),
+        ..CarrierReport::new(name, Incarnation(1), kind)
+    };
+    f.soft.paths.on_carrier(&f.cx, &mut f.out, report);
+}
+
+#[test]
+fn driver_target_is_verified_only_when_all_its_servers_have_the_route() {
+    let mut f = on_west(routed(WEST));
+    let (unknown, new) = (Epoch { generation: 0, counter: 0 }, epoch(&f));
+    target_reports(&mut f, unknown, Some("192.0.2.54:53 may have an old route"));
+    let VerificationProgress { verification, awaited, .. } = judged(&f, false);
+    assert_eq!((verification.result, awaited.len()), (Unverified, 1));
+    assert!(verification.unproven[0].to_string().contains("192.0.2.54:53"));
+    target_reports(&mut f, new, None);
+    assert_eq!(judged(&f, false).verification.result, Verified);
+}
+
+#[test]
+fn failing_driver_target_has_one_readiness_check_with_all_its_advice() {
+    let mut f = Fixture::new(routed(WEST));
+    let (current, fault) = (epoch(&f), "compare the key, ".repeat(20) + "and allow it");
+    for (fault, result) in [(None, ReadinessResult::Ok), (Some(&*fault), ReadinessResult::No)] {
+        target_reports(&mut f, current, fault);
+        let mut checks = readiness(&f).checks;
+        checks.retain(|check| check.topic == ReadinessTopic::Driver);
+        assert_eq!(checks.iter().map(|check| check.result).collect::<Vec<_>>(), [result]);
+        assert!(checks[0].text.ends_with(fault.unwrap_or("leads to west")), "{checks:?}");
+    }
 }

@@ -116,6 +116,13 @@ impl Survey<'_> {
                 Some(not_following(&carrier, route.drill))
             } else if carrier.silent {
                 Some(Finding::unproven(carrier.topic(), reasons::path_silent(&carrier.label()), ""))
+            } else if carrier
+                .report
+                .and_then(|it| it.on_all_servers)
+                .is_some_and(|it| it < route.epoch)
+            {
+                // The path report may only be later than the report of the epoch, so wait for it.
+                Some(not_following(&carrier, route.drill).pending_if(true))
             } else {
                 judge_users(target, &carrier, route.age, route.drill)
             };
