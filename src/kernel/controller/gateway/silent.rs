@@ -49,12 +49,17 @@ pub(crate) fn refuse_gateway_removal(
             next: "`biplane status` lists the known gateways".to_owned(),
         });
     };
-    (cx.now.since(heard.at) <= limits::GATEWAY_LOST).then(|| Refusal {
+    let wait = limits::GATEWAY_LOST;
+    (cx.now.since(heard.at) <= wait).then(|| Refusal {
         kind: RefusalKind::Conflict,
         why: format!("gateway {name} is still reporting").into(),
-        next: format!(
-            "stop it first; you can remove it {:?} after its last report",
-            limits::GATEWAY_LOST
-        ),
+        next: if heard.twins.any_confirmed() {
+            format!(
+                "several processes have used this name in the last {wait:?}: give each its own \
+                 `name`, restart those that you changed, and repeat this command {wait:?} later"
+            )
+        } else {
+            format!("stop it first; you can remove it {wait:?} after its last report")
+        },
     })
 }

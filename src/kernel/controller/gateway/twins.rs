@@ -220,6 +220,17 @@ mod tests {
     }
 
     #[test]
+    fn refused_removal_of_shared_name_advises_to_rename() {
+        let mut f = Fixture::new(shared());
+        let old = old(&f);
+        run(&mut f, CarrierKind::LocalTarget, &[2, 1], old, 3);
+        let action = Action::RemoveGateway { name: name(), reason: String::new() };
+        let refusal =
+            refuse_gateway_removal(&f.cx, &f.soft.gateways, f.soft.paths.reports(), &action);
+        assert!(refusal.unwrap().next.contains("give each its own `name`"));
+    }
+
+    #[test]
     fn alarm_outlasts_restart_of_controller_and_ends_with_removal() {
         let mut f = Fixture::new(shared());
         let (kind, old) = (CarrierKind::LocalTarget, old(&f));
