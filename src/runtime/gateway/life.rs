@@ -357,6 +357,9 @@ impl GatewayProcess {
         self.watched = file_names(&self.file, &settings);
         let (named, metrics) = (settings.clone(), self.metrics.clone());
         let parts = off_thread(move || read_parts(&named, metrics)).await?;
+        if parts.token.is_empty() && !self.running.parts.token.is_empty() {
+            return Err(format!("{} holds no token", settings.token.display()).into());
+        }
         self.running.may_adopt(&parts).await.inspect_err(|_| self.distrusted = true)?;
         self.running.change(parts).await.map_err(|error| error.to_string())?;
         Ok(settings)

@@ -58,7 +58,8 @@ impl fmt::Debug for GatewayParts {
 }
 
 impl GatewayParts {
-    /// Reads the CA certificate and the token.
+    /// Reads the CA certificate and the token. The token may be empty: a gateway serves its stored
+    /// routes until the file is filled.
     pub fn read(
         settings: &config::GatewaySettings,
         metrics: Option<Metrics>,
@@ -76,10 +77,6 @@ impl GatewayParts {
                 .map_err(|error| IdentityError::File { file, why: error.to_string() })
         };
         let token = text(&settings.token)?.trim_start_matches('\u{feff}').trim().to_owned();
-        if token.is_empty() {
-            let file = settings.token.display().to_string();
-            return Err(IdentityError::File { file, why: "holds no token".to_owned() }.into());
-        }
         let authority = text(&settings.ca)?;
         let trust = Trust::parse(&settings.ca, authority.as_bytes())?;
         Ok(Self {

@@ -326,6 +326,15 @@ async fn cluster_serves_dns_and_api_through_plane_and_leader_loss() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn gateway_starts_with_an_empty_token_file() {
+    let (east, west) = planes().await;
+    let world = World::new(&east, &west);
+    std::fs::write(world.home.path().join("token"), "").unwrap();
+    let _gateway = world.gateway();
+    TcpStream::connect(world.front_door).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn startup_errors_say_what_to_do() {
     let (east, west) = planes().await;
     let world = World::new(&east, &west);
