@@ -20,6 +20,15 @@ struct Frozen {
     until: Option<LedgerTime>,
     /// The scheduled window that caused the freeze, or `None` if an operator requested it.
     window: Option<FreezeName>,
+    /// When the operator's freeze ends that this window outlasts.
+    covered_until: Option<LedgerTime>,
+}
+
+impl Frozen {
+    /// Returns when the operator's freeze ends, if there is one and it has an end.
+    const fn operators_until(&self) -> Option<LedgerTime> {
+        if self.window.is_some() { self.covered_until } else { self.until }
+    }
 }
 
 /// A rewind that a jump forward can still undo.
@@ -73,7 +82,7 @@ impl FreezeTracker {
                 if let Some(new) = new.filter(|_| self.ruleset >= SAFE_CHANGES_SINCE) {
                     self.hand_over(book, new);
                 }
-                self.configure(cluster.map(AsRef::as_ref), new.map(AsRef::as_ref));
+                self.configure(book, cluster.map(AsRef::as_ref), new.map(AsRef::as_ref));
                 cluster = new;
             }
             if let Command::Raise { ruleset } = command {
@@ -135,32 +144,49 @@ impl FreezeTracker {
     }
 
     /// Applies a configuration, which may be unchanged. A window that was removed or changed stops
-    /// freezing its groups.
-    fn configure(&mut self, old: Option<&Cluster>, new: Option<&Cluster>) {
+    /// freezing its groups, but an operator's freeze under it stays.
+    fn configure(&mut self, book: &Book, old: Option<&Cluster>, new: Option<&Cluster>) {
         let Some(new) = new else { return };
         self.frozen.retain(|group, _| new.groups.contains_key(group));
         let known =
             |name: &FreezeName| old.and_then(|old| old.freezes.get(name)) == new.freezes.get(name);
-        self.frozen.retain(|_, it| it.window.as_ref().is_none_or(known));
+        self.frozen.retain(|_, it| {
+            if it.window.as_ref().is_none_or(known) {
+                return true;
+            }
+            *it = Frozen { until: it.covered_until, window: None, covered_until: None };
+            it.until.is_some_and(|until| until > self.time)
+        });
         self.begun.retain(|name, _| new.freezes.contains_key(name));
         for (name, window) in &new.freezes {
             if !known(name) {
                 let lasts = whole_ms(window.lasts);
                 self.begun.insert(name.clone(), WallTime(self.wall.0.saturating_sub(lasts)));
             } else if let Some(old) = old {
-                self.join(old, new, (name, window));
+                self.join(book, old, new, (name, window));
             }
         }
         self.show();
     }
 
-    /// Extends an active freeze window to the groups that the new configuration adds.
-    fn join(&mut self, old: &Cluster, new: &Cluster, (name, window): (&FreezeName, &FreezeWindow)) {
+    /// Extends an active freeze window to the groups that the new configuration adds. A renamed
+    /// group is not added, and keeps its state.
+    fn join(
+        &mut self,
+        book: &Book,
+        old: &Cluster,
+        new: &Cluster,
+        (name, window): (&FreezeName, &FreezeWindow),
+    ) {
         let mut theirs = self.frozen.values().filter(|it| it.window.as_ref() == Some(name));
         let Some(theirs) = theirs.next().cloned() else { return };
-        let added = new.groups.keys().filter(|group| !old.groups.contains_key(*group));
+        let leaving = old.groups.keys().filter(|group| !new.groups.contains_key(*group));
+        let leaving: BTreeSet<_> = leaving.map(|group| book.settings.first_name(group)).collect();
+        let added = new.groups.keys().filter(|group| {
+            !old.groups.contains_key(*group) && !leaving.contains(book.settings.first_name(group))
+        });
         for group in added.filter(|group| is_in(window, group)) {
-            self.freeze(group, theirs.clone());
+            self.freeze(group, Frozen { covered_until: None, ..theirs.clone() });
         }
     }
 
@@ -180,7 +206,7 @@ impl FreezeTracker {
                 let named = |group: &&GroupName| groups.is_empty() || groups.contains(*group);
                 for group in cluster.groups.keys().filter(named) {
                     if *on {
-                        self.freeze(group, Frozen { until, window: None });
+                        self.freeze(group, Frozen { until, window: None, covered_until: None });
                     } else {
                         self.frozen.remove(group);
                     }
@@ -202,7 +228,8 @@ impl FreezeTracker {
                 let until = Some(self.after(*left_ms));
                 let groups = cluster.groups.keys().filter(|group| is_in(window, group));
                 for group in groups.filter(|_| *left_ms > 0) {
-                    self.freeze(group, Frozen { until, window: Some(name.clone()) });
+                    let window = Some(name.clone());
+                    self.freeze(group, Frozen { until, window, covered_until: None });
                 }
             }
             Command::RewindTime { to } if self.wall.0 > to.0 + whole_ms(limits::TIME_AHEAD) => {
@@ -229,8 +256,13 @@ impl FreezeTracker {
             (Some(None), Some(_)) => false,
             (Some(Some(ends)), Some(until)) => ends <= until,
         };
+        let known = self.frozen.get(group).and_then(Frozen::operators_until);
+        let operators_until = known.max(new.operators_until());
         if longer {
             self.frozen.insert(group.clone(), new);
+        }
+        if let Some(winner) = self.frozen.get_mut(group).filter(|it| it.window.is_some()) {
+            winner.covered_until = operators_until.filter(|_| self.ruleset >= SAFE_CHANGES_SINCE);
         }
     }
 }

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::placed::{CALENDAR, FreezeKey, Restriction};
+use super::placed::{CALENDAR, CoveredFreeze, FreezeKey, Restriction};
 use crate::domain::{
     FreezeName, GroupName, LedgerTime, Reason, SwitchoverId, WallTime, reasons, whole_ms,
 };
 use crate::ledger::author::OperatorChange;
 use crate::ledger::question::apply::close_questions;
+use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::advance_switchover;
 use crate::ledger::switchover::step::Step;
@@ -57,11 +58,41 @@ pub(crate) fn freeze_window(
     }
     emit_freeze_events(ledger, entry, &named, true, CALENDAR, &reason);
     for name in &touched {
-        set_frozen(ledger, name, Some(&reason), Some(&placed));
+        freeze_by_window(ledger, name, &reason, &placed);
     }
     abandon_switchovers(ledger, entry, &touched, CALENDAR, false);
     ledger.set_timers();
     entry.applied.push(Applied::Guards);
+}
+
+/// Replaces a group's freeze with that of a window, and keeps an operator's freeze under it.
+fn freeze_by_window(ledger: &mut Ledger, group: &GroupName, why: &Reason, placed: &Restriction) {
+    let covers = ledger.groups().get(group).and_then(operators_freeze);
+    let covers = covers.filter(|_| ledger.ruleset() >= SAFE_CHANGES_SINCE).map(Box::new);
+    set_frozen(ledger, group, Some(why), Some(&Restriction { covers, ..placed.clone() }));
+}
+
+/// Returns the operator's freeze of a group, whether or not a window covers it.
+fn operators_freeze(state: &GroupState) -> Option<CoveredFreeze> {
+    let (why, placed) = state.frozen.as_ref().zip(state.frozen_by.as_ref())?;
+    if placed.by == CALENDAR {
+        return placed.covers.as_deref().cloned();
+    }
+    Some(CoveredFreeze { why: why.clone(), placed: placed.clone() })
+}
+
+/// Keeps an operator's new freeze under the group's freeze window, unless a longer one is there.
+fn keep_under_window(ledger: &mut Ledger, group: &GroupName, new: CoveredFreeze) {
+    if ledger.ruleset() < SAFE_CHANGES_SINCE {
+        return;
+    }
+    let state = ledger.groups.freeze_mut(group, FreezeKey(()));
+    if let Some(window) = state.and_then(|state| state.frozen_by.as_mut())
+        && window.by == CALENDAR
+        && window.covers.as_ref().is_none_or(|known| known.placed.until <= new.placed.until)
+    {
+        window.covers = Some(Box::new(new));
+    }
 }
 
 impl Ledger {
@@ -90,7 +121,10 @@ pub(crate) fn configure_freezes(ledger: &mut Ledger, old: Option<&Cluster>, new:
             && state.frozen.as_ref().is_some_and(|why| gone.iter().any(|window| why.is(window)))
     };
     for name in ledger.groups.select(ended) {
-        set_frozen(ledger, &name, None, None);
+        let lasts = |it: &CoveredFreeze| it.placed.until.is_none_or(|until| until > ledger.time);
+        let left = ledger.groups().get(&name).and_then(operators_freeze).filter(lasts);
+        let (why, placed) = left.as_ref().map(|it| (&it.why, &it.placed)).unzip();
+        set_frozen(ledger, &name, why, placed);
     }
     for (name, window) in &new.freezes {
         if !known(name) {
@@ -120,7 +154,7 @@ fn freeze_newcomers(
         // A renamed group stays thawed, and a returning one may bring a longer freeze.
         let renamed = state.former_names.iter().any(|former| old.groups.contains_key(former));
         if !renamed && ends_before(state, &placed) {
-            set_frozen(ledger, group, Some(&why), Some(&placed));
+            freeze_by_window(ledger, group, &why, &placed);
         }
     }
 }
@@ -154,6 +188,8 @@ pub(crate) fn freeze(
             && !(longest && placed.as_ref().is_some_and(|placed| !ends_before(state, placed)))
         {
             set_frozen(ledger, name, reason.as_ref(), placed.as_ref());
+        } else if let Some((why, placed)) = reason.clone().zip(placed.clone()) {
+            keep_under_window(ledger, name, CoveredFreeze { why, placed });
         }
     }
     if on && known {
@@ -268,6 +304,7 @@ pub(super) fn placed_now(ledger: &Ledger, by: &str, for_ms: Option<u64>) -> Rest
         at: ledger.wall,
         until: for_ms.map(|ms| LedgerTime(ledger.time.0.saturating_add(ms))),
         until_wall: for_ms.map(|ms| WallTime(ledger.wall.0.saturating_add(ms))),
+        covers: None,
     }
 }
 

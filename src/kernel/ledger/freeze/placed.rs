@@ -23,6 +23,17 @@ pub struct Restriction {
     /// The expiry on the wall clock, for display.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until_wall: Option<WallTime>,
+    /// For a freeze window, the operator's freeze that it outlasts. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) covers: Option<Box<CoveredFreeze>>,
+}
+
+/// An operator's freeze under a longer freeze window. It applies again if a configuration removes
+/// or changes the window.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CoveredFreeze {
+    pub(super) why: Reason,
+    pub(super) placed: Restriction,
 }
 
 /// The author and duration of a freeze or a plane exclusion (drain).

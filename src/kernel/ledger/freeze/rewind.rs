@@ -9,8 +9,7 @@ use crate::ledger::Ledger;
 /// Lets the freeze windows that began after the ledger's wall time begin again when they are really
 /// due, and returns their previous starts. Corrects the displayed times of freezes and drains.
 ///
-/// No group is thawed: a window may have replaced an operator's freeze, and the rewind may be
-/// wrong. The window's freeze expires in ledger time.
+/// No group is thawed, because the rewind may be wrong. The window's freeze expires in ledger time.
 pub(crate) fn rewind(ledger: &mut Ledger) -> BTreeMap<FreezeName, WallTime> {
     let now = ledger.stamp();
     let config = ledger.config().cloned();
@@ -43,6 +42,9 @@ pub(crate) fn undo(ledger: &mut Ledger, replaced: &BTreeMap<FreezeName, WallTime
 
 /// Corrects a restriction that began after `now`. Its real end is in ledger time, and stays.
 fn redate(placed: &mut Restriction, now: Stamp) {
+    if let Some(covered) = &mut placed.covers {
+        redate(&mut covered.placed, now);
+    }
     if placed.at > now.wall {
         let left_ms = placed.until.map(|until| until.0.saturating_sub(now.at.0));
         placed.at = now.wall;

@@ -227,3 +227,30 @@ fn group_thawed_during_a_window_stays_thawed_when_it_is_renamed() {
     let frozen = |name| book.ledger.groups()[&group(name)].frozen.is_some();
     assert_eq!((frozen("store"), frozen("mail")), (false, true));
 }
+
+#[test]
+fn operators_freeze_outlasts_the_removal_of_a_longer_window() {
+    let older = SAFE_CHANGES_SINCE - 1;
+    for (ruleset, window_first, waited, stays) in [
+        (RULESET, false, 10, true),
+        (RULESET, true, 10, true),
+        (RULESET, false, 600, false),
+        (older, false, 10, false),
+        (older, true, 10, false),
+    ] {
+        let mut cluster = Cluster::clone(guarded().ledger.config().unwrap());
+        let mut book = TestLedger::empty();
+        book.log(vec![Command::Raise { ruleset }, Command::Configure(Box::new(cluster.clone()))]);
+        let mut commands = vec![book.freeze_for(secs(600), false), book.freeze_for(secs(5), false)];
+        commands.insert(usize::from(!window_first), window_command(&book, 1_800));
+        book.log(commands);
+        book.pass(secs(waited));
+        assert_eq!(Ledger::from_bytes(&book.ledger.pack()).as_ref(), Ok(&book.ledger));
+        cluster.freezes.clear();
+        book.configure(cluster);
+        let case = format!("ruleset {ruleset}, window first: {window_first}, after {waited} s");
+        assert_eq!(is_frozen(&book, "shop"), stays.then_some("release"), "{case}");
+        book.pass(secs(591));
+        assert_eq!(book.ledger.groups()[&group("shop")].frozen, None, "{case}");
+    }
+}

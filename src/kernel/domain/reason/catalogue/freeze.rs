@@ -11,7 +11,6 @@ catalogue! {
     freeze_expired(group) = "{group} thawed: the freeze's time is over" => "{group} thawed: the freeze has expired";
     freeze_window(name) = "freeze window {name}";
     freeze_window_not_due(name, at) = "no freeze window `{name}` is due at {at:time}";
-    freeze_window_too_early(name) = "freeze window {name} began at a wrong time";
     freezes_expired(count) = "{count} groups thawed: the freeze's time is over"
         => "{count} groups thawed: the freeze has expired";
     group_frozen(group, by, reason) = "{group} frozen, by {by}[: {reason}]";
