@@ -332,6 +332,7 @@ impl<'a> Inspector<'a> {
                 Hold::Observed => "set mode = \"auto\" or \"ask\" for the group",
                 Hold::TargetDrained(_) => "`biplane undrain PLANE` allows the plane again",
                 Hold::TooFewSites => "run an observer at a third site, or set mode = \"ask\"",
+                Hold::Unproven(_) => "`biplane explain GROUP` shows what the checks see",
                 Hold::InFlight
                 | Hold::Dwell { .. }
                 | Hold::Budget { .. }
@@ -342,7 +343,10 @@ impl<'a> Inspector<'a> {
             };
             Finding::no(Policy, hold.reason(), advice).quiet_if(!self.is_forgotten(group, hold))
         };
-        let mut findings: Vec<Finding> = holds_in_outage(facts).iter().map(held).collect();
+        let changed = self.survey.ledger.first_unproven(group.name, 1 - group.standby_index);
+        let mut holds = holds_in_outage(facts);
+        holds.extend(changed.cloned().map(Hold::Unproven));
+        let mut findings: Vec<Finding> = holds.iter().map(held).collect();
         if findings.is_empty() {
             findings.push(match mode {
                 Mode::Auto => {

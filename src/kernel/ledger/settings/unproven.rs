@@ -19,6 +19,15 @@ impl Ledger {
     pub(crate) fn is_unproven(&self, service: &ServiceName, plane: usize) -> bool {
         self.settings.unproven().get(service).is_some_and(|planes| planes.contains(&plane))
     }
+
+    /// Returns the first critical service of a group whose failure on a plane would not count yet.
+    pub(crate) fn first_unproven(&self, group: &GroupName, plane: usize) -> Option<&ServiceName> {
+        let config = self.config()?;
+        config.groups.get(group)?.services.iter().find(|name| {
+            self.is_unproven(name, plane)
+                && config.services.get(*name).is_some_and(|it| it.critical)
+        })
+    }
 }
 
 /// Returns the checks that could move users under the new configuration, and that have not passed

@@ -31,7 +31,9 @@ catalogue! {
         => "the target flapped too often (`biplane ack` of the alarm `unstable` allows it again)";
     hold_too_few_sites() = "automation is off: observers stand at fewer than three sites"
         => "automation is off: observers are at fewer than three sites";
-    hold_unproven(service) = "the checks of `{service}` have changed, and have not passed on the active plane since: the configuration may have a mistake";
+    hold_unproven(service) =
+        "the checks of `{service}` have changed, and have not passed on the active plane since: correct a mistake with \
+         `biplane config apply`, or run `biplane switch` if the plane has failed";
     outage_rehearsed(critical) = "an outage is rehearsed (all {critical} critical services up)"
         => "a drill simulates an outage (all {critical} critical services up)";
     plane_health(health, plane) = "{health} on {plane}";
