@@ -76,6 +76,11 @@ pub(crate) fn millis(millis: u64) -> String {
     duration(Duration::from_millis(millis))
 }
 
+/// Formats signed milliseconds like [`duration`]: `+0 ms`, `-400 d`.
+pub(crate) fn offset(ms: i64) -> String {
+    format!("{}{}", if ms < 0 { '-' } else { '+' }, millis(ms.unsigned_abs()))
+}
+
 /// Formats microseconds like [`duration`], with one decimal below ten milliseconds: `1.5 ms`.
 pub(crate) fn micros(us: u64) -> String {
     if us < 10_000 {
@@ -115,6 +120,11 @@ mod tests {
         table.row(["1"]);
         table.row(["1", "2", "3"]);
         assert_eq!(table.render(), "A  B\n1\n1  2  3\n");
+    }
+
+    #[test]
+    fn offsets_have_a_sign_and_a_suitable_unit() {
+        assert_eq!([0, -40, 400 * 86_400_000].map(offset), ["+0 ms", "-40 ms", "+400 d"]);
     }
 
     #[test]

@@ -156,7 +156,7 @@ fn members(members: &[MemberStatus]) -> Table {
             member.kind.clone(),
             member.role.clone(),
             yes_no(member.isolated).to_owned(),
-            member.clock_ms.map_or_else(String::new, |ms| format!("{ms:+} ms")),
+            member.clock_ms.map_or_else(String::new, crate::output::render::offset),
             member.certificate_days.map_or_else(String::new, |days| format!("{days} days")),
         ]);
     }

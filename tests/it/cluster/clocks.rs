@@ -42,7 +42,7 @@ fn wrong_clock_of_leader_affects_neither_token_dates_nor_cluster_time() {
     let api = world.api_of(leader);
     until(LIMIT * 2, || {
         let own = api.get("/v1/status")?["members"][leader]["clock_ms"].as_u64();
-        own.filter(|ms| *ms > 39 * DAY_MS).map(drop).ok_or(format!("the offset is {own:?}"))
+        own.filter(|ms| *ms > 39 * DAY_MS).map(drop).ok_or_else(|| format!("the offset is {own:?}"))
     });
 
     // The command runs on the host with the wrong clock.

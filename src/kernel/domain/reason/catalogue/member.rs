@@ -17,10 +17,10 @@ catalogue! {
         => "controller {name} does not use its changed files, and keeps the old ones: {why}";
     clock_ahead(name, ms) =
         "the clock of controller {name} differs by {ms} ms: records and expiry times use the leader's clock"
-        => "the clock of {name} differs by {ms} ms from the cluster's time: repair the time service of its host";
+        => "the clock of {name} is {ms:spoken} ahead of the cluster's time: repair the time service of its host";
     clock_behind(name, ms) =
         "the clock of controller {name} differs by -{ms} ms: records and expiry times use the leader's clock"
-        => "the clock of {name} differs by -{ms} ms from the cluster's time: repair the time service of its host";
+        => "the clock of {name} is {ms:spoken} behind the cluster's time: repair the time service of its host";
     controller_apart(name) = "controller {name} runs, but takes no part in consensus: its log says why";
     controller_isolated(name) = "controller {name} cannot reach other sites: its votes do not count";
     controller_lagging(name, lag, leader) =
