@@ -55,6 +55,6 @@ fn binary_generates_completions_and_man_pages() {
     }
     run(&["man", dir.path().to_str().unwrap()]);
     let page = std::fs::read_to_string(dir.path().join("biplane-config-apply.1")).unwrap();
-    assert!(page.contains("No group switches because of it"), "{page}");
+    assert!(page.contains("Groups stay on their planes"), "{page}");
     assert!(dir.path().join("biplane-node.1").exists());
 }

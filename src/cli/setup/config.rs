@@ -15,7 +15,8 @@ use crate::client::reach::{self, Reach};
 use crate::exit::{Exit, Failure};
 use crate::output::render::{self, Table};
 use crate::setup::config_check;
-use crate::setup::{config_endpoints, toml_values};
+use crate::setup::config_endpoints::{self, Doubts};
+use crate::setup::toml_values;
 use crate::{Context, block_on, output, print, print_exactly, print_json, say};
 
 /// Commands on configurations.
@@ -34,7 +35,7 @@ pub enum ConfigCommand {
     /// Print the active configuration, or an earlier one
     Show {
         /// Version to print [default: the active one]
-        #[arg(long, value_name = "N")]
+        #[arg(long, alias = "kept", value_name = "N")]
         version: Option<u64>,
         /// List the stored configurations instead
         #[arg(long, conflicts_with = "version")]
@@ -46,8 +47,8 @@ pub enum ConfigCommand {
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
-    /// Activate a cluster file on all controllers. No group switches because of it. At a terminal, a
-    /// removal needs a confirmation
+    /// Activate a cluster file on all controllers. Groups stay on their planes, unless a note announces
+    /// a failback. At a terminal, a removal or a doubtful address needs a confirmation
     Apply(ApplyArgs),
 }
 
@@ -72,7 +73,8 @@ pub struct ApplyArgs {
     /// Do not ask for a confirmation at a terminal
     #[arg(long, short)]
     yes: bool,
-    /// Fail if anything would be removed, such as a group, a DNS name or a receiver
+    /// Fail if anything would be removed, such as a group, a DNS name or a receiver, or if a changed
+    /// address stops answering or was that of the other plane
     #[arg(long)]
     no_removals: bool,
 }
@@ -99,7 +101,7 @@ pub(crate) fn run(command: ConfigCommand, context: &Context) -> Result<Exit, Fai
 
 fn show(version: Option<u64>, list: bool, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
-    let body: ConfigBody = block_on(reach.show(&path_of(version)))??;
+    let body: ConfigBody = block_on(reach.show(&path_of(version)))?.map_err(not_kept)?;
     if context.shared.json {
         print_json(&body)?;
     } else if list {
@@ -111,7 +113,7 @@ fn show(version: Option<u64>, list: bool, context: &Context) -> Result<Exit, Fai
         // would always fail.
         if version.is_none() {
             say(&format!(
-                "biplane: configuration {number}; `config apply --version {number}` fails if another one is active by then"
+                "biplane: configuration {number}; apply your changes with `config apply --version {number}`"
             ));
         }
     }
@@ -122,8 +124,17 @@ fn path_of(version: Option<u64>) -> String {
     version.map_or_else(|| "/v1/config".to_owned(), |n| format!("/v1/config/{n}"))
 }
 
-async fn kept(reach: &Reach, version: Option<u64>) -> Result<ConfigBody, ApiError> {
-    reach.client.get_json(&path_of(version)).await
+async fn kept(reach: &Reach, version: Option<u64>) -> Result<ConfigBody, Failure> {
+    reach.client.get_json(&path_of(version)).await.map_err(not_kept)
+}
+
+/// Replaces the API's advice for an unknown version, which names a URL, with a command.
+fn not_kept(error: ApiError) -> Failure {
+    if error.status() != Some(404) {
+        return error.into();
+    }
+    let next = "`biplane config show --list` lists the stored versions".to_owned();
+    Failure { next, ..error.into() }
 }
 
 /// Returns the configuration text, or an error if the cluster has not stored it yet.
@@ -189,25 +200,28 @@ async fn apply_to(
     let plan = plan.body;
     let json = context.shared.json;
     // If the configuration is already active, the final line is enough.
-    if args.dry_run || (!json && !plan.in_force) {
+    let shown = args.dry_run || (!json && !plan.in_force);
+    if shown {
         output(json, &plan, || planned(&plan))?;
     }
-    let doubts = address_warnings(active.text.as_deref(), &wish.text).await;
-    doubts.iter().for_each(|doubt| say(&format!("warning: {}", render::printable(doubt))));
+    let doubts = address_doubts(active.text.as_deref(), &wish.text).await;
+    for doubt in doubts.faults.iter().chain(&doubts.dns_changes) {
+        say(paragraph(&format!("warning: {doubt}")).trim_end());
+    }
     let removals = removals(&plan);
     if args.no_removals && !removals.is_empty() {
+        return Err(refused_removals(&removals, shown && plan.removals.is_some()));
+    }
+    if args.no_removals && !doubts.faults.is_empty() {
         return Err(Failure::failed(
-            format!(
-                "--no-removals refuses this configuration, which ends:\n{}",
-                indented(&removals).trim_end()
-            ),
-            "if the file is out of date, add your change to the output of `biplane config show`",
+            "--no-removals refuses a changed address that looks wrong",
+            "correct it, or leave out --no-removals if it is right",
         ));
     }
     if args.dry_run {
         return Ok(if plan.obstacle.is_none() { Exit::Done } else { Exit::Failed });
     }
-    let risky = !removals.is_empty() || !doubts.is_empty();
+    let risky = !removals.is_empty() || doubts != Doubts::default();
     let attended = stdin().is_terminal() && stderr().is_terminal();
     // Ask even if the plan names an obstacle, because that may pass before the real request.
     if risky && attended && !args.yes {
@@ -224,25 +238,41 @@ async fn apply_to(
     Ok(Exit::Done)
 }
 
-/// Returns a warning for each changed address that accepts no connection although the old one does.
-async fn address_warnings(active: Option<&str>, new: &str) -> Vec<String> {
+/// Advice for a file that removes something by mistake.
+const START_FROM_ACTIVE: &str =
+    "if the file is out of date, edit the output of `biplane config show`";
+
+/// Returns the error of `--no-removals`. It names the removals unless the plan has `listed` them.
+fn refused_removals(removals: &[String], listed: bool) -> Failure {
+    let list = if listed {
+        " what is listed above".to_owned()
+    } else {
+        format!(":\n{}", indented(removals).trim_end())
+    };
+    Failure::failed(
+        format!("--no-removals refuses a configuration that ends{list}"),
+        START_FROM_ACTIVE,
+    )
+}
+
+async fn address_doubts(active: Option<&str>, new: &str) -> Doubts {
     let parsed = |text| parse_cluster("cluster.toml", text).ok().map(|checked| checked.cluster);
     match active.and_then(parsed).zip(parsed(new)) {
-        Some((active, new)) => config_endpoints::warnings(&active, &new).await,
-        None => Vec::new(),
+        Some((active, new)) => config_endpoints::doubts(&active, &new).await,
+        None => Doubts::default(),
     }
 }
 
 /// Asks the person at the terminal, and fails unless the answer is yes.
 async fn confirm() -> Result<(), Failure> {
-    say("Apply this configuration? Type yes to go on:");
+    say("Apply this configuration? Type yes to go on (--yes skips this question):");
     // Read on another thread, so that the runtime keeps serving the connection to the controller.
     let typed = tokio::task::spawn_blocking(|| stdin().lines().next()?.ok()).await;
     match typed.ok().flatten().map(|line| line.trim().to_lowercase()).as_deref() {
         Some("yes" | "y") => Ok(()),
         _ => Err(Failure::failed(
             "the configuration was not confirmed: nothing has changed",
-            "if the file is out of date, add your change to the output of `biplane config show`; --yes skips the question",
+            START_FROM_ACTIVE,
         )),
     }
 }
@@ -259,8 +289,15 @@ fn removals(plan: &ConfigPlan) -> Vec<String> {
     tables.chain(unlisted.then(|| "whatever the unlisted changes remove".to_owned())).collect()
 }
 
+/// Formats a sentence in lines that fit a terminal.
+fn paragraph(text: &str) -> String {
+    render::wrapped(&render::printable(text), "  ")
+}
+
 fn indented(lines: &[String]) -> String {
-    lines.iter().map(|line| format!("  {}\n", render::printable(line))).collect()
+    // `wrapped` drops leading spaces, so underscores reserve the room for them.
+    let item = |line: &String| render::wrapped(&format!("__{}", render::printable(line)), "    ");
+    lines.iter().map(|line| item(line).replacen("__", "  ", 1)).collect()
 }
 
 fn unsettled(error: ApiError) -> Failure {
@@ -274,10 +311,10 @@ fn done(body: &ConfiguredBody, before: bool) -> String {
     if !*changed || before {
         return format!("configuration {version} is already active: nothing has changed\n");
     }
-    format!(
+    paragraph(&format!(
         "configuration {version} is active. Each controller writes it to its cluster.toml, if it may and the file was not \
-         edited\n"
-    )
+         edited"
+    ))
 }
 
 fn planned(plan: &ConfigPlan) -> String {
@@ -301,7 +338,7 @@ fn planned(plan: &ConfigPlan) -> String {
         text.push_str(&format!("this ends:\n{}", indented(removals)));
     }
     for note in &plan.notes {
-        text.push_str(&format!("note: {}\n", render::printable(note)));
+        text.push_str(&paragraph(&format!("note: {note}")));
     }
     let kinds =
         plan.changes.iter().filter_map(|change| Some((group_of_kind(&change.path)?, change)));
@@ -312,13 +349,12 @@ fn planned(plan: &ConfigPlan) -> String {
         } else {
             "is no longer started by agents, and they stop it now: start it by other means, on both planes"
         };
-        text.push_str(&format!("warning: {group} {means} (docs/guides/exclusive-groups.md)\n"));
+        text.push_str(&paragraph(&format!(
+            "warning: {group} {means} (docs/guides/exclusive-groups.md)"
+        )));
     }
     if let Some(obstacle) = &plan.obstacle {
-        text.push_str(&format!(
-            "the cluster would refuse this now: {}\n",
-            render::printable(obstacle)
-        ));
+        text.push_str(&paragraph(&format!("the cluster would refuse this now: {obstacle}")));
     }
     text
 }
@@ -355,6 +391,7 @@ pub(crate) fn lines(change: &Change) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use biplane_edge::api::{Problem, ProblemKind};
     use serde_json::json;
 
     use super::*;
@@ -377,6 +414,26 @@ mod tests {
         ]);
         assert_eq!(removals(&older), ["groups.old"]);
         assert!(removals(&ConfigPlan { removals: Some(Vec::new()), ..older }).is_empty());
+    }
+
+    #[test]
+    fn removals_are_listed_once_and_messages_fit_a_terminal() {
+        let long = vec!["a long sentence ".repeat(12) + "about shop"];
+        let notes = long.clone();
+        let plan = ConfigPlan { removals: Some(long.clone()), notes, ..plan(Vec::new()) };
+        let [listed, unlisted] = [true, false].map(|it| refused_removals(&long, it).render(false));
+        assert!(!listed.contains("shop") && unlisted.contains("ends:\n  a long"), "{unlisted}");
+        let applied = done(&ConfiguredBody { version: 3, changed: true }, false);
+        for text in [planned(&plan), listed, unlisted, applied] {
+            assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+        }
+    }
+
+    #[test]
+    fn unknown_version_points_to_the_list_of_stored_ones() {
+        let problem = Problem::new(ProblemKind::NotFound, "none", "GET /v1/config lists them all");
+        let failure = not_kept(ApiError::Problem(Box::new(problem)));
+        assert!(failure.next.starts_with("`biplane config show --list`"), "{failure}");
     }
 
     #[test]

@@ -5,9 +5,7 @@ use std::ops::ControlFlow;
 use super::refusals::{refusal, require_ruleset};
 use crate::controller::output::{ConfigPlan, Refusal, RefusalKind, Response};
 use crate::controller::{ConfigRequest, limits};
-use crate::ledger::{
-    Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey, changes,
-};
+use crate::ledger::{Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey};
 
 /// Returns the command that replaces `config`, or the response if nothing has to be logged.
 pub(crate) fn configure_command(
@@ -31,7 +29,7 @@ pub(crate) fn configure_command(
     });
     let against = config_refusal(ledger, base, &wish.cluster, &command);
     if wish.dry_run {
-        let (changes, all) = changes(config, &wish.cluster);
+        let (changes, all) = ledger.changes_to(config, &wish.cluster);
         // A repeat of the request that made the active configuration succeeds, so it has no
         // obstacle.
         let by = if let Command::Reconfigure(it) = &command { it.by.as_str() } else { "" };

@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::apply::with_addresses_of;
 use super::cluster::Cluster;
 use super::words::{as_written, key_as_written};
+use crate::domain::GroupName;
 use crate::ledger::limits::CHANGES_SHOWN;
 
 /// The key of a list whose order matters. It is always shown as changed as a whole.
@@ -40,9 +41,30 @@ pub struct Change {
 /// Returns up to [`CHANGES_SHOWN`] differences, sorted by path, and their total number. The
 /// controllers' addresses are ignored.
 pub fn changes(old: &Cluster, new: &Cluster) -> (Vec<Change>, usize) {
+    changes_with_renames(old, new, [])
+}
+
+/// Like [`changes`], for groups with an old and a new name. A rename is one change, from name to
+/// name, instead of a removed and an added table.
+pub(super) fn changes_with_renames<'a>(
+    old: &Cluster,
+    new: &Cluster,
+    renames: impl IntoIterator<Item = (&'a GroupName, &'a GroupName)>,
+) -> (Vec<Change>, usize) {
     let new = with_addresses_of(new.clone(), old);
     let mut found = Vec::new();
-    tables("", &as_written(old), &as_written(&new), &mut found);
+    let mut written = as_written(old);
+    for (from, to) in renames {
+        if let Some(groups) = written.get_mut("groups").and_then(Value::as_object_mut)
+            && let Some(table) = groups.remove(from.as_str())
+        {
+            groups.insert(to.to_string(), table);
+            let path = format!("groups.{}", key_as_written(from.as_str()));
+            let [was, is] = [from, to].map(|name| Some(name.as_str().into()));
+            found.push(Change { path, was, is, ..Change::default() });
+        }
+    }
+    tables("", &written, &as_written(&new), &mut found);
     found.extend(order_only_changes(old, &new, &found));
     found.sort_by(|one, other| one.path.cmp(&other.path));
     let all = found.len();

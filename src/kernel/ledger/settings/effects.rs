@@ -4,13 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Group};
+use super::diff::{Change, changes_with_renames};
 use super::removed::last_plane;
 use super::succession::Succession;
 use super::unproven::newly_unproven;
-use crate::domain::{GroupName, reasons};
+use crate::domain::{GroupName, reasons, spoken_span};
 use crate::ledger::since::SAFE_CHANGES_SINCE;
+use crate::ledger::switchover::failback::has_failed_over;
 use crate::ledger::{Ledger, limits};
+use crate::policy::Mode;
 use crate::zone::ZoneSettings;
 
 /// The consequences of a configuration change, one sentence each.
@@ -21,6 +24,13 @@ pub(crate) struct Effects {
 }
 
 impl Ledger {
+    /// Like [`super::diff::changes`], but compares a renamed group with its earlier self.
+    pub(crate) fn changes_to(&self, old: &Cluster, new: &Cluster) -> (Vec<Change>, usize) {
+        let change = Succession::between(self, old, new);
+        let renames = change.added().filter_map(|name| Some((change.earlier(name)?, name)));
+        changes_with_renames(old, new, renames)
+    }
+
     /// Returns the consequences of replacing `old`, which is in force, with `new`.
     pub(crate) fn effects_of(&self, old: &Cluster, new: &Cluster) -> Effects {
         let change = Succession::between(self, old, new);
@@ -30,9 +40,11 @@ impl Ledger {
             ended_names(old, new),
             ended_receivers(old, new),
             ended_safeguards(self, old, new),
+            ended_requirements(&change),
             ended_checks(old, new),
         ];
-        let notes = [group_notes(self, &change), check_notes(self, &change)];
+        let notes =
+            [failback_notes(self, &change), group_notes(self, &change), check_notes(self, &change)];
         Effects { removals: bounded(removals.concat()), notes: bounded(notes.concat()) }
     }
 }
@@ -138,6 +150,22 @@ fn ended_safeguards(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Vec<String
     windows.chain(rules).chain(devices).chain(observers).collect()
 }
 
+fn ended_requirements(change: &Succession<'_>) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (name, is) in &change.new.groups {
+        let Some(was) = change.earlier(name).and_then(|it| change.old.groups.get(it)) else {
+            continue;
+        };
+        if was.two_persons && !is.two_persons {
+            lines.push(format!("the two-person rule of group {name} (`two_persons`)"));
+        }
+        if was.policy.license.is_some() && is.policy.license.is_none() {
+            lines.push(format!("the drill requirement of group {name} (`license`)"));
+        }
+    }
+    lines
+}
+
 fn ended_checks(old: &Cluster, new: &Cluster) -> Vec<String> {
     let mut lines = Vec::new();
     for (service, was) in &old.services {
@@ -150,6 +178,30 @@ fn ended_checks(old: &Cluster, new: &Cluster) -> Vec<String> {
         }
     }
     lines
+}
+
+/// Names the groups that would fail back under the new configuration, but not under the old one.
+fn failback_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
+    let note = |(name, is): (&GroupName, &Group)| {
+        let earlier = change.earlier(name)?;
+        let plane = last_plane(ledger, earlier)?;
+        let delay = |it: &Group| {
+            it.policy.failback.filter(|_| it.policy.mode == Mode::Auto && it.home != *plane)
+        };
+        let after = spoken_span(delay(is)?);
+        let removed = || ledger.settings.removed().get(earlier).map(|it| &it.state);
+        let state = ledger.groups().get(earlier).or_else(removed)?;
+        let last = ledger.switchovers().get(&state.switchover?)?;
+        let is_new = change.old.groups.get(earlier).and_then(delay).is_none();
+        let home = &is.home;
+        (is_new && has_failed_over(last, plane)).then(|| {
+            format!(
+                "group {name} will fail back to {home} once that plane has been healthy for {after}; a freeze keeps \
+                 it on {plane}"
+            )
+        })
+    };
+    change.new.groups.iter().filter_map(note).collect()
 }
 
 fn group_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {

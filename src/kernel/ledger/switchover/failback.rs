@@ -65,11 +65,16 @@ fn failback_target(ledger: &Ledger, group: &GroupName) -> Option<PlaneName> {
     settings.policy.failback?;
     let route = ledger.routes().get(group)?;
     let last = ledger.last_switchover(group)?;
+    let away = route.plane != settings.home && has_failed_over(last, &route.plane);
+    away.then(|| settings.home.clone())
+}
+
+/// Returns whether a group with this last switchover is on `plane` because of a failover.
+pub(crate) fn has_failed_over(last: &Switchover, plane: &PlaneName) -> bool {
     // After a failback that was rolled back, the group still counts as having failed over.
-    let tried = last.by == FAILBACK && last.from == route.plane;
-    let outage = last.kind.by_ballots() && last.drill.is_none() && last.to == route.plane;
-    let over = matches!(last.state, State::Done | State::Undone);
-    (route.plane != settings.home && over && (outage || tried)).then(|| settings.home.clone())
+    let tried = last.by == FAILBACK && last.from == *plane;
+    let outage = last.kind.by_ballots() && last.drill.is_none() && last.to == *plane;
+    matches!(last.state, State::Done | State::Undone) && (outage || tried)
 }
 
 fn is_well_at(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {

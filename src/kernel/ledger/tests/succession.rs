@@ -312,6 +312,56 @@ fn effects_list_everything_that_ends() {
     assert!(undeclared.notes[1].ends_with("write renamed_from = \"shop\""));
 }
 
+#[test]
+fn two_person_rule_and_drill_requirement_count_as_removals() {
+    let mut strict = cluster();
+    let shop = strict.groups.get_mut("shop").unwrap();
+    (shop.two_persons, shop.policy.license) = (true, Some(secs(86_400)));
+    let book = book_of(RULESET, strict.clone());
+    let removals = |new: &Cluster| book.ledger.effects_of(&strict, new).removals;
+    let wanted = [
+        "the two-person rule of group store (`two_persons`)",
+        "the drill requirement of group store (`license`)",
+    ];
+    assert_eq!(removals(&shop_as("store", true, cluster())), wanted);
+    assert!(removals(&strict).is_empty());
+}
+
+#[test]
+fn effects_announce_a_failback_that_the_change_causes() {
+    let with_home = |home: &str| {
+        let mut cluster = cluster();
+        let shop = cluster.groups.get_mut("shop").unwrap();
+        (shop.home, shop.policy.failback) = (plane(home), Some(secs(60)));
+        cluster
+    };
+    let announced = |book: &TestLedger, new: Cluster| {
+        let notes = book.ledger.effects_of(book.ledger.config().unwrap(), &new).notes;
+        notes.iter().any(|note| note.starts_with("group shop will fail back to"))
+    };
+    let unmoved = book_of(RULESET, with_home("east"));
+    assert!(!announced(&unmoved, with_home("west")));
+    let mut book = failed_over(RULESET, cluster());
+    assert!(announced(&book, with_home("east")) && !announced(&book, with_home("west")));
+    apply(&mut book, with_home("west"));
+    assert!(announced(&book, with_home("east")));
+    apply(&mut book, with_home("east"));
+    assert!(!announced(&book, with_home("east")));
+    apply(&mut book, without_shop(cluster()));
+    assert!(announced(&book, with_home("east")));
+}
+
+#[test]
+fn rename_is_listed_as_a_change_of_name() {
+    let book = book_of(RULESET, cluster());
+    let (changes, _) = book.ledger.changes_to(&cluster(), &shop_as("store", true, cluster()));
+    let of_groups = changes.iter().filter(|it| it.path.starts_with("groups."));
+    let found: Vec<_> = of_groups.map(|it| (it.path.as_str(), it.is.clone())).collect();
+    let wanted =
+        [("groups.shop", Some("store".into())), ("groups.store.renamed_from", Some("shop".into()))];
+    assert_eq!(found, wanted);
+}
+
 fn endpoint(port: u16) -> Endpoint {
     Endpoint { host: "10.0.0.1".to_owned(), port }
 }

@@ -17,10 +17,15 @@ fn cut_short(world: &World) -> String {
     written(world, &text, &[(&text[group..timing], "")])
 }
 
+/// Joins the lines that a command has wrapped.
+fn unwrapped(said: &str) -> String {
+    said.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 fn wait_for_words(world: &World, args: &[&str], words: &str) {
     until(LIMIT, || {
         let (_, said) = world.biplane(args);
-        if said.contains(words) { Ok(()) } else { Err(said) }
+        if unwrapped(&said).contains(words) { Ok(()) } else { Err(said) }
     });
 }
 
@@ -38,7 +43,7 @@ fn undo_of_a_removal_resumes_an_exclusive_group_on_its_last_plane() {
     let (code, said) = world.biplane(&["config", "apply", &file, "--no-removals"]);
     assert_eq!((code, version(&world)), (Some(1), 1.into()), "{said}");
     for ended in ["group shop: on west", "a release", "agents stop", "route shop", "zone world"] {
-        assert!(said.contains(ended), "{ended}: {said}");
+        assert!(unwrapped(&said).contains(ended), "{ended}: {said}");
     }
     run_ok(&world, &["config", "apply", &file]);
     let undo = ["config", "apply", "--kept", "1"];
@@ -59,8 +64,10 @@ fn typo_in_an_endpoint_and_a_rename_move_no_users() {
     let first = in_force(&world);
     let cart = first.lines().skip_while(|line| *line != "[services.cart]").nth(1).unwrap();
     let typo = written(&world, &first, &[(cart, &cart.replacen("127.0.0.11", "127.0.0.13", 1))]);
+    let (code, said) = world.biplane(&["config", "apply", &typo, "--no-removals"]);
+    assert_eq!((code, version(&world)), (Some(1), 1.into()), "{said}");
     let said = run_ok(&world, &["config", "apply", &typo]);
-    assert!(said.contains("but not the new address 127.0.0.13"), "{said}");
+    assert!(unwrapped(&said).contains("but not the new address 127.0.0.13"), "{said}");
     wait_for_words(&world, &["explain", "shop"], "have not passed on the active plane");
     world.wait_for_users_on(EAST);
     assert!(world.switchovers().is_empty());
