@@ -64,12 +64,16 @@ impl Listeners {
         let tls = wanted.iter().map(read_tls).collect::<Result<Vec<_>, _>>()?;
         let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut kept: Vec<Option<usize>> = Vec::new();
-        for listen in wanted {
+        for (listen, tls) in wanted.iter().zip(&tls) {
             let same = |(at, door): (usize, &OpenListener)| {
                 let free = !kept.contains(&Some(at));
                 (free && door.listen.address == listen.address).then_some(at)
             };
             let found = doors.iter().enumerate().find_map(same);
+            if let Some(at) = found {
+                tls.may_replace(&doors[at].tls)
+                    .map_err(|why| GatewayError::Tls { address: listen.address, why })?;
+            }
             kept.push(found);
         }
         let fresh = wanted.iter().zip(&kept).filter(|(_, kept)| kept.is_none());
@@ -83,6 +87,7 @@ impl Listeners {
                 Some(door) if door.listen == *listen && door.tls == tls => door,
                 Some(door) => {
                     door.end();
+                    tls.warn_of_lost_intermediates(&door.tls);
                     OpenListener::new(listen, tls, door.socket)
                 }
                 None => {

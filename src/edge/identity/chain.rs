@@ -26,6 +26,7 @@ pub(super) struct Link {
     key_id: Option<Vec<u8>>,
     issuer_key_id: Option<Vec<u8>>,
     lifetime: Duration,
+    pub(super) from: WallTime,
     pub(super) until: WallTime,
     /// Its position in the list that it came from.
     pub(super) position: usize,
@@ -63,6 +64,7 @@ impl Link {
             key_id,
             issuer_key_id,
             lifetime: Duration::from_secs(until.saturating_sub(from)),
+            from: WallTime(from.saturating_mul(1000)),
             until: WallTime(until.saturating_mul(1000)),
             position,
         })

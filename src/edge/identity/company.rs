@@ -6,14 +6,13 @@ use std::sync::Arc;
 use biplane_kernel::controller::WatchedCertificate;
 use biplane_kernel::domain::WallTime;
 use rustls::ServerConfig;
-use rustls::pki_types::CertificateDer;
 
 use super::chain::{Link, chain_ends, expiries, watched};
 use super::own::covers;
 use super::pem::{certificates, key};
 use super::sites::dns_names;
 use super::tls::{ApiTls, provider};
-use super::{IdentityError, OwnCertificate};
+use super::{IdentityError, OwnCertificate, ServedChain};
 
 /// `[console]` of `node.toml`, or one of the `certificates` of a listener in `gateway.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,12 +28,12 @@ pub struct CompanyFiles {
 #[derive(Clone, Debug)]
 pub struct CompanyTls {
     server: Arc<ServerConfig>,
-    chain: Vec<CertificateDer<'static>>,
+    served: ServedChain,
 }
 
 impl PartialEq for CompanyTls {
     fn eq(&self, other: &Self) -> bool {
-        self.chain == other.chain
+        self.served.chain == other.served.chain
     }
 }
 
@@ -64,28 +63,35 @@ impl CompanyTls {
         let mut server =
             server.map_err(|error| CompanyError::Unusable { files: files.clone(), error })?;
         server.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Self { server: Arc::new(server), chain })
+        let served = ServedChain { file: files.certificate.clone(), chain };
+        Ok(Self { server: Arc::new(server), served })
+    }
+
+    /// Returns the chain that these settings present.
+    pub const fn served(&self) -> &ServedChain {
+        &self.served
     }
 
     /// Returns when the certificate or one of its intermediates expires, if they can be parsed.
     pub fn until(&self) -> Option<WallTime> {
-        chain_ends(&self.chain)
+        chain_ends(&self.served.chain)
     }
 
     /// Returns the certificates to watch. `file` is where they were read from.
     pub fn watched(&self, file: &Path) -> Vec<WatchedCertificate> {
-        watched("console", file, expiries(&Link::all(&self.chain)))
+        watched("console", file, expiries(&Link::all(&self.served.chain)))
     }
 
     /// Returns whether there is a name for which [`Self::for_name`] selects this certificate.
     pub fn is_shown_beside(&self, own: &OwnCertificate) -> bool {
-        dns_names(&self.chain).iter().any(|name| !own.is_for(name))
+        dns_names(&self.served.chain).iter().any(|name| !own.is_for(name))
     }
 
     /// Returns these settings if they apply to the SNI name `name`. A name that the controller's
     /// own certificate also covers is left to that one, because gateways, agents and the command
     /// line trust only the cluster's authority.
     pub fn for_name(&self, name: &str, own: &ApiTls) -> Option<Arc<ServerConfig>> {
-        (covers(&self.chain, name) && !covers(&own.chain, name)).then(|| Arc::clone(&self.server))
+        (covers(&self.served.chain, name) && !covers(&own.chain, name))
+            .then(|| Arc::clone(&self.server))
     }
 }

@@ -10,6 +10,7 @@ mod company;
 mod current;
 mod own;
 mod pem;
+mod served;
 mod sites;
 mod system;
 mod tls;
@@ -30,7 +31,8 @@ pub use current::{Changes, Current};
 pub use own::{CertificateError, OwnCertificate, OwnTls};
 pub use pem::certificate_ends;
 pub(crate) use pem::certificates;
-pub use sites::{SiteError, site_ends, sites_tls, unused_sites};
+pub use served::{ServedChain, ValidityError};
+pub use sites::{SiteError, read_sites, site_ends, sites_tls, unused_sites};
 pub(crate) use system::SYSTEM_ROOTS;
 pub use system::check_ssl_cert_file;
 pub use tls::{

@@ -12,11 +12,11 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use webpki::EndEntityCert;
 
-use super::IdentityError;
 use super::chain::chain_ends;
 use super::company::CompanyFiles;
 use super::pem::{certificates, key};
 use super::tls::provider;
+use super::{IdentityError, ServedChain};
 
 #[derive(Debug, Default)]
 struct ByName {
@@ -60,7 +60,18 @@ pub enum SiteError {
 /// # Errors
 /// Fails if a file cannot be read, or a key does not match its certificate.
 pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, SiteError> {
+    read_sites(sites).map(|(server, _)| server)
+}
+
+/// Like [`sites_tls`], and also returns the chains that the settings present.
+///
+/// # Errors
+/// Fails if a file cannot be read, or a key does not match its certificate.
+pub fn read_sites(
+    sites: &[CompanyFiles],
+) -> Result<(Arc<ServerConfig>, Vec<ServedChain>), SiteError> {
     let provider = provider();
+    let mut chains = Vec::new();
     let mut by_name = ByName::default();
     for files in sites {
         let chain = certificates(&files.certificate).map_err(SiteError::CertificateUnreadable)?;
@@ -75,6 +86,7 @@ pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, SiteError>
                 _ => SiteError::UnsupportedKey { key },
             }
         })?;
+        chains.push(ServedChain { file: files.certificate.clone(), chain: certified.cert.clone() });
         let certified = Arc::new(certified);
         for name in dns_names(&certified.cert) {
             by_name.named.entry(name).or_insert_with(|| Arc::clone(&certified));
@@ -87,7 +99,7 @@ pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, SiteError>
         .with_cert_resolver(Arc::new(by_name));
     server.ticketer = rustls::crypto::ring::Ticketer::new()?;
     server.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(Arc::new(server))
+    Ok((Arc::new(server), chains))
 }
 
 /// Returns when the certificate in these files or one of its intermediates expires, if they can be

@@ -5,8 +5,9 @@ use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use biplane_edge::identity::{SiteError, sites_tls, webhook_tls};
+use biplane_edge::identity::{ServedChain, SiteError, ValidityError, read_sites, webhook_tls};
 use biplane_kernel::domain::ServiceName;
+use rustls::pki_types::UnixTime;
 use rustls::{ClientConfig, ServerConfig};
 use sha2::{Digest as _, Sha256};
 
@@ -26,6 +27,7 @@ pub(super) struct PlaneTls {
 pub struct Tls {
     pub(super) clients: Option<Arc<ServerConfig>>,
     pub(super) planes: BTreeMap<ServiceName, PlaneTls>,
+    chains: Vec<ServedChain>,
     digest: [u8; 32],
 }
 
@@ -42,6 +44,9 @@ pub enum TlsError {
     Certificates(#[from] SiteError),
     #[error("{why}; correct `ca` in [upstreams.{route}]")]
     Authority { route: ServiceName, why: String },
+    /// A chain is not valid at present, and would replace one that is.
+    #[error(transparent)]
+    Validity(#[from] ValidityError),
 }
 
 impl Tls {
@@ -56,8 +61,9 @@ impl Tls {
             let file = std::fs::File::open(path).map(|file| file.take(limits::TLS_FILE_BYTES));
             let _ = file.and_then(|mut file| std::io::copy(&mut file, &mut digest));
         }
-        let clients = (!mode.certificates.is_empty()).then(|| sites_tls(&mode.certificates));
-        let clients = clients.transpose()?;
+        let clients = (!mode.certificates.is_empty()).then(|| read_sites(&mode.certificates));
+        let (clients, chains) = clients.transpose()?.unzip();
+        let chains = chains.unwrap_or_default();
         let mut planes = BTreeMap::new();
         let mut by_authority = BTreeMap::new();
         for (route, settings) in &mode.upstreams {
@@ -67,7 +73,25 @@ impl Tls {
                 read.clone().map_err(|why| TlsError::Authority { route: route.clone(), why });
             planes.insert(route.clone(), read?);
         }
-        Ok(Self { clients, planes, digest: digest.finalize().into() })
+        Ok(Self { clients, planes, chains, digest: digest.finalize().into() })
+    }
+
+    /// Checks that no valid chain of `old` would give way to one that is not valid.
+    pub(crate) fn may_replace(&self, old: &Self) -> Result<(), TlsError> {
+        let now = UnixTime::now();
+        Ok(self.replacements(old).try_for_each(|(new, old)| new.may_replace(old, now))?)
+    }
+
+    pub(crate) fn warn_of_lost_intermediates(&self, old: &Self) {
+        self.replacements(old).for_each(|(new, old)| new.warn_of_lost_intermediate(old));
+    }
+
+    /// Returns each changed chain with the one of `old` that it replaces.
+    fn replacements<'a>(
+        &'a self,
+        old: &'a Self,
+    ) -> impl Iterator<Item = (&'a ServedChain, &'a ServedChain)> {
+        self.chains.iter().filter_map(|new| Some((new, new.predecessor(&old.chains)?)))
     }
 }
 

@@ -10,7 +10,8 @@ use biplane_config::{self as config, parse_gateway, text_of};
 use biplane_edge::agent::AgentStoreError;
 use biplane_edge::telemetry::Metrics;
 use biplane_gateway::{
-    Gateway, Predecessor, Sockets, Successor, TakeoverFault, TakeoverListener, hand_over,
+    Gateway, GatewayError, Predecessor, Sockets, Successor, TakeoverFault, TakeoverListener,
+    TlsError, hand_over,
 };
 use tokio::process::Command;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -66,16 +67,8 @@ async fn run_until_stopped(
     let running = start(takeover, given, parts).await?;
     let desk = settings.data_dir.as_deref().and_then(open_desk);
     service::ready();
-    let life = GatewayProcess {
-        file,
-        program,
-        metrics,
-        settings,
-        running,
-        watched,
-        seen,
-        distrusted: false,
-    };
+    let life =
+        GatewayProcess { file, program, metrics, settings, running, watched, seen, retries: false };
     life.until(stop, signals, desk).await;
     Ok(())
 }
@@ -294,8 +287,9 @@ struct GatewayProcess {
     /// The stamps of the configuration files when they were last read.
     seen: Vec<Stamp>,
     /// Whether the last reload failed because no controller could be reached with the changed `ca`
-    /// or `token`. They may work later without another change, so the reload is retried.
-    distrusted: bool,
+    /// or `token`, or because of a certificate's dates. Such files may work later without another
+    /// change, so the reload is retried.
+    retries: bool,
 }
 
 impl GatewayProcess {
@@ -318,16 +312,16 @@ impl GatewayProcess {
                     tracing::info!(signal = "SIGHUP", "reads {} again", self.file.display());
                     self.seen = stamps(&self.watched).await;
                     service::reloading();
-                    self.distrusted = false;
+                    self.retries = false;
                     self.reload().await;
                     service::ready();
                 }
                 _ = look.tick() => {
                     let now = stamps(&self.watched).await;
                     if now != self.seen {
-                        (self.seen, self.distrusted) = (now, false);
+                        (self.seen, self.retries) = (now, false);
                         self.reload().await;
-                    } else if self.distrusted {
+                    } else if self.retries {
                         self.reload().await;
                     }
                     self.running.hold_leases_again();
@@ -360,16 +354,19 @@ impl GatewayProcess {
         if parts.token.is_empty() && !self.running.parts.token.is_empty() {
             return Err(format!("{} holds no token", settings.token.display()).into());
         }
-        self.running.may_adopt(&parts).await.inspect_err(|_| self.distrusted = true)?;
-        self.running.change(parts).await.map_err(|error| error.to_string())?;
+        self.running.may_adopt(&parts).await.inspect_err(|_| self.retries = true)?;
+        self.running.change(parts).await.map_err(|error| {
+            self.retries = matches!(error, GatewayError::Tls { why: TlsError::Validity(_), .. });
+            error.to_string()
+        })?;
         Ok(settings)
     }
 
     /// Reloads the configuration. An invalid file changes nothing.
     async fn reload(&mut self) {
-        let told = std::mem::take(&mut self.distrusted);
+        let told = std::mem::take(&mut self.retries);
         let changed = self.load().await;
-        if told && self.distrusted {
+        if told && self.retries {
             return;
         }
         let file = self.file.display();

@@ -2,6 +2,7 @@
 
 use biplane_edge::identity::{CompanyError, CompanyFiles, CompanyTls, Current};
 use biplane_kernel::controller::WatchedCertificate;
+use rustls::pki_types::UnixTime;
 
 use crate::clock::Clock;
 use crate::reload::keep_loading;
@@ -37,7 +38,11 @@ impl ConsoleCertificate {
 
     fn load(&self) -> Result<(), String> {
         let tls = CompanyTls::read(&self.files).map_err(|error| error.to_string())?;
-        if tls != self.tls.get() {
+        let old = self.tls.get();
+        if tls != old {
+            let (new, old) = (tls.served(), old.served());
+            new.may_replace(old, UnixTime::now()).map_err(|error| error.to_string())?;
+            new.warn_of_lost_intermediate(old);
             let until = tls.until().map(tracing::field::display);
             self.tls.set(tls);
             tracing::info!(until, "console certificate reloaded");

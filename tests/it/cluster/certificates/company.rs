@@ -44,6 +44,17 @@ impl Company {
     pub(super) fn server(&self, name: &str, days: Range<i32>) -> Issued {
         let mut params = CertificateParams::new([name.to_owned()]).unwrap();
         set_validity(&mut params, days);
+        self.issue(&params)
+    }
+
+    /// Issues a server's certificate that becomes valid at `from`.
+    pub(super) fn server_from(&self, name: &str, from: SystemTime) -> Issued {
+        let mut params = CertificateParams::new([name.to_owned()]).unwrap();
+        params.not_before = from.into();
+        self.issue(&params)
+    }
+
+    fn issue(&self, params: &CertificateParams) -> Issued {
         let key = KeyPair::generate().unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap().pem();
         Issued { certificate, key: key.serialize_pem() }

@@ -1,6 +1,7 @@
 //! Tests certificates that Biplane has not issued: those of a controller, a console and a listener.
 
 use std::fs;
+use std::time::{Duration, SystemTime};
 
 use super::super::super::process::until;
 use super::super::super::world::{LIMIT, NODES, World};
@@ -91,5 +92,14 @@ fn certificates_of_console_and_listener_raise_alarms_until_renewed() {
 
     install(&world, "shop", &company.server("shop.example.test", -1..89));
     install(&world, "a/console", &company.server("console.example.test", -1..89));
+    alarms_are(&world, &[]);
+
+    // A certificate that is not valid yet is rejected, and loaded later without another change.
+    let from = SystemTime::now() + Duration::from_secs(15);
+    install(&world, "shop", &company.server_from("shop.example.test", from));
+    install(&world, "a/console", &company.server_from("console.example.test", from));
+    let said = alarms_are(&world, &["files of a", "files of gateway gateway-1"]);
+    assert!(said.contains("is not valid before"), "{said}");
+    std::thread::sleep(from.duration_since(SystemTime::now()).unwrap_or_default());
     alarms_are(&world, &[]);
 }
