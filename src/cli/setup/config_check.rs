@@ -29,8 +29,9 @@ struct FileReport {
     file: String,
     ok: bool,
     faults: Vec<FaultReport>,
+    /// Includes the notes on a cluster file, because scripts for earlier releases look for them here.
     warnings: Vec<String>,
-    /// What could not be checked here. Notes do not fail `--strict`.
+    /// Descriptions of the settings, and what could not be checked here. They do not fail `--strict`.
     notes: Vec<String>,
 }
 
@@ -66,8 +67,7 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
             say(&format!("note: {}: {NO_CREDENTIALS}", printable(&report.file)));
         }
     }
-    let passes = |report: &FileReport| report.ok && (!strict || report.warnings.is_empty());
-    Ok(if reports.iter().all(passes) { Exit::Done } else { Exit::Failed })
+    Ok(if reports.iter().all(|report| report.ok) { Exit::Done } else { Exit::Failed })
 }
 
 /// Judges a file as its process would. Returns warnings about keys without effect, which the
@@ -109,21 +109,24 @@ fn check(file: &Path, strict: bool) -> (FileReport, String) {
     let name = file.display().to_string();
     let told = printable(&name);
     match reach::read_or(file).map(|read| read.and_then(|text| findings_of(file, &name, &text))) {
-        Ok(Ok(Findings { mut warnings, mut hints, lacks_credentials, idle: None })) => {
+        Ok(Ok(Findings { mut warnings, mut notes, lacks_credentials, idle: None })) => {
             if lacks_credentials && strict {
                 warnings.push(NO_CREDENTIALS.to_owned());
             }
-            let mut words = format!("{told}: ok\n");
-            for warning in &warnings {
+            let to_correct: Vec<_> = warnings.iter().filter(|it| !notes.contains(it)).collect();
+            let ok = !strict || to_correct.is_empty();
+            let verdict = if ok { "ok" } else { "failed, because --strict allows no warnings" };
+            let mut words = format!("{told}: {verdict}\n");
+            for warning in to_correct {
                 words.push_str(&format!("  warning: {}\n", printable(warning)));
             }
-            for hint in &hints {
-                words.push_str(&format!("  note: {}\n", printable(hint)));
+            for note in &notes {
+                words.push_str(&format!("  note: {}\n", printable(note)));
             }
             if lacks_credentials && !strict {
-                hints.push(NO_CREDENTIALS.to_owned());
+                notes.push(NO_CREDENTIALS.to_owned());
             }
-            (FileReport { file: name, ok: true, faults: Vec::new(), warnings, notes: hints }, words)
+            (FileReport { file: name, ok, faults: Vec::new(), warnings, notes }, words)
         }
         Ok(Err(faults) | Ok(Findings { idle: Some(faults), .. })) => {
             let list = faults.list().iter().map(|fault| of_fault(&faults, fault)).collect();
@@ -190,9 +193,10 @@ fn findings_of(file: &Path, name: &str, text: &str) -> Result<Findings, Faults> 
             let checked = parse_cluster(name, text)?;
             let cluster = &checked.cluster;
             let hints = [programs::of_members(cluster), check_files::of_nodes(cluster)];
+            let hints = || hints.iter().flatten().cloned();
             Ok(Findings {
-                warnings: checked.warnings,
-                hints: hints.into_iter().flatten().collect(),
+                warnings: checked.warnings.into_iter().chain(hints()).collect(),
+                notes: checked.notes.into_iter().chain(hints()).collect(),
                 lacks_credentials: false,
                 idle: checked.idle,
             })
@@ -237,14 +241,15 @@ mod tests {
     }
 
     #[test]
-    fn programs_and_files_of_other_hosts_are_notes_not_warnings() {
+    fn programs_and_files_of_other_hosts_are_notes_and_stay_in_json_warnings() {
         let dir = tempfile::tempdir().unwrap();
         for more in [
             "kind = \"exec\"\nprogram = \"/opt/check\"",
             "kind = \"http\"\ntls = true\nca = \"/opt/ca.crt\"",
         ] {
             let (report, words) = check(&cluster_with(dir.path(), more), true);
-            assert_eq!((report.ok, report.warnings.len()), (true, 0), "{words}");
+            assert!(report.ok && !words.contains("warning:"), "{words}");
+            assert_eq!((report.warnings.len(), &report.warnings), (1, &report.notes));
             assert!(words.contains("  note: `services.web.checks.more"), "{words}");
         }
     }
@@ -256,6 +261,7 @@ mod tests {
         let text = "controllers = [\"127.0.0.1:7400\"]\nca = \"ca.crt\"\ntoken = \"token\"\n";
         std::fs::write(&file, text).unwrap();
         let (lenient, strict) = (check(&file, false).0, check(&file, true).0);
+        assert!(lenient.ok && !strict.ok && !check(&file, true).1.contains(": ok"));
         assert_eq!((lenient.warnings.len(), strict.notes.len()), (0, 0));
         assert_eq!([lenient.notes, strict.warnings], [[NO_CREDENTIALS]; 2]);
     }

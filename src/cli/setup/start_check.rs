@@ -12,11 +12,13 @@ use biplane_config::{
     NodeSettings, ObserverSettings,
 };
 use biplane_edge::identity::{
-    CompanyTls, OwnCertificate, TlsFiles, Tokens, certified_client_tls, watch_bundle, webhook_tls,
+    CompanyTls, OwnCertificate, TlsFiles, Tokens, certified_client_tls, check_ssl_cert_file,
+    watch_bundle,
 };
-use biplane_edge::storage::{BIRTH_TOKEN_FILE, STORE_FILE, StoreError};
+use biplane_edge::storage::{Identity, check_dir};
 use biplane_gateway::{GatewayError, Listen, Tls};
 use biplane_kernel::controller::Expiry;
+use biplane_kernel::ledger::Cluster;
 use biplane_runtime::clock::Clock;
 use biplane_runtime::gateway::watched_certificates;
 use biplane_runtime::node::dns::transfers;
@@ -33,8 +35,9 @@ type Named<'a> = (&'a str, &'a Path);
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     pub(crate) warnings: Vec<String>,
-    /// Advice on what only the check of another file can verify.
-    pub(crate) hints: Vec<String>,
+    /// Those of `warnings` that leave nothing to correct: descriptions of the settings, and advice
+    /// on what only the check of another file can verify.
+    pub(crate) notes: Vec<String>,
     /// Whether none of the process's credentials exists on this machine.
     pub(crate) lacks_credentials: bool,
     /// The keys without effect in a cluster file.
@@ -109,11 +112,18 @@ pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Findings 
         let mut found = Vec::new();
         let list = if fault.is_some() { &mut found } else { &mut endings };
         list.extend(own_certificate(source, &files, fault));
-        if !is_witness && let Err(error) = Tokens::load(tokens) {
-            found.push(source.warning_at(&["tokens"], &error.without_advice()));
+        match (!is_witness).then(|| Tokens::load(tokens)) {
+            Some(Err(error)) => found.push(source.warning_at(&["tokens"], &error.without_advice())),
+            Some(Ok(read)) if read.are_all_expired(Clock.wall()) => {
+                let why = format!("all tokens in {} have expired: add a new one", tokens.display());
+                endings.push(source.warning_at(&["tokens"], &why));
+            }
+            _ => {}
         }
-        found
-            .extend(no_store(&settings.data_dir).map(|why| source.warning_at(&["data_dir"], &why)));
+        let identity = cluster.as_deref().and_then(|cluster| identity_of(settings, cluster));
+        if let Err(error) = check_dir(&settings.data_dir, identity.as_ref()) {
+            found.push(source.warning_at(&["data_dir"], &error.to_string()));
+        }
         found
     })
     .and(optional);
@@ -125,15 +135,28 @@ pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Findings 
     {
         faults.warnings.push(format!("{}: {error}", source.file.display()));
     }
-    faults.and(endings).and(ignored::of_node(source, settings, &files, cluster.as_deref()))
+    let backups = settings.backup.as_ref().and_then(|it| not_a_directory(&it.directory));
+    let backups = backups.map(|why| source.warning_at(&["backup"], &why));
+    faults.and(endings).and(backups).and(ignored::of_node(
+        source,
+        settings,
+        &files,
+        cluster.as_deref(),
+    ))
 }
 
-/// Returns why a controller would not start with this data directory, if it holds neither a store
-/// nor the birth token that permits creating one.
-fn no_store(dir: &Path) -> Option<String> {
-    let is_missing = |name: &&str| dir.join(name).try_exists().is_ok_and(|exists| !exists);
-    let is_empty = [STORE_FILE, BIRTH_TOKEN_FILE].iter().all(is_missing);
-    is_empty.then(|| StoreError::NoBirth(dir.to_owned()).to_string())
+/// Returns the identity that the controller's store must have, if the cluster file lists it.
+fn identity_of(settings: &NodeSettings, cluster: &Cluster) -> Option<Identity> {
+    let member = cluster.members.values().find(|it| it.name == settings.member)?.id;
+    let members = cluster.members.keys().copied().collect();
+    Some(Identity { cluster: cluster.name.to_string(), member, members })
+}
+
+/// Returns a warning if a file is in the way of the backup directory. A missing directory is no
+/// fault, because the controller creates it.
+fn not_a_directory(backups: &Path) -> Option<String> {
+    let file = backups.ancestors().find(|it| it.exists()).filter(|it| !it.is_dir())?.display();
+    Some(format!("{file} is not a directory, so every backup would fail: correct `directory`"))
 }
 
 /// Checks the files for a controller's console, its receivers of alarms and its secondary DNS
@@ -162,7 +185,7 @@ fn optional_files(source: &Source<'_>, settings: &NodeSettings) -> (Vec<String>,
         let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
         expiring.extend(endings.map(|why| source.warning_at(&["notify"], &why)));
     }
-    warnings.extend(webhook_tls(None).err().map(|error| error.to_string()));
+    warnings.extend(check_ssl_cert_file().err().map(|error| error.to_string()));
     (warnings, expiring)
 }
 

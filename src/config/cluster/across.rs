@@ -72,7 +72,9 @@ fn probes_a_second(cluster: &Cluster) -> u64 {
     probe_rate(&planes, &cluster.services, &references, cluster.timing.reference_interval)
 }
 
-pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
+/// Returns all warnings, and those of them that are only notes.
+pub(super) fn warnings(cluster: &Cluster) -> (Vec<String>, Vec<String>) {
+    let mut notes = Vec::new();
     let mut warnings = cluster.sites_that_take_the_quorum();
     let sites = cluster.sites().len();
     let automatic = cluster.groups.values().any(|group| group.policy.mode == Mode::Auto);
@@ -110,15 +112,19 @@ pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
     let exclusive =
         cluster.groups.iter().filter_map(|(name, group)| Some((name, group.exclusive?)));
     for (name, exclusive) in exclusive {
-        warnings.extend(lease_warnings(name, &exclusive));
+        let (wait, devices) =
+            (wait_words(name, &exclusive), device_words(cluster, name, &exclusive));
+        notes.extend([wait.clone(), devices.clone()]);
+        warnings.extend(enforcement_warning(name, &exclusive));
+        warnings.push(wait);
         if cluster.groups.get(name).is_some_and(|group| group.hooks.replication.is_none()) {
             warnings.push(format!(
                 "groups.{name} has no [groups.{name}.replication]: a switchover does not check whether the other plane has all the data; add the table if the group replicates data"
             ));
         }
-        warnings.push(device_words(cluster, name, &exclusive));
+        warnings.push(devices);
     }
-    warnings
+    (warnings, notes)
 }
 
 /// Warns about services that both planes use but that run on a host of one plane. They fail with
@@ -206,9 +212,8 @@ fn device_words(cluster: &Cluster, group: &GroupName, exclusive: &Exclusive) -> 
     }
 }
 
-/// Warns about the guarantees that an exclusive group's settings do not give, and about their cost.
-fn lease_warnings(name: &GroupName, exclusive: &Exclusive) -> Vec<String> {
-    let mut warnings = Vec::new();
+/// Warns about the guarantees that an exclusive group's settings do not give.
+fn enforcement_warning(name: &GroupName, exclusive: &Exclusive) -> Option<String> {
     let weak = match exclusive.enforcement {
         Enforcement::Cooperative => Some(
             "cooperative: if an agent hangs, its service keeps running after the lease has ended",
@@ -218,24 +223,27 @@ fn lease_warnings(name: &GroupName, exclusive: &Exclusive) -> Vec<String> {
         ),
         Enforcement::Strong => None,
     };
-    if let Some(weak) = weak {
-        warnings.push(format!(
+    weak.map(|weak| {
+        format!(
             "groups.{name} is {weak}; to rule out that both planes write, let the data store refuse older epochs \
              (BIPLANE_EPOCH), give each host a packet-filter fence (kernel_gate), or let fencing devices cut the hosts off"
-        ));
-    }
+        )
+    })
+}
+
+/// Describes what an exclusive group waits for if a host does not respond.
+fn wait_words(name: &GroupName, exclusive: &Exclusive) -> String {
     if exclusive.terms.keep {
-        warnings.push(format!(
+        format!(
             "groups.{name}.lease.on_loss is \"keep\": while a host of the old plane does not respond, the service starts on the \
              other plane only after a fencing device has cut that host off, or two people have confirmed that it is off"
-        ));
+        )
     } else {
-        warnings.push(format!(
+        format!(
             "groups.{name}: when a host of the old plane does not respond, Biplane waits {} before it starts the service on the other plane",
             limits::words(exclusive.terms.wait())
-        ));
+        )
     }
-    warnings
 }
 
 #[cfg(test)]

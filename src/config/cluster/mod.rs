@@ -50,6 +50,8 @@ pub struct Checked {
     pub cluster: Cluster,
     /// Warnings for operators, for example about a site whose loss ends the quorum.
     pub warnings: Vec<String>,
+    /// Those of `warnings` that only describe the settings, and leave nothing to correct.
+    pub notes: Vec<String>,
     /// Keys that have no effect. A controller accepts such a file, but `config check` does not.
     pub idle: Option<Faults>,
 }
@@ -60,8 +62,9 @@ pub fn parse_cluster(file: &str, text: &str) -> Result<Checked, Faults> {
         across::check_text(top, text);
         read_cluster(top)
     })?;
-    let warnings = [across::warnings(&cluster), uncovered].concat();
-    Ok(Checked { cluster, warnings, idle })
+    let (mut warnings, notes) = across::warnings(&cluster);
+    warnings.extend(uncovered);
+    Ok(Checked { cluster, warnings, notes, idle })
 }
 
 /// The named tables of one kind, such as all services. Invalid ones are remembered, so that a

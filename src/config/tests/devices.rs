@@ -92,6 +92,14 @@ fn warnings_describe_how_each_host_is_fenced() {
 }
 
 #[test]
+fn descriptions_of_lease_and_fencing_are_notes() {
+    let checked = with(LEASE, "").unwrap();
+    let [wait, devices] = &checked.notes[..] else { panic!("{:?}", checked.notes) };
+    assert!(wait.contains("Biplane waits") && devices.contains("has no fencing device"));
+    assert!(checked.warnings.contains(wait) && checked.warnings.contains(devices));
+}
+
+#[test]
 fn device_program_needs_an_absolute_path() {
     let read = |lines: &str| {
         let text =

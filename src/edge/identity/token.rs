@@ -107,6 +107,11 @@ impl Tokens {
         named.map(|entry| entry.expires).collect::<Option<Vec<_>>>()?.into_iter().max()
     }
 
+    /// Returns whether no token is valid at `now`.
+    pub fn are_all_expired(&self, now: WallTime) -> bool {
+        self.entries.iter().all(|entry| entry.expires.is_some_and(|until| until <= now))
+    }
+
     /// Returns the owner of a token at `now`, or the reason for rejection. The comparison takes
     /// constant time.
     pub fn check(&self, presented: &str, now: WallTime) -> Result<Principal, TokenError> {

@@ -99,6 +99,39 @@ pub fn open_dir(dir: &Path, identity: &Identity) -> Result<RedbStore, StoreError
     Ok(store)
 }
 
+/// Predicts whether [`open_dir`] would refuse a directory as empty or as another member's. It
+/// neither locks nor writes, so the controller may run or start meanwhile. Without `identity`, it
+/// checks only that there is a store or a birth token.
+///
+/// # Errors
+/// Returns the refusal. Files that cannot be read or seem damaged are not reported, because a
+/// running controller may be writing them.
+pub fn check_dir(dir: &Path, identity: Option<&Identity>) -> Result<(), StoreError> {
+    let path = dir.join(STORE_FILE);
+    let (Ok(has_store), Ok(token)) = (path.try_exists(), read_token(&dir.join(BIRTH_TOKEN_FILE)))
+    else {
+        let wrong = || StoreError::WrongPath(format!("{} is a file", dir.display()));
+        return if dir.is_file() { Err(wrong()) } else { Ok(()) };
+    };
+    if !has_store {
+        let token = token.ok_or_else(|| StoreError::NoBirth(dir.to_owned()))?;
+        return identity.map_or(Ok(()), |it| identity_from_token(dir, it, &token).map(drop));
+    }
+    let Some(identity) = identity else { return Ok(()) };
+    match RedbStore::open_copy(&path, identity).and_then(|store| store.birth()) {
+        Ok(birth) if token.is_some_and(|token| token != birth) => {
+            Err(StoreError::OtherBirth(dir.to_owned()))
+        }
+        Err(
+            refusal @ (StoreError::Foreign { .. }
+            | StoreError::OtherMembers { .. }
+            | StoreError::Sealed(_)
+            | StoreError::Newer(_)),
+        ) => Err(refusal),
+        _ => Ok(()),
+    }
+}
+
 /// Checks the token against this node's identity, and returns the identity to record in the new
 /// store.
 fn identity_from_token(

@@ -19,7 +19,7 @@ mod watched;
 mod tests;
 
 pub use backup_file::{read_backup, read_backup_from, write_whole};
-pub use birth::{BIRTH_TOKEN_FILE, STORE_FILE, birth_token, join_token, open_dir};
+pub use birth::{BIRTH_TOKEN_FILE, STORE_FILE, birth_token, check_dir, join_token, open_dir};
 pub use error::StoreError;
 pub use incarnation::{Incarnations, raise_incarnation};
 pub use model::ModelStore;
@@ -35,6 +35,9 @@ use biplane_kernel::consensus::{PersistBatch, Recovered};
 pub mod limits {
     /// Maximum memory for the store's page cache, in bytes. The redb library enforces it.
     pub const CACHE_BYTES: usize = 16 << 20;
+    /// Maximum size of a store whose owner `config check` verifies, in bytes. It reads the store
+    /// into memory.
+    pub const CHECKED_STORE_BYTES: u64 = 256 << 20;
     /// The store format that this version writes, and the newest that it reads.
     pub const FORMAT: u64 = 1;
 }

@@ -2,12 +2,14 @@
 
 pub(super) mod survivor;
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use biplane_kernel::consensus::{HardState, LogEntry, PersistBatch, Recovered};
 use biplane_kernel::domain::{Incarnation, Lineage, MemberId};
+use redb::backends::InMemoryBackend;
 use redb::{
     Database, DatabaseError, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
     WriteTransaction,
@@ -142,6 +144,26 @@ impl RedbStore {
     pub fn open_file(path: &Path, identity: &Identity) -> Result<Self, StoreError> {
         guarded(|| {
             let database = opened(builder(limits::CACHE_BYTES).open(path))?;
+            Self::claim(database, identity, IfEmpty::Refuse)
+        })
+    }
+
+    /// Like `open_file`, on a copy in memory. redb's read-only mode would lock the file, and
+    /// refuses the store of a process that was killed.
+    pub(super) fn open_copy(path: &Path, identity: &Identity) -> Result<Self, StoreError> {
+        let file = File::open(path).map_err(|error| StoreError::of_io(&error))?;
+        let size = file.metadata().map_err(|error| StoreError::of_io(&error))?.len();
+        if size > limits::CHECKED_STORE_BYTES {
+            return Err(StoreError::Exhausted("the store is too large to copy".to_owned()));
+        }
+        let mut bytes = Vec::new();
+        file.take(size).read_to_end(&mut bytes).map_err(|error| StoreError::of_io(&error))?;
+        let copy = InMemoryBackend::new();
+        let copied = copy.set_len(size).and_then(|()| copy.write(0, &bytes));
+        copied.map_err(|error| StoreError::Failed(error.to_string()))?;
+        drop(bytes);
+        guarded(|| {
+            let database = opened(builder(limits::CACHE_BYTES).create_with_backend(copy))?;
             Self::claim(database, identity, IfEmpty::Refuse)
         })
     }

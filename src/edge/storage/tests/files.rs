@@ -231,3 +231,20 @@ fn log_with_gap_is_refused() {
     let refused = refusal(dir.path());
     assert!(matches!(&refused, StoreError::Corrupt(why) if why.contains("gap")), "{refused}");
 }
+
+#[test]
+fn check_finds_store_of_another_member_or_cluster_even_while_it_is_open() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut store = born(dir.path());
+    store.recover().unwrap();
+    let before = fs::read(dir.path().join(STORE_FILE)).unwrap();
+    check_dir(dir.path(), Some(&identity())).unwrap();
+    for other in [
+        Identity { member: MemberId(9), ..identity() },
+        Identity { cluster: "other".to_owned(), ..identity() },
+    ] {
+        let checked = check_dir(dir.path(), Some(&other));
+        assert!(matches!(checked, Err(StoreError::Foreign { .. })), "{checked:?}");
+    }
+    assert_eq!(fs::read(dir.path().join(STORE_FILE)).unwrap(), before);
+}

@@ -35,13 +35,17 @@ fn config_check_warns_of_unusable_files_and_ignored_settings() {
     let with = |file: &str, more: &str| Some(read(file) + more);
     let console = "[console]\ncertificate = \"member.crt\"\nkey = \"member.key\"\n";
     let pager = "[notify.pager]\nwebhook = \"https://pager.example/\"\n";
+    let expired = format!("ann admin {} until=2020-01-01\n", "0".repeat(64));
     for (checked, file, text, warning) in [
         (node, "a/member.crt", Some(read("a/member.crt")[..300].to_owned()), "ends in the middle"),
         (node, "a/member.key", Some(read("b/member.key")), "must belong together"),
         (node, "a/ca.crt", Some(String::new()), "holds no certificate"),
         (node, "a/tokens", with("a/tokens", "ann admin\n"), "write NAME ROLE SHA256"),
         (node, "a/tokens", with("a/tokens", &read("a/tokens")), "a later one has the same hash"),
+        (node, "a/tokens", Some(expired), "all tokens in"),
         (node, "a/data/birth-token", None, "`data_dir`"),
+        (node, "a/data/birth-token", Some("00 members=7,8,9".to_owned()), "was created with 7"),
+        (node, node, with(node, "[backup]\ndirectory = \"tokens\"\n"), "is not a directory"),
         (node, node, with(node, "[notify.caht]\n"), "has no such receiver"),
         (node, node, with(node, "[notify.chat]\nca = \"ca.crt\"\n"), "the URL is not https"),
         (node, node, with(node, "[notify.chat]\ntoken = \"../token\"\n"), "is not sent"),
