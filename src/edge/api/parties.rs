@@ -90,7 +90,8 @@ pub struct Visit {
     /// The name of the sender's token or certificate.
     pub login: PrincipalName,
     /// Whether the sender is a gateway or an agent whose file has old addresses of controllers.
-    pub outdated: bool,
+    /// `None` for the keep-alive of a watch, which knows only what held when the watch began.
+    pub outdated: Option<bool>,
     /// When the expiry of the sender's certificate raises an alarm. `None` for a token.
     pub alarm_from: Option<WallTime>,
 }
@@ -114,7 +115,7 @@ impl Visit {
             ..Party::unheard(kind, name)
         };
         let alarm_from = certified.and_then(|peer| peer.alarm_from);
-        let outdated = named.is_some() && headers.contains_key(OUTDATED);
+        let outdated = Some(named.is_some() && headers.contains_key(OUTDATED));
         Self { party, login: principal.name.clone(), outdated, alarm_from }
     }
 }

@@ -40,8 +40,9 @@ impl StreamCredentials {
                 headers.append(&name, value.clone());
             }
         }
-        let visit = Some(Visit::of(&principal, request.headers(), peer.as_ref()));
-        let visit = visit.filter(|visit| visit.party.kind != PartyKind::Client);
+        let visit = Visit::of(&principal, request.headers(), peer.as_ref());
+        let visit = Some(Visit { outdated: None, ..visit })
+            .filter(|visit| visit.party.kind != PartyKind::Client);
         Some(Self { state: Arc::clone(state), principal, headers, peer, visit })
     }
 

@@ -118,7 +118,8 @@ impl Parties {
     /// their configuration files.
     pub(crate) fn with_outdated_files(&self) -> BTreeSet<String> {
         let visits = self.visitors.recent(Clock.now()).into_iter();
-        let outdated = visits.filter(|(age, visit)| visit.outdated && *age <= PROCESS_SILENCE);
+        let outdated =
+            visits.filter(|(age, visit)| visit.outdated == Some(true) && *age <= PROCESS_SILENCE);
         outdated.map(|(_, Visit { party, .. })| format!("{} {}", party.kind, party.name)).collect()
     }
 

@@ -18,9 +18,11 @@ pub(crate) struct Visitors(Mutex<Last>);
 
 impl Visitors {
     /// Records a visit. If the table is full, the party with the oldest visit is evicted.
-    pub(crate) fn note(&self, now: Moment, visit: Visit) {
+    pub(crate) fn note(&self, now: Moment, mut visit: Visit) {
         let mut last = self.lock();
-        last.insert((visit.party.kind, visit.party.name.clone()), (now, visit));
+        let key = (visit.party.kind, visit.party.name.clone());
+        visit.outdated = visit.outdated.or_else(|| last.get(&key)?.1.outdated);
+        last.insert(key, (now, visit));
         if last.len() > LOGINS_REPORTED
             && let Some(oldest) = last.iter().min_by_key(|(_, (at, _))| *at).map(|it| it.0.clone())
         {
@@ -59,7 +61,7 @@ mod tests {
                 Visit {
                     party,
                     login: PrincipalName::new("ann").unwrap(),
-                    outdated: false,
+                    outdated: None,
                     alarm_from: None,
                 },
             );
@@ -68,5 +70,18 @@ mod tests {
         assert_eq!(recent.len(), LOGINS_REPORTED);
         assert!(recent.iter().all(|(_, visit)| visit.party.name != "c0"));
         assert_eq!(visitors.recent(now + VISITOR_LIFE).len(), 1);
+    }
+
+    #[test]
+    fn keep_alive_of_a_watch_does_not_change_whether_a_file_is_outdated() {
+        let (visitors, now) = (Visitors::default(), Moment::default());
+        let after = |outdated| {
+            let party = Party::unheard(PartyKind::Gateway, "edge");
+            let login = PrincipalName::new("edge").unwrap();
+            visitors.note(now, Visit { party, login, outdated, alarm_from: None });
+            visitors.recent(now)[0].1.outdated
+        };
+        let seen = [Some(true), None, Some(false), None].map(after);
+        assert_eq!(seen, [true, true, false, false].map(Some));
     }
 }
