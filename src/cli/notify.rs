@@ -24,8 +24,6 @@ use crate::{Context, block_on, print, print_json, say};
 
 /// The configuration file of a controller that runs from the systemd unit.
 const INSTALLED: &str = "/etc/biplane/node.toml";
-/// The advice after a receiver did not accept a message.
-const GUIDE: &str = "docs/guides/alerting.md describes the formats, and what each receiver needs";
 /// Longest wait of `config apply` for the controllers' checks of the receivers.
 const LONGEST_CHECK: Duration = Duration::from_secs(3);
 /// Time between two requests for those checks.
@@ -159,7 +157,16 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
     if taken {
         return Ok(Exit::Done);
     }
-    Err(Failure::failed(format!("the test of `{name}` failed at {}", failed.join(", ")), GUIDE))
+    let what = format!("the test of `{name}` failed at {}", failed.join(", "));
+    Err(Failure::failed(what, advice(name)))
+}
+
+/// Returns the advice after a receiver did not accept a message.
+fn advice(name: &NotifyName) -> String {
+    format!(
+        "check that the controller can reach the receiver, and correct [notify.{name}]: the URL and the format are in \
+         the cluster file; the token, secret, `ca` and program are in node.toml. Then test again, without a restart"
+    )
 }
 
 /// Asks every controller of the active configuration. Fails if none of them ran the test.
@@ -215,7 +222,7 @@ fn test_here(name: &NotifyName, node: &Path, context: &Context) -> Result<Exit, 
     let notify = receiver(&cluster, name, &settings.cluster.display().to_string())?;
     let notifier = notifier(&settings).map_err(|error| Failure::failed(error.to_string(), ""))?;
     block_on(test_alarm::send(&notifier, &cluster, &settings.member, name, notify))?
-        .map_err(|error| Failure::failed(error.to_string(), GUIDE))?;
+        .map_err(|error| Failure::failed(error.to_string(), advice(name)))?;
     let format = word(&notify.wording(name).format);
     if context.shared.json {
         let controllers = &[ControllerResult { name: settings.member, tested: true, fault: None }];

@@ -109,6 +109,11 @@ pub enum NodeError {
     /// A password or a header for a receiver of alarms cannot be used.
     #[error("[notify.{name}] in node.toml: {error}")]
     Receiver { name: NotifyName, error: HeaderError },
+    /// The token or the authority of a receiver of alarms cannot be used.
+    #[error(
+        "{why}: put what the receiver has issued into that file, or correct `{key}` in [notify.{name}] of node.toml"
+    )]
+    ReceiverFile { name: NotifyName, key: &'static str, why: String },
     /// The console's certificate cannot be used.
     #[error("{0}")]
     Console(CompanyError),

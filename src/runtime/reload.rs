@@ -63,7 +63,7 @@ impl Reload {
             return;
         };
         if self.by_sighup || (before == self.found && self.fault != self.found) {
-            tracing::error!("the changed files are not used, and the old ones stay in use: {why}");
+            tracing::error!("the changed files are not used: {why}");
             self.set_fault(self.found.clone());
         }
     }

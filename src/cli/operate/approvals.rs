@@ -1,5 +1,6 @@
 //! `biplane pending | approve | deny | alarms | ack`: approval requests and alarms.
 
+use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
 use biplane_kernel::controller::{AlarmStatus, AskStatus};
@@ -10,7 +11,7 @@ use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::operate::follow::{self, WaitOutcome, is_transient};
 use crate::operate::switch;
-use crate::output::render::{Table, millis, printable};
+use crate::output::render::{Table, millis, printable, wrapped};
 use crate::output::show::comparison::advice;
 use crate::{Context, block_on, output, print, print_json};
 
@@ -266,17 +267,33 @@ fn print_decision(context: &Context, ask: &AskStatus, what: &str) -> Result<Exit
 pub(crate) fn alarms(_args: &AlarmsArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     let alarms: Vec<AlarmStatus> = block_on(reach.show("/v1/alarms"))??;
-    output(context.shared.json, &alarms, || alarm_table(&alarms))?;
+    // Scripts rely on one line for each alarm, so wrap only for a person.
+    let format = if std::io::stdout().is_terminal() { wrapped_alarms } else { alarm_table };
+    output(context.shared.json, &alarms, || format(&alarms))?;
     reach.shown()
 }
 
+/// Formats the alarms with each text wrapped below its row.
+fn wrapped_alarms(alarms: &[AlarmStatus]) -> String {
+    let table = alarm_columns(alarms, 4);
+    let texts = alarms.iter().map(|it| wrapped(&printable(&it.text), " "));
+    let below = std::iter::once(String::new()).chain(texts.map(|text| format!(" {text}")));
+    table.lines().zip(below).map(|(row, text)| format!("{row}\n{text}")).collect()
+}
+
 fn alarm_table(alarms: &[AlarmStatus]) -> String {
-    let mut table = Table::new(&["ALARM", "KIND", "SINCE", "ACKNOWLEDGED BY", "WHAT"]);
+    alarm_columns(alarms, 5)
+}
+
+/// Formats the first `columns` columns of the table of alarms.
+fn alarm_columns(alarms: &[AlarmStatus], columns: usize) -> String {
+    let mut table = Table::new(&["ALARM", "KIND", "SINCE", "ACKNOWLEDGED BY", "WHAT"][..columns]);
     for alarm in alarms {
         let by = alarm.acknowledged.as_ref().map(|done| done.by.clone()).unwrap_or_default();
         let id = alarm.id.to_string();
         let at = alarm.at.to_string();
-        table.row([id, alarm.kind.as_str().to_owned(), at, by, alarm.text.clone()]);
+        let cells = [id, alarm.kind.as_str().to_owned(), at, by, alarm.text.clone()];
+        table.row(cells.into_iter().take(columns));
     }
     table.render_or("no open alarms")
 }
@@ -327,5 +344,17 @@ mod tests {
         assert!(ask_table(&[over]).contains("down on east; it has expired"));
         assert_eq!(ask_table(&[]), "no pending approval requests\n");
         assert_eq!(alarm_table(&[]), "no open alarms\n");
+    }
+
+    #[test]
+    fn long_alarm_is_wrapped_for_a_terminal_and_one_line_for_scripts() {
+        let text = ["the store was moved"; 15].join(", ");
+        let alarm = serde_json::json!({ "id": "a9-0", "kind": "storage", "subject": "a", "text": text, "at": 0 });
+        let alarms = [serde_json::from_value(alarm).unwrap()];
+        let shown = wrapped_alarms(&alarms);
+        assert!(shown.lines().all(|line| line.len() <= 80), "{shown}");
+        assert!(shown.replace("\n ", " ").contains(&text), "{shown}");
+        assert_eq!(alarm_table(&alarms).lines().count(), 2);
+        assert_eq!(wrapped_alarms(&[]), "no open alarms\n");
     }
 }

@@ -51,10 +51,27 @@ pub enum CertificateError {
     )]
     UnknownIssuer { certificate: PathBuf, ca: PathBuf },
     #[error(
-        "{} is not valid for this process ({error}): replace it with `biplane certificate renew`",
-        certificate.display()
+        "{} is not valid for this process ({}): replace it with `biplane certificate renew`",
+        certificate.display(), in_words(error)
     )]
     Invalid { certificate: PathBuf, error: Error },
+}
+
+/// Explains the faults that an outside authority's profile commonly causes. webpki displays only the
+/// name of an error.
+fn in_words(error: &Error) -> String {
+    let words = match error {
+        Error::RequiredEkuNotFoundContext(_) => {
+            "the extended key usage of it and its intermediates must include clientAuth, and for a controller also serverAuth"
+        }
+        Error::CaUsedAsEndEntity => "it is the certificate of an authority",
+        Error::EndEntityUsedAsCa => "its issuer is not marked as an authority",
+        Error::NameConstraintViolation => "its authority may not issue certificates for its names",
+        Error::PathLenConstraintViolated => "its chain is longer than an authority allows",
+        Error::UnsupportedCriticalExtension => "it has an unknown critical extension",
+        other => return other.to_string(),
+    };
+    words.to_owned()
 }
 
 impl CertificateError {
@@ -66,7 +83,8 @@ impl CertificateError {
                 format!("no authority in {} signed {}", ca.display(), certificate.display())
             }
             Self::Invalid { certificate, error } => {
-                format!("{} is not valid for this process ({error})", certificate.display())
+                let why = in_words(error);
+                format!("{} is not valid for this process ({why})", certificate.display())
             }
             Self::IssuerExpired { .. } | Self::NotValidYet { .. } => self.to_string(),
         }

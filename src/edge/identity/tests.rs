@@ -280,3 +280,28 @@ fn tokens_file_may_have_bom_and_reports_overridden_lines() {
     assert_eq!(tokens.overridden(), [&PrincipalName::new("ann").unwrap()]);
     assert_eq!(tokens.check("bp_a", WallTime(0)).unwrap().name.as_str(), "bob");
 }
+
+#[test]
+fn certificate_for_servers_only_is_rejected_in_plain_words() {
+    let dir = tempfile::tempdir().unwrap();
+    let ca = Authority::create("shop").unwrap().issued;
+    let ca_key = rcgen::KeyPair::from_pem(&ca.key).unwrap();
+    let issuer = rcgen::Issuer::from_ca_cert_pem(&ca.certificate, ca_key).unwrap();
+    let mut params = rcgen::CertificateParams::new(["a.shop.biplane".to_owned()]).unwrap();
+    params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ServerAuth];
+    let key = rcgen::KeyPair::generate().unwrap();
+    let write = |name: &str, text: String| {
+        fs::write(dir.path().join(name), text).unwrap();
+        dir.path().join(name)
+    };
+    let files = TlsFiles {
+        ca: write("ca.crt", ca.certificate),
+        certificate: write("a.crt", params.signed_by(&key, &issuer).unwrap().pem()),
+        key: write("a.key", key.serialize_pem()),
+    };
+    let own = OwnCertificate::read(&files).unwrap();
+    let error = own.check(&files, true, WallTime(1_800_000_000_000)).unwrap_err();
+    for said in [error.to_string(), error.without_advice()] {
+        assert!(said.contains("must include clientAuth") && !said.contains("Eku"), "{said}");
+    }
+}

@@ -180,9 +180,17 @@ pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
     let mut all = BTreeMap::new();
     for (name, local) in &settings.notify {
         let secret = local.secret.as_deref().map(read_secret).transpose()?;
-        let token = local.token.as_deref().map(read_token).transpose()?;
+        // These files come from the receiver, so the usual advice on creating them is wrong.
+        let unusable = |key, error: IdentityError| NodeError::ReceiverFile {
+            name: name.clone(),
+            key,
+            why: error.without_advice(),
+        };
+        let token = local.token.as_deref().map(read_token).transpose();
+        let token = token.map_err(|error| unusable("token", error))?;
         let tls =
-            local.ca.as_deref().map_or_else(|| Ok(system.clone()), |ca| webhook_tls(Some(ca)))?;
+            local.ca.as_deref().map_or_else(|| Ok(system.clone()), |ca| webhook_tls(Some(ca)));
+        let tls = tls.map_err(|error| unusable("ca", error))?;
         let program = local.program.clone();
         let headers = RequestHeaders::read(&local.fields)
             .map_err(|error| NodeError::Receiver { name: name.clone(), error })?;

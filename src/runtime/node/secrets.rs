@@ -2,16 +2,17 @@
 //! secondary DNS servers, reloaded when their files change. Each of the three is replaced on its
 //! own, so a broken receiver does not keep a removed token valid.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use biplane_config::{NodeSettings, parse_node, text_of};
+use biplane_config::{LocalNotify, NodeSettings, parse_node, text_of};
 use biplane_edge::dns::Transfers;
 use biplane_edge::identity::{Current, TokenFileError, Tokens, watch_bundle};
 use biplane_edge::notify::Notifier;
 use biplane_kernel::controller::WatchedCertificate;
-use biplane_kernel::domain::FieldValue;
+use biplane_kernel::domain::{FieldValue, NotifyName};
 
 use crate::node::NodeError;
 use crate::node::dns::transfers;
@@ -25,6 +26,8 @@ pub struct Secrets {
     started: Arc<NodeSettings>,
     /// The settings that were read last.
     latest: Current<Arc<NodeSettings>>,
+    /// The `[notify]` tables in use.
+    notify: Current<BTreeMap<NotifyName, LocalNotify>>,
     serves_api: bool,
     pub(crate) tokens: Current<Arc<Tokens>>,
     /// Whether the last check found no token in the token file.
@@ -44,6 +47,7 @@ impl Secrets {
         Ok(Self {
             latest: Current::new(Arc::clone(&started)),
             started,
+            notify: Current::new(settings.notify.clone()),
             serves_api,
             tokens: Current::new(Arc::new(tokens)),
             was_empty: Arc::default(),
@@ -109,26 +113,24 @@ impl Secrets {
             Some(file) => Arc::new(read_settings(file)?),
             None => Arc::clone(&self.started),
         };
+        // Report this first, so that a fault in a receiver's files does not hide it.
+        let before = self.latest.get();
+        self.latest.set(Arc::clone(&settings));
+        let later = needs_restart(&self.started, &settings);
+        if !later.is_empty() && !needs_restart(&before, &settings).is_empty() {
+            let keys = later.join(", ");
+            tracing::warn!("node.toml: a change of {keys} needs a restart of this controller");
+        }
         require_receiver_files(&settings)?;
         self.notifier.set(notifier(&settings).map_err(|error| match error {
             NodeError::Identity(error) => error.without_advice(),
             other => other.to_string(),
         })?);
         self.authorities.set(authorities(&settings));
-        let before = self.latest.get();
-        if settings.notify != before.notify {
+        if settings.notify != self.notify.get() {
+            self.notify.set(settings.notify.clone());
             tracing::info!("the [notify] tables of node.toml reloaded");
         }
-        let differs_from = |other: &NodeSettings| {
-            *other
-                != NodeSettings { notify: other.notify.clone(), ..NodeSettings::clone(&settings) }
-        };
-        if differs_from(&before) && differs_from(&self.started) {
-            tracing::warn!(
-                "node.toml has changed outside its [notify] tables: restart this controller to apply that"
-            );
-        }
-        self.latest.set(settings);
         Ok(())
     }
 
@@ -139,6 +141,24 @@ impl Secrets {
         }
         Ok(())
     }
+}
+
+/// Returns the changed keys that take effect only at a restart: all but the `[notify]` tables.
+fn needs_restart(old: &NodeSettings, new: &NodeSettings) -> Vec<&'static str> {
+    // The pattern has no `..`, so that a new setting cannot be forgotten here.
+    macro_rules! changed {
+        ($($key:ident),*; $($field:ident as $name:literal),*) => {{
+            let NodeSettings { notify: _, $($key,)* $($field,)* } = new;
+            [$((stringify!($key), *$key != old.$key),)* $(($name, *$field != old.$field),)*]
+        }};
+    }
+    let differ = changed!(
+        member, cluster, data_dir, ca, certificate, key, tokens, member_listen, api_listen,
+        dns_listen, dns_threads, audit_mib, journal_mib, exec, secrets;
+        devices as "[devices]", backup as "[backup]", console as "[console]", pull as "[pull]",
+        secondaries as "[secondaries]", raise as "[upgrade]", log as "[log]"
+    );
+    differ.into_iter().filter_map(|(key, differs)| differs.then_some(key)).collect()
 }
 
 fn read_settings(file: &Path) -> Result<NodeSettings, String> {
@@ -253,6 +273,18 @@ mod tests {
         write(&dir, "pager.token", "");
         let text = format!("{NODE}[notify.pager]\ntoken = 'pager.token'\n");
         let said = secrets.load_receivers(Some(&write(&dir, "node.toml", &text))).unwrap_err();
-        assert!(said.contains("pager.token") && !said.contains("urandom"), "{said}");
+        let at_start =
+            Secrets::read(&parse_node(&dir.path().join("node.toml"), &text).unwrap(), true);
+        for said in [said, at_start.unwrap_err().to_string()] {
+            assert!(said.contains("pager.token") && !said.contains("urandom"), "{said}");
+        }
+    }
+
+    #[test]
+    fn added_console_needs_a_restart_and_added_receiver_does_not() {
+        let read =
+            |more: &str| parse_node(Path::new("node.toml"), &format!("{NODE}{more}")).unwrap();
+        let more = "[console]\ncertificate = 'c.crt'\nkey = 'c.key'\n[notify.pager]\ntoken = 't'\n";
+        assert_eq!(needs_restart(&read(""), &read(more)), ["[console]"]);
     }
 }

@@ -33,7 +33,10 @@ fn controller_and_observer_reload_only_valid_certificates() {
         write(&world, "a/member.crt", text);
         world.signal_node(0, Signal::HUP);
         let line = world.node_mut(0).wait_for_line(why, LIMIT);
-        assert!(line.contains("the old ones stay in use") && line.contains("member.crt"), "{line}");
+        assert!(
+            line.contains("the changed files are not used") && line.contains("member.crt"),
+            "{line}"
+        );
         presents(&world, 0, &old);
     }
 

@@ -14,7 +14,7 @@ catalogue! {
             `biplane certificate renew {name}`";
     certificate_files_rejected(name, why) =
         "controller {name} does not use its changed certificate files, and keeps the old ones: {why}"
-        => "controller {name} does not use its changed files, and keeps the old ones: {why}";
+        => "controller {name} cannot use its changed files: {why}";
     clock_ahead(name, ms) =
         "the clock of controller {name} differs by {ms} ms: records and expiry times use the leader's clock"
         => "the clock of {name} is {ms:spoken} ahead of the cluster's time: repair the time service of its host";
@@ -49,13 +49,14 @@ catalogue! {
     observer_unreachable(name) = "standalone observer {name} is unreachable; its health reports are ignored";
     store_missing(name) =
         "the store of controller {name} was deleted or moved. The controller still votes, but could not start again: move \
-         its data directory back, or run `biplane member replace {name} --living` before it stops";
+         its data directory back, or run `biplane member replace {name} --living --address HOST --out DIR` before it stops";
     store_overwritten(name) =
         "another program has overwritten the store of controller {name}, which has lost votes: stop the controller, do not \
-         start it again, and run `biplane member replace {name}`";
+         start it again, and run `biplane member replace {name} --out DIR`";
     store_replaced(name) =
         "another file has taken the place of the store of controller {name}. The controller still votes from the original, \
-         and must not start on a copy: move the original back, or run `biplane member replace {name} --living`";
+         and must not start on a copy: move the original back, or run \
+         `biplane member replace {name} --living --address HOST --out DIR`";
     store_unusable(name, why) =
         "controller {name} could not open its store again after a restart: {why}. Check the owner and mode of its data \
          directory and of the files in it, and how it is mounted";
