@@ -213,7 +213,7 @@ impl Controller {
 
     fn adopt_config(&mut self) {
         self.forget_removed_members();
-        self.soft.file.compare(&self.cx, &mut self.out, self.publishing.in_quorum());
+        self.soft.file.on_configured(&self.cx);
         self.soft.local.configure(&self.cx);
         self.soft.comparing.configure(&self.cx);
         self.soft.paths.configure(&self.cx);

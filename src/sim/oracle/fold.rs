@@ -31,7 +31,7 @@ impl Frozen {
     }
 }
 
-/// A rewind that a jump forward can still undo.
+/// A rewind, which sets the cluster time back, and which a jump forward can still undo.
 #[derive(Debug)]
 struct Rewind {
     from: WallTime,

@@ -103,6 +103,10 @@ fn running_cluster_applies_and_rolls_back_configuration() {
     }
     world.wait_for_users_on(EAST);
     assert!(world.switchovers().is_empty(), "no route moved by it");
+    for node in 0..NODES.len() {
+        let log = world.node_mut(node).output_so_far();
+        assert!(!log.iter().any(|line| line.contains("cluster file differs")), "{log:?}");
+    }
     let said = run_ok(&world, &["config", "show", "--list"]);
     assert!(said.contains("a blog"), "{said}");
 

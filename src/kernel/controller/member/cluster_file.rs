@@ -46,17 +46,23 @@ impl ClusterFile {
         out.view_changed();
     }
 
+    /// Compares the file with a new active configuration, without a warning: the runtime is about
+    /// to update the file, and then reports its content.
+    pub(crate) fn on_configured(&mut self, cx: &Context) {
+        self.differs = self.differs_now(cx);
+        self.told &= self.differs;
+    }
+
+    /// Compares the file with the active configuration, and warns once of a difference.
     pub(crate) fn compare(&mut self, cx: &Context, out: &mut Sink, in_quorum: bool) {
-        let differs = self.differs_now(cx);
+        self.on_configured(cx);
         // Warn only when in a quorum, because older configurations are replayed at start-up.
-        let tells = differs && in_quorum;
-        if tells && !self.told {
+        if self.differs && in_quorum && !self.told {
+            self.told = true;
             let text = "this node's cluster file differs from the active configuration, which is in the replicated log: the \
                 file is ignored"
                 .to_owned();
             out.event(Level::Warn, "config", None, text);
         }
-        self.told = tells || (differs && self.told);
-        self.differs = differs;
     }
 }
