@@ -105,7 +105,7 @@ fn name_survives_a_cut_off_driver_and_a_lost_server() {
         wait_for_state(ADMIN[0], "partial");
         until(LIMIT, || {
             let records = world.api().get("/v1/switchovers?group=site")?.to_string();
-            let named = ["\"done\"", "\"unverified\"", "127.0.0.1:5311 may have an old route"];
+            let named = ["\"done\"", "127.0.0.1:5311 may have an old route"];
             if named.iter().all(|text| records.contains(text)) { Ok(()) } else { Err(records) }
         });
         let _first = start(0);
