@@ -20,7 +20,8 @@ use super::traffic::Counter;
 use super::when_woken::WhenWoken;
 use super::{limits, upstream};
 
-/// An open upstream connection, with its lane and route epoch.
+/// An open upstream connection, with the statistics of its route and plane (`lane`) and its route
+/// epoch.
 struct Opened {
     link: Link,
     lane: Arc<Lane>,
@@ -75,8 +76,9 @@ pub(super) async fn carry(
         upstream::abort(stream);
         upstream::abort(client.stream);
     }
-    // Drop the permission only after both connections are closed, because a caller that shuts the
-    // gate waits for this drop and then reports the traffic as stopped.
+    // Drop the permission only after both connections are closed, because `Gateway::shut`, which
+    // fences an exclusive group, waits for this drop. Its caller then reports the traffic as
+    // stopped.
     drop(right);
 }
 

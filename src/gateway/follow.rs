@@ -15,7 +15,7 @@ pub(super) struct Followed {
     /// The routes that this gateway serves.
     mine: BTreeSet<ServiceName>,
     entries: BTreeMap<ServiceName, Arc<RouteEntry>>,
-    /// For each of `entries`, the revision of the last table that confirmed it.
+    /// For each of `entries`, the revision (version number) of the last table that confirmed it.
     revisions: BTreeMap<ServiceName, u64>,
     epochs: BTreeMap<GroupName, Epoch>,
     /// The served routes that were missing from the last table.

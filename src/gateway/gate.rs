@@ -47,7 +47,7 @@ impl Gate {
         self.turn(true);
     }
 
-    /// Shuts the gate and revokes all passes.
+    /// Shuts the gate and revokes the `Pass` of every connection that it has admitted.
     pub(super) fn shut(&self) {
         self.until.store(0, Ordering::SeqCst);
         self.turn(false);

@@ -1,4 +1,5 @@
-//! Sends hints about failing planes to the controllers, rate-limited and without blocking.
+//! Sends hints to the controllers, rate-limited and without blocking. A hint says that this gateway
+//! cannot reach a plane, so that observers check it at once.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

@@ -20,7 +20,8 @@ pub const FIRST_TABLE: Duration = Duration::from_secs(2);
 /// Maximum time for which a connection of an exclusive group waits for a missing lease. The
 /// connection is then refused.
 pub const GATE: Duration = Duration::from_secs(2);
-/// At most one hint per route and plane is sent in this time.
+/// For each route and plane, at most one message that the plane cannot be reached (a hint) is sent
+/// to the controllers in this time.
 pub const HINT_EVERY: Duration = Duration::from_millis(100);
 /// Idle time after which TCP sends a keepalive probe.
 pub const KEEP_ALIVE: Duration = Duration::from_secs(30);

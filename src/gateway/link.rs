@@ -22,8 +22,9 @@ use super::{limits, proxy, traffic, upstream};
 /// A connection to a plane.
 pub(super) struct Link {
     pub(super) stream: TcpStream,
-    /// Must be dropped after `stream`, because a caller that shuts the gate waits for this drop and
-    /// then reports the connection as ended.
+    /// Must be dropped after `stream`, because `Gateway::shut` waits for this drop when it shuts
+    /// the gate that fences an exclusive group's traffic. Its caller then reports the connection as
+    /// ended.
     pub(super) right: Permission,
     /// When connecting began, after any wait for a lease.
     pub(super) began: Instant,

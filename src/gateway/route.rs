@@ -82,7 +82,7 @@ impl CarriedRoute {
         }
     }
 
-    /// Returns the lanes of the planes that this route has tried to reach.
+    /// Returns the traffic statistics (lanes) of the planes that this route has tried to reach.
     pub(super) fn lanes(&self) -> Vec<Arc<Lane>> {
         self.lanes.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }

@@ -109,7 +109,8 @@ fn answers(address: SocketAddr) {
 }
 
 /// Sleeps for `span`, then prints how far `CLOCK_BOOTTIME` (read through libc) advanced, the true
-/// elapsed time, and the wall clock, all in nanoseconds.
+/// elapsed time, and the wall clock, all in nanoseconds. The first two differ if a preloaded
+/// library makes `CLOCK_BOOTTIME` drift; it leaves the clock behind `Instant` alone.
 fn clock(span: Duration) {
     let nanos = |id| {
         let time = clock_gettime(id);

@@ -28,7 +28,8 @@ pub(super) enum Resolution {
     /// The name has no address.
     No {
         why: String,
-        /// As in `ServerReply::No`.
+        /// False if a name server earlier in the list failed to answer, since that one might know
+        /// the name.
         sure: bool,
     },
     /// No name server gave a usable answer.

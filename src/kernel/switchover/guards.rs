@@ -64,7 +64,7 @@ pub struct Guards {
 }
 
 impl Guards {
-    /// Converts all reasons to `form`.
+    /// Converts all reasons to `form`, the way in which a ruleset stores them.
     pub(crate) fn in_form(mut self, form: Form) -> Self {
         let Self { source, target, drained, frozen, forbidden, .. } = &mut self;
         let optional = forbidden.iter_mut().chain(drained).chain(frozen);

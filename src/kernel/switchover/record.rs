@@ -108,7 +108,8 @@ pub struct Switchover {
     pub cause: Reason,
     /// The confirmation round whose votes decided it.
     pub question: Option<QuestionId>,
-    /// The votes of that round on the group's services, by observer. Each has one letter per plane.
+    /// The votes of that round on the group's services, by observer. Each vote is the health of one
+    /// service on both planes.
     pub ballots: BTreeMap<MemberId, BTreeMap<ServiceName, StatePair>>,
     /// The failover conditions at the time of the decision. Absent in records of older rulesets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -206,8 +207,8 @@ const STEPS_MAX: usize = 24;
 const FENCINGS_MAX: usize = 64;
 
 impl Switchover {
-    /// Converts the record's own reasons to `form`. Those of conditions, hooks and fencing are
-    /// converted where they are added.
+    /// Converts the record's own reasons to `form`, the way in which a ruleset stores them. Those
+    /// of conditions, hooks and fencing are converted where they are added.
     pub(crate) fn convert_reasons(&mut self, form: Form) {
         let Self { by, cause, outcome, skipped, passed_over, converging, .. } = self;
         let lists = skipped.iter_mut().chain(passed_over).chain(converging);
@@ -268,8 +269,8 @@ impl Switchover {
         self.fencing.push(fencing);
     }
 
-    /// Returns whether the source is healthy when the group leaves it, in which case it is spared
-    /// avoidable disruption.
+    /// Returns whether the switchover is planned or part of a drill. Such a move is not urgent, so
+    /// it waits or is undone rather than disrupt the service.
     pub const fn graceful(&self) -> bool {
         matches!(self.kind, Kind::Planned) || self.drill.is_some()
     }

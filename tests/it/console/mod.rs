@@ -49,7 +49,8 @@ fn run(world: &World, words: &[&str]) -> String {
     said
 }
 
-/// Creates a token, and waits until every controller knows it.
+/// Creates a token, and waits until every running controller knows it. Any successful read shows
+/// that, because a read includes all changes that were acknowledged before it.
 fn token(world: &World, name: &str, more: &[&str]) -> String {
     let said = run(world, &[&["token", "create", name, "--role"], more].concat());
     for node in world.running_nodes() {

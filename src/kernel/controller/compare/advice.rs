@@ -1,5 +1,6 @@
-//! Describes findings and advises whether a switchover would help, for `status`, approval requests,
-//! dry runs, reports and the alarm.
+//! Describes the findings of the plane comparison (evidence that a plane is worse than usual) and
+//! advises whether a switchover would help, for `status`, approval requests, dry runs, reports and
+//! the alarm.
 
 use super::group::{Gap, GapKind, GroupComparisonState, SourcedFinding, compared_services};
 use super::learned::Learned;
@@ -129,8 +130,8 @@ pub(crate) fn for_request(
     advice.into_iter().chain(learned.capacity_warning(ledger, &ask.group, &ask.to)).collect()
 }
 
-/// Adds a condition for each plane of a group that has a problem of its own. A problem on both
-/// planes raises no alarm, since a failover cannot fix it.
+/// Adds an alarm condition for each plane of a group that has a problem of its own. A problem on
+/// both planes raises no alarm, since a failover cannot fix it.
 pub(crate) fn conditions(ledger: &Ledger, learned: &Learned, all: &mut Conditions) {
     let Some(config) = ledger.config() else { return };
     for (compared, found) in

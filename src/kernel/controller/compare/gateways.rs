@@ -1,4 +1,5 @@
-//! Turns the running counts that gateways report into the traffic of each window.
+//! Turns the running counts that gateways report into the traffic of each window, the period over
+//! which the plane comparison sums up its measurements.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The comparison state of one group, for each source of measurements.
+//! The comparison state of one group, for each source of measurements. They are summed up in
+//! periods (windows). A finding is the evidence that one or both planes are worse than usual.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -24,7 +25,7 @@ pub(super) fn compared_services(group: &Group) -> impl Iterator<Item = &ServiceN
 /// User traffic to both planes in one window.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Traffic {
-    /// Rates by plane, in thousandths per second.
+    /// Rates by plane, in thousandths of a request or connection per second.
     pub(super) rates: [u64; 2],
     pub(super) readings: [Reading; 2],
 }
@@ -98,7 +99,8 @@ impl Source {
     }
 }
 
-/// A large difference between the planes in the last window, although no rule has found it unusual.
+/// A large difference between the planes in the last window, whether or not the comparison finds it
+/// unusual.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Gap {
     /// The index of the worse plane.
@@ -148,7 +150,8 @@ pub(super) struct GroupComparisonState {
     basis: u64,
     /// [`GroupWindow::route`] of the last window, which may predate a restart.
     route: (u8, u8),
-    /// The last known load in whole units per second. Used while no source reports the load.
+    /// The last known load in requests or connections per second. Used while no source reports the
+    /// load.
     rate: Option<u64>,
     /// Whether this process has completed a window. Until then, findings may be stale.
     pub(super) current: bool,

@@ -1,4 +1,6 @@
-//! The comparison state of all groups. Views share it, and the runtime persists it across restarts.
+//! What the plane comparison has learned about all groups, one window (a period of measurement) at
+//! a time. The controller shares it with the snapshots of its state that it publishes (`View`), and
+//! the runtime persists it across restarts.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
@@ -11,16 +13,17 @@ use crate::domain::{GroupName, JsonError, Reason, WallTime, read_json, reasons};
 use crate::insight::Capacity;
 use crate::ledger::{Cluster, Ledger};
 
-/// Minimum load that can cause a capacity warning, in thousandths per second.
+/// Minimum load that can cause a capacity warning, in thousandths of a request or connection per
+/// second.
 const LEAST_LOAD: u64 = 1_000;
 
-/// The learned baselines: the usual differences between the planes, the 28-day ranges, and the
-/// loads that each plane has served.
+/// The learned baselines: the usual differences between the planes, the ranges of latency and load
+/// in the last 28 days, and the loads that each plane has served.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Learned {
     /// The groups, sorted by name.
     pub(super) groups: Vec<Arc<GroupComparisonState>>,
-    /// A hash of the queries.
+    /// A hash of the queries under `[comparison.prometheus]`.
     queries: u64,
     /// Problems with the queries of the last window.
     pub(super) problems: Vec<String>,
@@ -40,8 +43,8 @@ impl Learned {
         serde_json::to_vec(self).expect("names, numbers and lists are all JSON")
     }
 
-    /// Parses the output of [`Self::to_json`]. Stored findings are ignored until the next window
-    /// confirms them.
+    /// Parses the output of [`Self::to_json`]. Stored findings that a plane is worse than usual are
+    /// ignored until the next window confirms them.
     ///
     /// # Errors
     ///

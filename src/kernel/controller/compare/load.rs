@@ -1,4 +1,6 @@
-//! The load of one group, and the highest load that each plane has served well.
+//! The load of one group, and the highest load that each plane has served well: while it was
+//! healthy, no worse than usual, and failed few requests. The load is measured in periods
+//! (windows).
 
 use std::collections::VecDeque;
 
@@ -31,7 +33,7 @@ impl Unit {
 /// The load in one window, by plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct WindowLoad {
-    /// Rates in thousandths per second.
+    /// Rates in thousandths of a request or connection per second.
     pub(super) rates: [u64; 2],
     /// Whether each plane served its load well.
     pub(super) well: [bool; 2],
@@ -43,7 +45,7 @@ impl WindowLoad {
     }
 }
 
-/// The load history of one group. Rates are in thousandths per second.
+/// The load history of one group. Rates are in thousandths of `unit` per second.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Load {
     unit: Unit,

@@ -1,5 +1,6 @@
 //! The plane comparison. Every controller runs it on its own measurements; the leader raises the
-//! alarm.
+//! alarm. Measurements are summed up in periods (windows). A finding is the evidence that one or
+//! both planes are worse than usual.
 //!
 //! It only informs operators. No decision depends on it.
 

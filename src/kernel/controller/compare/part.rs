@@ -1,4 +1,5 @@
-//! Collects the measurements of a window, and hands them to the groups when it ends.
+//! Collects the plane comparison's measurements for one period (a window), and hands them to the
+//! groups when it ends.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use crate::insight::{Calls, Reading, Window};
 use crate::ledger::{Cluster, Group};
 use crate::shift;
 
-/// A finished window, whose groups are evaluated a few per turn.
+/// A finished window, whose groups are evaluated a few in each call of `Comparing::turn`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct ClosedWindow {
     checks: BTreeMap<ServiceName, [Reading; 2]>,

@@ -1,5 +1,5 @@
-//! Runs the queries of `[comparison.prometheus]` once in each window, and sorts their samples by
-//! service and plane.
+//! Runs the queries of `[comparison.prometheus]` once in each period of measurement (window), and
+//! sorts their samples by service and plane.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -44,8 +44,8 @@ impl View {
         })
     }
 
-    /// Returns a warning if `to` may not carry the group's load in the next hour. Returns `None` if
-    /// it has served that load before, or the load is unknown.
+    /// Returns a warning if `to` may not be able to carry the group's load in the next hour.
+    /// Returns `None` if it has served that load before, or the load is unknown.
     pub fn capacity_warning(&self, group: &GroupName, to: &PlaneName) -> Option<String> {
         self.learned.capacity_warning(&self.ledger, group, to).map(|it| it.to_string())
     }

@@ -13,7 +13,7 @@ use crate::ledger::AlarmKind;
 
 const KINDS: [AlarmKind; 2] = [AlarmKind::NotReady, AlarmKind::PathBroken];
 
-/// The leader's findings for these alarms. It inspects a few groups per check, so that ten thousand
+/// The leader's findings for these alarms. It inspects a few groups at a time, so that ten thousand
 /// groups delay no decision.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct PathAlarms {

@@ -1,4 +1,5 @@
-//! The path reports that a controller has received. Views share them.
+//! The reports that a controller has received about the paths from users to the planes. It shares
+//! them with the snapshots of its state that it publishes (`View`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

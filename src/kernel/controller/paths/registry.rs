@@ -105,8 +105,9 @@ impl Paths {
         report: Arc<ControllerReport>,
     ) {
         let known = self.reports.controllers.get(&from);
-        // This controller's own report arrives regularly. Publish a view each time, even if nothing
-        // has changed, so that the reports in the published view do not expire.
+        // This controller's own report arrives regularly. Publish a snapshot of the state (`View`)
+        // each time, even if nothing has changed, so that the reports that the API reads from it do
+        // not expire.
         if from == cx.me || known.is_none_or(|known| known.report != report) {
             out.view_changed();
         }

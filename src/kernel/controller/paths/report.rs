@@ -176,7 +176,7 @@ pub struct CarrierReport {
     /// The certificates of a gateway's listeners and upstreams.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<WatchedCertificate>,
-    /// Why a gateway does not use its changed files.
+    /// Why a gateway rejected the last change of `gateway.toml` or of a file that it names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected_files: Option<String>,
     /// Why a driver cannot write to its target.
@@ -286,9 +286,12 @@ pub struct ControllerReport {
     pub controllers: BTreeMap<MemberId, Option<String>>,
     /// The gateways that have signed off, and whose address accepts connections again.
     pub unreported: BTreeMap<GatewayName, Endpoint>,
-    /// Whether the controller serves pull interfaces, whose clients Biplane does not know.
+    /// Whether the controller serves pull interfaces. Biplane does not know which proxies ask for
+    /// the routes there.
     pub serves_pull: bool,
-    /// The controller's findings about its store, clones and outdated files.
+    /// The problems that the controller has found: its store is missing or damaged, a controller or
+    /// observer runs twice, or the configuration file of a gateway or agent has old addresses of
+    /// controllers.
     #[serde(skip_serializing_if = "IdentityReport::is_empty")]
     pub identity: IdentityReport,
 }

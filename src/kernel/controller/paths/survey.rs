@@ -68,7 +68,7 @@ impl<'a> Survey<'a> {
         Locator { config: self.config, group, resolved: &self.resolved }
     }
 
-    /// Returns the target for a group and plane, or `None` if the group has neither a route nor a
+    /// Returns the `Target` for a group and plane, or `None` if the group has neither a route nor a
     /// DNS name.
     pub(super) fn target<'s>(
         &'s self,
