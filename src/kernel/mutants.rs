@@ -45,7 +45,8 @@ listed! {
         M17SnapshotAtCommit = 17,
         /// Log compaction deletes entries that are committed but not yet applied.
         M18CompactedTooFar = 18,
-        /// The other plane opens at once, without waiting for leases to end.
+        /// The other plane opens (may run the exclusive group) at once, without waiting for leases
+        /// to end.
         M19NobodyWaitedFor = 19,
         /// The wait for leases ignores clock drift.
         M20NoDriftInWait = 20,
@@ -57,7 +58,8 @@ listed! {
         M23AnyGrantTaken = 23,
         /// A group that returns to a plane keeps its epoch.
         M24EpochNotRaised = 24,
-        /// A restarted agent ignores the fences that are recorded on its disk.
+        /// A restarted agent ignores the fences that are recorded on its disk. A fence is the log
+        /// entry that revokes a plane's lease.
         M25FencesForgotten = 25,
         /// One health vote is enough for a switchover.
         M26OneBallotSwitches = 26,
@@ -127,7 +129,8 @@ listed! {
         M57DrillStaysAway = 57,
         /// A drill that is aborted leaves its group on the other plane.
         M58AbortStaysAway = 58,
-        /// Safety rules are ignored.
+        /// The safety rules of the cluster file are ignored. They limit how many groups may be on a
+        /// plane, how many must stay there, and in which order they move.
         M59RulesIgnored = 59,
         /// A removed agent's registration expires with its lease, even with `on_loss = "keep"`.
         M60RemovedSeatFreed = 60,

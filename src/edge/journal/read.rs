@@ -1,4 +1,8 @@
-//! Lists and reads the segments of a journal. The node may be writing at the same time.
+//! Lists and reads the segments (files) of a replay journal. The controller may be writing at the
+//! same time.
+//!
+//! A segment holds a header, the kernel's state, and then *turns*. A turn is one input of the
+//! kernel with a fingerprint of its outputs.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader};
@@ -45,7 +49,7 @@ pub enum SegmentError {
     /// The file ends within a block: it is being written, or its writer was killed.
     #[error("the last block is torn: it is being written, or its writer was killed")]
     Torn,
-    /// The segment was deleted by the ring.
+    /// The file is missing. The writer deletes the oldest segments when the journal is full.
     #[error("it was deleted to make room for newer segments")]
     Gone,
     /// A block's length, checksum, kind or compression is wrong.

@@ -152,7 +152,8 @@ pub fn read_kernel(bytes: &[u8]) -> Result<Beginning, BeginningError> {
 pub enum BeginningError {
     #[error(transparent)]
     Damaged(#[from] JsonError),
-    /// The layout of a checkpoint is specific to a build.
+    /// The snapshot of a running kernel (a checkpoint) cannot be parsed. Its layout is specific to
+    /// a build.
     #[error("this build cannot read the checkpoint ({0}): replay it with the build that wrote it")]
     OtherBuild(JsonError),
 }

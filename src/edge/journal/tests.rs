@@ -1,4 +1,5 @@
-//! Tests of the limit on the number of segments, and of unreadable checkpoints.
+//! Tests of the limit on the number of segments, and of unreadable checkpoints (the snapshots of a
+//! running kernel with which segments begin).
 
 use std::fs;
 use std::path::Path;

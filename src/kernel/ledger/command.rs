@@ -46,6 +46,9 @@ pub struct ConfigCommand {
 ///
 /// Several variants share these fields: `request` identifies a client request, so that it is
 /// applied only once. `by` names its author, and `reason` is the author's explanation.
+///
+/// In the commands for exclusive groups, a *holder* is an agent or a gateway that holds a lease,
+/// and a *fence* is the log entry that revokes a plane's lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Command {

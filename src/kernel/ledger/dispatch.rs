@@ -1,4 +1,4 @@
-//! Dispatches each command to the capability that applies it.
+//! Dispatches each command to the capability (a feature such as drills or leases) that applies it.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Collects, from all capabilities, the facts on which the policy decides about a group. This
-//! module only reads the ledger.
+//! Collects, from all parts of the ledger, the facts on which the policy decides about a group.
+//! This module only reads the ledger.
 
 use std::collections::BTreeSet;
 
@@ -21,8 +21,8 @@ impl Ledger {
         let source = config.plane_index(&route.plane)?;
         let target = &config.planes[1 - source];
         let mut active = self.sum(group, source, evidence);
-        // Compute this before the drill is applied: a simulated outage must not exempt the group
-        // from safety rules.
+        // Compute this before a drill makes the plane count as failed. A simulated outage must not
+        // exempt the group from safety rules, such as a limit on the number of groups on a plane.
         let out = active.out(settings.out_when, settings.policy.degraded_is_out);
         if self.rehearsed(group).is_some() {
             active.rehearse();

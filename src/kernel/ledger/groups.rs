@@ -1,5 +1,5 @@
-//! The state of each group. It is stored as one record, but each capability can change only its own
-//! fields.
+//! The state of each group. It is stored as one record, but each capability (a feature such as
+//! drills or freezes) can change only its own fields.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -50,7 +50,8 @@ pub struct GroupState {
     /// The time up to which scheduled drills have been started or skipped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scheduled: Option<WallTime>,
-    /// The result of the last trial shift to the other plane.
+    /// The result of the last trial: a gradual shift to the other plane that then brings all users
+    /// back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tried: Option<Arc<TrialResult>>,
     /// The last reported replication lag of the standby plane.

@@ -113,6 +113,9 @@ pub use switchover::kept::{FAILBACK, GoesHome};
 pub use upgrade::command::UpgradeCommand;
 
 /// Limits of the replicated state. Everything in the state that can grow is bounded by one of them.
+///
+/// A *proposer* is a caller of the API with the role `proposer`, such as an AI assistant. It may
+/// read, and may request approval of a planned switchover.
 pub mod limits {
     use std::time::Duration;
 

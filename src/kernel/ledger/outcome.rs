@@ -29,7 +29,8 @@ pub enum Outcome {
     Configured(u64),
     /// The request was carried out.
     Done {},
-    /// A holder's request was carried out for all of its groups except the refused ones.
+    /// The request of a lease holder (an agent or a gateway) was carried out for all of its groups
+    /// except the refused ones.
     Leases {
         /// The refused groups, each with the reason.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -37,9 +38,9 @@ pub enum Outcome {
     },
     /// This approval request was opened.
     Asked(AskId),
-    /// The drill is recorded. Its verdict may already be `refused`.
+    /// The drill is recorded. Its result may already be `refused`.
     Drill(DrillId),
-    /// The gradual shift is recorded. Its verdict may already be `refused`.
+    /// The gradual shift is recorded. Its result may already be `refused`.
     Shift(ShiftId),
     /// The evacuation has started.
     Evacuation(EvacuationId),
@@ -215,7 +216,8 @@ pub enum RefusalReason {
     NoSuchRule(RuleName),
     /// This change of controllers is not allowed, at least not at present.
     Members(Reason),
-    /// A proposer may not do this, at least not at present. Since ruleset 11.
+    /// A principal with the role `proposer` may not do this, at least not at present. Since
+    /// ruleset 11.
     Proposer(Reason),
 }
 

@@ -2,8 +2,9 @@
 //! everything that later decisions read. Since ruleset 12.
 //!
 //! Events and the records of past operations keep their times. The majority may be the one that is
-//! wrong, so a record keeps the values that a rewind replaced. The record ends when the wall time
-//! is back where it was: a jump puts the values back, and the passing of time drops them.
+//! wrong, so a `Rewind` keeps the values that the correction replaced, until the wall time is back
+//! where it was. If the time jumps there, the correction was wrong and the values are put back. If
+//! it gets there at its normal pace, they are dropped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The replicated state, with one store for each capability. It is cheap to clone, because the
-//! large parts are shared until they change.
+//! The replicated state, with one store for each capability (a feature such as drills or leases).
+//! It is cheap to clone, because the large parts are shared until they change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

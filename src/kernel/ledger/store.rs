@@ -1,4 +1,5 @@
-//! The macro that declares a capability's store, which is its part of the replicated state.
+//! The macro that declares a store: the part of the replicated state that belongs to one capability
+//! (a feature such as drills or leases).
 
 /// Declares a struct with a getter for each field. The whole ledger can read a field, and its
 /// visibility determines which modules can change it.

@@ -3,7 +3,7 @@
 use super::ONE;
 use crate::rng::Rng;
 
-/// Number of windows in a day.
+/// Number of windows in a day. A window is the ten seconds that the comparison assesses at once.
 pub(super) const DAY: u32 = 8_640;
 
 /// The load in one window.

@@ -1,4 +1,5 @@
-//! The faults of one seed, as a sequence of a few episodes.
+//! The faults of one seed, as a sequence of a few episodes. An *episode* is a range of ten-second
+//! windows in which one kind of fault is injected.
 
 use std::ops::Range;
 
@@ -7,7 +8,7 @@ use serde::Serialize;
 use super::ONE;
 use crate::rng::Rng;
 
-/// Number of episodes in one seed.
+/// Number of episodes in one seed, not counting one of the kind `BadWhileLearning`.
 const EPISODES: usize = 4;
 
 /// The kind of fault in an episode.
@@ -134,8 +135,9 @@ impl Episode {
     }
 }
 
-/// Returns the episodes of a seed, in order. The first begins 10 to 60 minutes after the start, and
-/// a fifth of them follow the previous one without a pause.
+/// Returns the episodes of a seed, in order. Some seeds start with an episode of the kind
+/// `BadWhileLearning`. The other episodes begin after at least 10 minutes, and a fifth of them
+/// follow the previous one without a pause.
 pub(super) fn draw(rng: &mut Rng, services: usize) -> Vec<Episode> {
     const KINDS: [Kind; 10] = [
         Kind::SlowService,

@@ -4,7 +4,8 @@
 //! As a controller does, the model adds each check's result to the kernel's
 //! [`Window`](biplane_kernel::insight::Window), and each finished window to its
 //! [`Comparison`](biplane_kernel::insight::Comparison). The model leaves out the cluster, so a
-//! simulated day takes a fraction of a second. Factors are in thousandths.
+//! simulated day takes a fraction of a second. Factors are in thousandths. A window covers ten
+//! seconds.
 
 mod demand;
 mod faults;

@@ -1,4 +1,7 @@
 //! Scores the comparison's results against the injected faults.
+//!
+//! The comparison gives one result for each *window* of ten seconds. An *episode* is a range of
+//! windows in which one kind of fault is injected.
 
 use std::collections::BTreeMap;
 
@@ -28,12 +31,13 @@ pub struct Score {
     /// Number of episodes in which some service was at least twice as slow, or at least 60 checks
     /// failed.
     pub episodes: u64,
-    /// The episodes with the right result (their plane, or "shared"), counted by detection time in
-    /// seconds.
+    /// The episodes with the right result, counted by detection time in seconds. The right result
+    /// blames the harmed plane, or neither plane if the fault affects both.
     pub delays: BTreeMap<u64, u64>,
     /// Number of detected episodes that a single service caused.
     pub with_culprit: u64,
-    /// Number of those in which that service was ranked as the first culprit at once.
+    /// Number of those in which the first right result ranked that service as the most likely
+    /// cause.
     pub culprit_first: u64,
 }
 

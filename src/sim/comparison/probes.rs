@@ -1,4 +1,5 @@
-//! Simulates the observers' measurements, with the noise of real machines and networks.
+//! Simulates the observers' measurements, with the noise of real machines and networks. Results are
+//! collected in *windows* of ten seconds.
 
 use biplane_kernel::insight::{Reading, Window};
 

@@ -1,4 +1,8 @@
-//! One run, in which the model drives the comparison and the oracle scores it.
+//! Runs the plane comparison for one seed: feeds it the health checks of simulated services, and
+//! lets the oracle score its results.
+//!
+//! Time advances in *windows* of ten seconds. An *episode* is a range of windows in which faults
+//! are injected.
 
 use biplane_kernel::insight::{Assessment, Comparison, LEARNING_WINDOWS};
 
@@ -9,10 +13,11 @@ use super::probes::Probes;
 use super::stack::Stack;
 use crate::rng::{Rng, Stream};
 
-/// Number of windows after the last episode, in which its end must not be blamed on a plane.
+/// Number of windows after the last episode, in which the oracle still watches for false alarms.
 const AFTERMATH: u32 = 30;
-/// No burst begins within this many windows of the moment at which one plane improves. Together,
-/// the two give exactly the readings of a fault on the other plane.
+/// No burst of load begins within this many windows of the moment at which one plane improves. A
+/// burst slows both planes and the improvement hides that on one, which looks exactly like a fault
+/// on the other.
 const APART: u32 = 3;
 
 /// Runs the faults of a seed: about an hour and a quarter with four or five episodes.
