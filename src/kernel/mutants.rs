@@ -125,7 +125,7 @@ listed! {
         M55AnyAnswerOfDevice = 55,
         /// One host that a fencing device has cut off counts for its whole plane.
         M56OneHostForAll = 56,
-        /// A drill ends after its stay without moving the group back.
+        /// A drill ends after its stay on the other plane without moving the group back.
         M57DrillStaysAway = 57,
         /// A drill that is aborted leaves its group on the other plane.
         M58AbortStaysAway = 58,

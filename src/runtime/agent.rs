@@ -1,5 +1,8 @@
 //! The agent process: the I/O around the lease state machine. It carries out the state machine's
 //! outputs and makes no decisions of its own.
+//!
+//! A fenced epoch is one whose lease the controllers have revoked. The agent records it on disk,
+//! and never renews it.
 
 mod access;
 mod guard;
@@ -424,7 +427,7 @@ async fn follow(
                 unheld.judge(&groups, &table);
                 let _ = into.send(AgentInput::Followed(table.leases)).await;
             }
-            // Only full tables carry leases.
+            // Only full route tables carry leases.
             WatchEvent::Route { .. } | WatchEvent::Names(_) => {}
             WatchEvent::Lost { controller, why } => {
                 if !std::mem::replace(&mut lost, true) {

@@ -1,4 +1,5 @@
-//! Views and a cluster for the tests of the runtime.
+//! Views (the copies of its state that the kernel publishes) and a cluster for the tests of the
+//! runtime.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -59,7 +59,8 @@ pub struct RunningGateway {
     tasks: TaskTracker,
     /// The task that follows the routes. It runs as long as a connection is open.
     following: CancellableTask,
-    /// The tasks that relay the DNS name table to every controller.
+    /// The tasks that relay the DNS name table (the route that each name follows) to every
+    /// controller, so that one that is cut off from the others can still answer DNS.
     name_relay: CancellableTask,
     /// The name table as last received from the controllers.
     names: NameTableReceiver,

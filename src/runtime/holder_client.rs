@@ -152,8 +152,8 @@ impl HolderClient {
         let Some(gate) = &self.gate else { return Some(said) };
         match said {
             AgentOutput::Register(_) => gate.make().await.is_ok().then_some(said),
-            // Arm the filter before sending, so that its entry expires before the controllers
-            // consider this renewal expired.
+            // Arm the filter before sending, so that the filter's permission for traffic expires
+            // before the controllers consider this renewal expired.
             AgentOutput::Renew(renewals) => {
                 let armed = gate.arm(renewals).await;
                 (!armed.is_empty()).then_some(AgentOutput::Renew(armed))

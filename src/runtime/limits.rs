@@ -13,6 +13,10 @@
 //!
 //! The kernel's outputs never block it; see the constants below. So there can be no deadlock: the
 //! kernel waits only for its inbox, and everything else may wait for the kernel.
+//!
+//! In a turn, the kernel handles one input. It orders disk writes, health checks and effects
+//! (external actions, such as a hook or a notification). A receipt reports how a write or an effect
+//! ended. A watch is a stream of route changes from a controller.
 
 use std::time::Duration;
 
@@ -84,8 +88,8 @@ pub const EFFECTS_AT_ONCE: usize = 256;
 /// log may be a pipe without a reader.
 pub const EVENTS: usize = 4096;
 
-/// Maximum number of notes queued for the replay journal's thread. A further one is dropped, so the
-/// journal has a gap but the kernel does not wait.
+/// Maximum number of notes (recorded inputs of the kernel) queued for the replay journal's thread.
+/// A further one is dropped, so the journal has a gap but the kernel does not wait.
 pub const JOURNAL_NOTES: usize = 16_384;
 /// Maximum bytes of frames and texts in the notes queued for the replay journal's thread. A further
 /// note is dropped, and the journal has a gap.
@@ -96,7 +100,7 @@ pub const JOURNAL_BLOCK: usize = 256 << 10;
 pub const JOURNAL_TURNS: usize = 1024;
 /// Time after which a block of the replay journal is written, even if it is smaller.
 pub const JOURNAL_FLUSH: Duration = Duration::from_secs(1);
-/// Minimum time before the next segment begins after the replay journal fell behind.
+/// Minimum time before the replay journal begins its next file (segment) after it fell behind.
 pub const JOURNAL_PAUSE: Duration = Duration::from_secs(1);
 /// Delay before the replay journal is retried after a disk error.
 pub const JOURNAL_RETRY: Duration = Duration::from_secs(30);
@@ -156,7 +160,8 @@ pub const PULL_ASK_EVERY: Duration = Duration::from_millis(250);
 pub const KERNEL_STUCK: Duration = Duration::from_secs(2);
 /// A process that was suspended for this long between two checks may have missed a switchover.
 pub const SUSPEND_THRESHOLD: Duration = Duration::from_millis(1500);
-/// Interval at which a gateway relays its DNS name table to each controller.
+/// Interval at which a gateway relays its DNS name table (the route that each name follows) to each
+/// controller.
 pub const RELAY_EVERY: Duration = Duration::from_secs(5);
 /// Relay interval for a controller that lacks the newest change and may have just lost contact.
 pub const RELAY_SOON: Duration = Duration::from_millis(400);
@@ -214,7 +219,8 @@ pub const BACKUP_GRACE: Duration = Duration::from_secs(30);
 /// Interval at which a controller checks its backups, and looks for connections from controllers of
 /// the cluster as it was before a restore.
 pub const UPKEEP_EVERY: Duration = Duration::from_millis(500);
-/// Interval at which a controller checks its store's file, and reports clones and outdated files.
+/// Interval at which a controller checks its store's file, and reports two processes that run as
+/// the same peer, and configuration files with outdated controller addresses.
 pub const IDENTITY_CHECK_EVERY: Duration = Duration::from_secs(1);
 /// Interval at which a gateway, driver or agent tests those addresses in its file that the
 /// controllers do not announce.

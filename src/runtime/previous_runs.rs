@@ -1,6 +1,6 @@
-//! Tracks the earlier processes (runs) of a holder on the same data directory. Each registration
-//! tells the controllers that those runs have ended, so that fencing does not wait for them. They
-//! are forgotten once every registration has been accepted.
+//! Tracks the earlier processes (runs) of a lease holder (an agent or a gateway) on the same data
+//! directory. Each registration tells the controllers that those runs have ended, so that fencing
+//! does not wait for them. They are forgotten once every registration has been accepted.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};

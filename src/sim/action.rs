@@ -1,4 +1,7 @@
 //! The actions that a scenario can apply to a simulation: faults, repairs and client requests.
+//!
+//! A frame is a message between controllers or observers. A fence is the log entry that revokes a
+//! plane's lease. A mutant is a bug that is planted to test the simulator.
 
 use biplane_kernel::domain::{labelled, listed};
 use biplane_kernel::switchover::Hook;
@@ -168,7 +171,8 @@ impl Frames {
 /// The point at which a scheduled crash happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CrashPoint {
-    /// After this many more outputs have been carried out.
+    /// After this many more outputs of the kernel, such as messages and disk writes, have been
+    /// carried out.
     AfterOutputs(u32),
     /// Right after the process has sent a Raft vote.
     AfterVote,
@@ -319,8 +323,8 @@ pub enum Action {
         /// Time until the process restarts with free space.
         mended: Micros,
     },
-    /// Flips some bits on a disk. This affects only the production store, because the model has no
-    /// bytes.
+    /// Flips some bits on a disk. This affects only the production store, because its in-memory
+    /// stand-in has no bytes.
     DiskRots(ProcessSelector),
     /// Makes the next syncs of a disk report success without making the data durable.
     DiskLie { who: ProcessSelector, syncs: u32 },

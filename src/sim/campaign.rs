@@ -1,5 +1,5 @@
-//! Runs a campaign of many seeds. Seeds are independent, so the results do not depend on the order
-//! in which they finish.
+//! Runs a campaign: one simulation for each of many seeds. Seeds are independent, so the results do
+//! not depend on the order in which they finish.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -13,7 +13,8 @@ use super::scenario::{Report, Scenario};
 use super::swarm::{Plan, Profile};
 use super::world::Violation;
 
-/// A campaign of at least this many seeds must reach every coverage class (`Class`).
+/// A campaign of at least this many seeds must reach every coverage class (`Class`), which is a
+/// kind of fault or outcome.
 pub const LONG: u64 = 300;
 
 /// The result of one seed.
@@ -193,8 +194,8 @@ pub fn summary(outcomes: &[Outcome], options: &Options) -> Summary {
     }
 }
 
-/// Returns the missed coverage goals. There are no goals for a short campaign, a restricted
-/// profile, or another cluster, whose timers may rule out some classes.
+/// Returns the missed coverage goals. There are no goals for a short campaign, one with only some
+/// kinds of fault, or another cluster, whose timers may rule out some classes.
 fn missed(seeds: u64, options: &Options, classes: &[(&'static str, u64, u64)]) -> Vec<String> {
     if seeds < LONG || options.profile != Profile::Swarm || options.cluster.is_some() {
         return Vec::new();

@@ -83,7 +83,7 @@ pub enum ClientOperation {
         group: GroupName,
         /// The fenced plane.
         plane: PlaneName,
-        /// The log index of the fence.
+        /// The index of the log entry that fenced the plane.
         fence: u64,
     },
     /// Puts the newest ruleset in force.

@@ -64,7 +64,7 @@ pub struct Shape {
     pub exclusive: Option<Duration>,
     /// Whether the first group has hooks. If it is exclusive, they include `replication`.
     pub hooks: bool,
-    /// Whether the first group's holders keep running until they are fenced.
+    /// Whether the first group's lease holders keep running until they are fenced.
     pub keep: bool,
     /// Whether a fencing device covers the first group's hosts.
     pub devices: bool,
@@ -72,10 +72,11 @@ pub struct Shape {
     pub carriers: bool,
     /// Time that the preferred plane must be healthy before an automatic failback.
     pub failback: Option<Duration>,
-    /// A safety rule over both groups, if there are two.
+    /// A safety rule (a limit on where groups may run) over both groups, if there are two.
     pub rule: Option<Rule>,
     pub arranged: OptionalPolicies,
-    /// Whether every site has reference addresses, in addition to the members.
+    /// Whether every site has reference addresses. Observers probe them, in addition to the
+    /// members, to test whether they reach other sites.
     pub references: bool,
     /// Whether the third agent has the same name as the first.
     pub twins: bool,

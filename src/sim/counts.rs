@@ -1,4 +1,8 @@
-//! Coverage counters: the situations that a campaign must reach at least once to be meaningful.
+//! Coverage counters: the situations that a campaign (the simulations of many seeds) must reach at
+//! least once to be meaningful.
+//!
+//! The production store is a controller's real storage code on a simulated disk. Other runs use an
+//! in-memory stand-in.
 
 use biplane_kernel::domain::labelled;
 

@@ -39,7 +39,8 @@ pub struct Gateway {
     /// The share and the traffic counts of each group in a gradual shift.
     traffic: BTreeMap<GroupName, (u8, Traffic)>,
     epochs: BTreeMap<GroupName, Epoch>,
-    /// The DNS name table, as last received from a controller with a quorum.
+    /// The DNS name table (the route that each name follows), as last received from a controller
+    /// with a quorum.
     names: Option<NameTable>,
     /// Whether the process is running.
     pub up: bool,
@@ -86,7 +87,7 @@ impl Gateway {
         self.routes.get(group).map(|(_, plane)| plane)
     }
 
-    /// Adopts the newer routes of a node's view, and returns whether any changed.
+    /// Adopts the newer routes of the state that a node published, and returns whether any changed.
     pub fn take(&mut self, view: &View) -> bool {
         if view.in_quorum {
             self.names.get_or_insert_default().take(&view.names());

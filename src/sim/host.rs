@@ -26,7 +26,7 @@ pub struct Host {
     pub clock: Clock,
     /// The fenced epochs stored on disk.
     pub kept: BTreeMap<GroupName, Epoch>,
-    /// The earlier runs recorded on disk.
+    /// The agent's earlier processes (runs) recorded on disk.
     pub ran: BTreeSet<Run>,
     /// The running applications, each with the epoch at which it was started. They can outlive the
     /// agent.
@@ -48,13 +48,15 @@ pub struct Host {
     pub echo: (Micros, Micros),
     /// The clock runs slow until this time.
     pub slow_until: Micros,
-    /// The clock is stopped until this time. Only mutants of the agent's clock use this.
+    /// The clock is stopped until this time. Only the bugs that are planted in the agent's clock
+    /// (mutants) use this.
     pub stands_until: Micros,
     /// The clock's own drift, and that of the slowest clock in this simulation.
     pub rates: (i64, i64),
     /// The end of the current suspend, if any.
     pub asleep: Option<Micros>,
-    /// A scheduled crash: the number of outputs until it happens, and the downtime after it.
+    /// A scheduled crash: the number of the agent's outputs until it happens, and the downtime
+    /// after it.
     pub doom: Option<(u32, Micros)>,
     /// The inputs that queue up while the process is paused.
     pub pause: Option<Vec<AgentInput>>,
@@ -120,8 +122,8 @@ impl Host {
     }
 
     /// Returns the extra delay of a message that would arrive now. A `refusal` would tell the agent
-    /// of a fence, so it is held until the delay fault has ended, and may arrive after later
-    /// messages.
+    /// that its lease is revoked (fenced), so it is held until the delay fault has ended, and may
+    /// arrive after later messages.
     pub fn late(&self, now: Micros, refusal: bool, rng: &mut Rng) -> Micros {
         match self.late_until.saturating_sub(now) {
             0 => 0,

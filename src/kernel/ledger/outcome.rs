@@ -49,7 +49,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Returns the outcome with its reasons converted to `form`.
+    /// Returns the outcome with its reasons converted to `form`: plain text or structured data.
     pub(super) fn in_form(mut self, form: Form) -> Self {
         match &mut self {
             Self::Refused(why) => why.convert_reasons(form),
@@ -136,7 +136,8 @@ pub enum RefusalReason {
     AskAnswered(AskId, String),
     /// Another operator has already requested this. To agree, approve that request.
     AskOpen(AskId),
-    /// The author of a certification or proposal cannot also approve it.
+    /// An operator who proposed a switchover, or certified that a plane has stopped, cannot also
+    /// approve that.
     SamePerson(AskId),
     /// The configuration has no such fencing device for that host.
     NoSuchDevice(DeviceName, HostName),
@@ -212,12 +213,12 @@ pub enum RefusalReason {
     RenameExclusive(GroupName),
     /// A switchover of this group needs two operators.
     TwoPersons(GroupName),
-    /// The safety rule does not exist.
+    /// The cluster file has no safety rule (a limit on where groups may run) with this name.
     NoSuchRule(RuleName),
     /// This change of controllers is not allowed, at least not at present.
     Members(Reason),
-    /// A principal with the role `proposer` may not do this, at least not at present. Since
-    /// ruleset 11.
+    /// A principal with the role `proposer`, which can only read and request approval, may not do
+    /// this, at least not at present. Since ruleset 11.
     Proposer(Reason),
 }
 
@@ -293,7 +294,8 @@ pub enum Applied {
     /// The wait for the group's earlier leases to expire starts when a controller applies the entry
     /// with this index.
     Waits(GroupName, u64),
-    /// The leader's request to a fencing device is logged, for this host and these fences.
+    /// The leader's request to a fencing device is logged, for this host and these groups, each
+    /// with the log index of the entry that fenced it.
     DeviceAsked(DeviceName, HostName, BTreeMap<GroupName, u64>),
     /// An approval request was opened or changed its state.
     Ask(AskId),

@@ -203,7 +203,7 @@ impl Ledger {
         last.ended.is_none().then_some(*id)
     }
 
-    /// Returns the time of the last entry on both clocks.
+    /// Returns the time of the last entry as ledger time and as cluster time.
     pub(super) const fn stamp(&self) -> Stamp {
         Stamp { at: self.time, wall: self.wall }
     }

@@ -1,5 +1,8 @@
 //! Stores the outcomes of requests, so that a repeated request is not applied twice. The store is
 //! bounded in size and age.
+//!
+//! A request key is the unique id that a controller gives each request. An idempotency key comes
+//! from the client.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Sets the log's wall time back when it is ahead of the clocks of a majority, together with
-//! everything that later decisions read. Since ruleset 12.
+//! Sets the log's wall time (the cluster time of its last entry) back when it is ahead of the
+//! clocks of a majority, together with everything that later decisions read. Since ruleset 12.
 //!
 //! Events and the records of past operations keep their times. The majority may be the one that is
 //! wrong, so a `Rewind` keeps the values that the correction replaced, until the wall time is back

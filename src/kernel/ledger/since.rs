@@ -64,7 +64,8 @@ pub const RESTORE_SINCE: u32 = 9;
 /// First ruleset that records when each verdict last changed, and emits events for those changes.
 pub const HEALTH_SINCE: u32 = 10;
 
-/// First ruleset with the role `proposer`.
+/// First ruleset with the API role `proposer`, which may only read and request approval of a
+/// planned switchover.
 pub const PROPOSER_SINCE: u32 = 11;
 
 /// First ruleset in which every command can have an idempotency key.

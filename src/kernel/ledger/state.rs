@@ -139,8 +139,9 @@ impl Ledger {
         self.ruleset.max(1)
     }
 
-    /// Returns the form in which this ruleset stores reasons. Every reason must be converted to it
-    /// before it enters the state or the log.
+    /// Returns the form in which this ruleset stores the reasons for events and refusals: plain
+    /// text or structured data. Every reason must be converted to it before it enters the state or
+    /// the log.
     pub const fn form(&self) -> Form {
         if self.ruleset >= REASONS_SINCE { Form::Structured } else { Form::Legacy }
     }

@@ -1,6 +1,10 @@
 //! The conditions (guards) for an automatic switchover, evaluated from replicated state alone. The
 //! leader checks them before it proposes a decision, and every member checks them again when it
 //! applies one.
+//!
+//! A plane that has reached the flap limit has gone down too often recently to be a target. Safety
+//! rules are the cluster file's limits on how many groups may or must be on a plane, and on the
+//! order in which they move.
 
 use std::fmt;
 use std::time::Duration;
@@ -214,8 +218,8 @@ pub fn holds(facts: &Facts<'_>) -> Vec<Hold> {
     holds
 }
 
-/// Returns every hold that blocks a drill. An outage drill must meet all conditions for an
-/// automatic failover, except for the observers' votes.
+/// Returns every hold that blocks a drill. An outage drill, which simulates a failure of the active
+/// plane, must meet all conditions for an automatic failover, except for the observers' votes.
 pub fn drill_holds(facts: &Facts<'_>, outage: bool) -> Vec<Hold> {
     let mut holds = target_holds(facts);
     for hold in holds.iter_mut().filter(|hold| **hold == Hold::BothDown) {

@@ -16,7 +16,8 @@ pub struct PlaneSum {
     pub partial: usize,
     /// Services for which too few observers have a result.
     pub no_data: usize,
-    /// Whether an outage drill makes this healthy plane count as failed.
+    /// Whether an outage drill, which simulates a failure, makes this healthy plane count as
+    /// failed.
     pub rehearsed: bool,
     /// The first service that fails checks which have not passed since they changed. It counts as
     /// neither up nor down.

@@ -1,5 +1,6 @@
-//! Statistical tests of whether the target serves users worse than the source, based on the
-//! gateways' counts. They use only integer arithmetic, so every leader gets the same result.
+//! Statistical tests of whether the target plane of a gradual shift serves users worse than the
+//! source, based on the gateways' connection counts. They use only integer arithmetic, so every
+//! leader gets the same result.
 //!
 //! - Failures: the χ² test of two rates with Yates' correction. The target is worse if it fails
 //!   significantly more often, by at least half a percentage point. Failures in bursts are weaker
@@ -140,7 +141,8 @@ fn answers_later(home: &Tally, target: &Tally, look: ComparisonStage) -> bool {
         counts[felt(wait)].0 += u128::from(count >> halvings);
     }
     for (wait, count) in home.waits.buckets() {
-        // Move the source one bucket later, which grants the target a margin of 9 %.
+        // Move the source one bucket later in the latency histogram, which grants the target a
+        // margin of 9 %.
         counts[felt(wait) + 1].1 += u128::from(count >> halvings);
     }
     let n1: u128 = counts.iter().map(|(target, _)| target).sum();

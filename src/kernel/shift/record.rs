@@ -1,4 +1,6 @@
 //! The record of a gradual shift. The ledger stores it, and the API shows the same structure.
+//!
+//! The verdict of a shift is its result, such as `succeeded`, and not the health of a service.
 
 use serde::{Deserialize, Serialize};
 

@@ -16,7 +16,7 @@ type Window = [(u64, u64); 2];
 
 /// Minimum number of time windows needed to estimate whether failures come in bursts.
 const MIN_WINDOWS: usize = 8;
-/// The counts of one step, in time windows of equal length.
+/// The connection counts of one step of a gradual shift, in time windows of equal length.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Windows {
     full: Vec<Window>,

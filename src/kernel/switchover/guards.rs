@@ -1,5 +1,9 @@
 //! A snapshot of a group's failover conditions (guards), stored in a switchover's record when it is
 //! decided.
+//!
+//! A plane beyond the flap limit has gone down too often recently to be a target. Safety rules are
+//! the cluster file's limits on how many groups may or must be on a plane, and on the order in
+//! which they move.
 
 use serde::{Deserialize, Serialize};
 

@@ -16,7 +16,7 @@ use super::{AgentError, locked};
 use crate::clock::Clock;
 use crate::limits::HOOK_NOTED;
 
-/// A request from the state machine to run a hook.
+/// A request from the agent's lease state machine to run a hook.
 #[derive(Clone, Debug)]
 pub(super) struct HookOrder {
     pub(super) group: GroupName,
@@ -95,7 +95,7 @@ impl HookRunner {
     pub(super) async fn run(&self, order: HookOrder, kill: CancellationToken) -> HookEnd {
         let HookOrder { group, hook, epoch, reason, by } = order;
         let left = by.since(Clock.now());
-        // Checks run often, so their start and success are not logged at the info level.
+        // `check` hooks run often, so their start and success are not logged at the info level.
         let often = hook == HookKind::Check;
         if !often {
             let left = (by != Moment::NEVER).then_some(tracing::field::debug(left));
@@ -164,7 +164,7 @@ impl HookRunner {
     ) -> HookEnd {
         let hook = waiting.process().hook;
         if hook == HookKind::Check {
-            // A check changes nothing, so it may outlive its agent and needs no record.
+            // A `check` hook changes nothing, so it may outlive its agent and needs no record.
             return waiting.run(kill).await;
         }
         let end = match self.record_start(group, waiting.process(), by, &kill).await {

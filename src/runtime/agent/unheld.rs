@@ -27,7 +27,7 @@ pub(super) struct UnholdableGroups {
 const NEWER_EPOCH_GRACE: Duration = Duration::from_secs(30);
 
 impl UnholdableGroups {
-    /// Compares the configured groups with the controllers' table, and logs changes.
+    /// Compares the configured groups with the controllers' route table, and logs changes.
     pub(super) fn judge(&self, groups: &[GroupName], table: &RouteTable) {
         let unheld = groups.iter().filter(|group| !table.leases.contains_key(*group));
         let unheld: BTreeMap<_, _> =

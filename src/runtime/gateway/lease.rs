@@ -38,7 +38,7 @@ pub(crate) struct GatewayLeases {
     gateway: Arc<Gateway>,
     holder_client: Arc<HolderClient>,
     sides: BTreeMap<PlaneName, PlaneLeases>,
-    /// The gateway's earlier runs, if it has a data directory.
+    /// The gateway's earlier processes (runs), if it has a data directory.
     earlier: Option<Arc<PreviousRuns>>,
     inputs: mpsc::Receiver<PlaneInput>,
     into: mpsc::Sender<PlaneInput>,

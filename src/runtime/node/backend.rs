@@ -1,4 +1,6 @@
 //! The controller's implementation of the admin API's backend.
+//!
+//! A view is the copy of its state that the kernel publishes.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -130,7 +132,7 @@ impl Backend for NodeBackend {
         let patience = self.patience;
         let asked: BoxFuture<'static, bool> = Box::pin(async move {
             let Response::Read(seen) = asked.await else { return false };
-            // A reply can arrive before the view that is published in the same turn.
+            // A reply can arrive before the view that the kernel publishes for the same input.
             let shown = view
                 .wait_for(|view| view.as_ref().is_some_and(|view| view.applied >= seen.applied));
             let shown = tokio::time::timeout(patience, shown).await;
@@ -274,7 +276,7 @@ mod tests {
         }
     }
 
-    /// A FIFO without a writer simulates a segment on a hung disk.
+    /// A FIFO without a writer simulates a file (segment) of the audit log on a hung disk.
     #[test]
     fn hung_audit_reads_do_not_starve_other_requests() {
         const PATIENCE: Duration = Duration::from_secs(20);

@@ -1,4 +1,4 @@
-//! Reports this controller's view of certificates and tokens to the kernel.
+//! Reports what this controller knows of certificates and tokens to the kernel.
 
 use std::sync::Arc;
 
@@ -44,8 +44,9 @@ impl Reloaded {
         mut views: watch::Receiver<Option<Arc<View>>>,
         report: watch::Sender<ControllerReport>,
     ) {
-        // Report as soon as there is a view. Until then the kernel knows only when a certificate
-        // expires, not its lifetime, and would warn too early about a short-lived one.
+        // Report as soon as the kernel has published its state. Until then the kernel knows only
+        // when a certificate expires, not its lifetime, and would warn too early about a
+        // short-lived one.
         let _ = views.wait_for(Option::is_some).await.map(drop);
         loop {
             let view = views.borrow().clone();

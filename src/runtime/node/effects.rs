@@ -1,5 +1,6 @@
-//! Carries out the effects that the kernel orders. Each runs under its timeout and yields exactly
-//! one receipt.
+//! Carries out the effects that the kernel orders: external actions such as DNS queries, hooks and
+//! notifications. Each runs under its timeout and yields exactly one receipt, which tells the
+//! kernel how it ended.
 
 use std::fmt;
 use std::net::SocketAddr;

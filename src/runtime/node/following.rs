@@ -1,6 +1,9 @@
 //! The I/O around [`Following`], which keeps a controller's DNS answers current while the
 //! controller may be behind. It watches the other controllers' routes, queries their DNS servers
 //! for serials, and publishes the resulting zones to the local DNS server.
+//!
+//! A view is the copy of its state that the kernel publishes. For a withheld zone the server
+//! answers SERVFAIL, so that resolvers ask another controller.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -64,8 +67,8 @@ impl ZonePublisher {
         }
     }
 
-    /// Handles a gateway's report of the name table that it follows, or of only that table's
-    /// revision.
+    /// Handles a gateway's report of the name table that it follows (the routes behind all DNS
+    /// names), or of only that table's revision.
     pub fn relayed(&self, revision: u64, table: Option<&NameTable>) -> Offer {
         let now = Clock.now();
         self.change(|following| {

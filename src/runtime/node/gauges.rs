@@ -18,7 +18,7 @@ use crate::node::inbox::Inbox;
 /// The sources of the gauges.
 #[derive(Debug)]
 pub struct Gauges {
-    /// The last published view.
+    /// The copy of its state (view) that the kernel published last.
     pub view: watch::Receiver<Option<Arc<View>>>,
     /// Connections to the other members.
     pub transport: Arc<Transport>,

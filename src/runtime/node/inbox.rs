@@ -203,14 +203,16 @@ impl Inbox {
         self.put_when(has_room, |waiting| waiting.probes.push_back(result)).await;
     }
 
-    /// Enqueues the receipt of an effect, waiting for space.
+    /// Enqueues the result (receipt) of an effect, such as a hook or a notification, waiting for
+    /// space.
     pub async fn receipt(&self, receipt: Receipt) {
         let has_room = |waiting: &PendingInputs| waiting.receipts.len() < RECEIPT_INPUTS;
         self.put_when(has_room, |waiting| waiting.receipts.push_back(receipt)).await;
     }
 
     /// Enqueues the receipt of an effect that was never started. The kernel's own thread calls this
-    /// and must not block, so the lane may exceed its bound by the orders of one turn.
+    /// and must not block, so the lane may exceed its bound by the effects that the kernel orders
+    /// for one input.
     pub fn not_performed(&self, receipt: Receipt) {
         self.put(|waiting| waiting.receipts.push_back(receipt));
     }

@@ -1,5 +1,7 @@
 //! Records the kernel's inputs and outputs for the replay journal. It runs on the kernel's thread
 //! and never blocks.
+//!
+//! The journal is a series of files called segments, each of which begins with the kernel's state.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

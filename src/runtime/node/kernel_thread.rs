@@ -1,5 +1,8 @@
 //! The kernel's thread. It takes an input, reads the clock, runs the state machine and dispatches
 //! its outputs.
+//!
+//! A turn is the handling of one input, or of the timer. A view is the copy of its state that the
+//! kernel publishes.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,4 +1,6 @@
 //! Dispatches the kernel's outputs. This runs on the kernel's thread, so nothing here blocks.
+//!
+//! A view is the copy of its state that the kernel publishes.
 
 use std::sync::Arc;
 

@@ -40,8 +40,8 @@ fn roster(ledger: &Ledger, file: &Cluster, joins: bool) -> Roster {
     Roster { peers: peers.collect(), gone: gone.collect(), highest_id }
 }
 
-/// Updates `rosters` from each view until the future is dropped. `joins` means that this
-/// controller's store was created to join a running cluster.
+/// Updates `rosters` from each state that the kernel publishes, until the future is dropped.
+/// `joins` means that this controller's store was created to join a running cluster.
 pub(crate) async fn follow(
     mut views: watch::Receiver<Option<Arc<View>>>,
     file: Arc<Cluster>,

@@ -2,6 +2,9 @@
 //!
 //! After a start, a suspension or a time outside the quorum, a linearizable read must confirm the
 //! controller's own state. Until then, it reads the routes from the other controllers.
+//!
+//! A view is the copy of its state that the kernel publishes. A revision is the log index of the
+//! last change of a route or the configuration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

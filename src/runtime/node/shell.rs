@@ -1,5 +1,8 @@
 //! The runtime around a controller's kernel (the shell): its thread, disk, peer links, health
 //! checks and effects. `node` adds the servers.
+//!
+//! Effects are the external actions that the kernel orders, such as hooks and notifications. A view
+//! is the copy of its state that the kernel publishes.
 
 use std::path::PathBuf;
 use std::sync::Arc;

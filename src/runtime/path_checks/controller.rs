@@ -84,7 +84,7 @@ impl ControllerChecks {
         }
     }
 
-    /// Waits for a view with a configuration, and returns both.
+    /// Waits until the kernel publishes a state (view) with a configuration, and returns both.
     async fn configured(&self) -> (Arc<View>, Arc<Cluster>) {
         let mut views = self.views.clone();
         let found =

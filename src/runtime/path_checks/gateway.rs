@@ -1,4 +1,5 @@
-//! Implements `Carrier` for a gateway: its routes, its checks and its users' connection counts.
+//! Implements `Carrier`, the interface of the path checks, for a gateway: its routes, its checks
+//! and its users' connection counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Sends a carrier's path reports to each controller, and stores the check definitions in their
-//! responses.
+//! Sends the path reports of a carrier of user traffic (a gateway or a driver's target) to each
+//! controller, and stores the check definitions in their responses.
 //!
 //! Each controller is contacted separately, which shows which of them the carrier could follow
 //! after the loss of a site.

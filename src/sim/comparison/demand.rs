@@ -1,4 +1,5 @@
-//! The load of the group: a daily wave with bursts, spread evenly or unevenly over the planes.
+//! The load of the group in a simulation of the plane comparison: a daily wave with bursts, spread
+//! evenly or unevenly over the planes.
 
 use super::ONE;
 use crate::rng::Rng;

@@ -1,5 +1,7 @@
 //! The faults of one seed, as a sequence of a few episodes. An *episode* is a range of ten-second
 //! windows in which one kind of fault is injected.
+//!
+//! The shared store is a dependency that the services of both planes use.
 
 use std::ops::Range;
 

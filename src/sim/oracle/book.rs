@@ -1,6 +1,9 @@
 //! The book: the ground truth that the oracles share. It has the logs and disks as written, the
 //! entries with their true times, the sequence of committed entries (the chain) and the health
 //! checks. It is built from observations only, never from the kernel's decisions.
+//!
+//! True time is the simulator's clock, from which the nodes' clocks drift. A node orders a write
+//! when its kernel requests it, and the write becomes durable later.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

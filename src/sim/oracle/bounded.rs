@@ -4,6 +4,8 @@
 //!
 //! From ruleset 8 on, only an automatic switchover starts a cooldown, and a group may leave a dead
 //! plane once within it. A plane is dead if all critical services of the group are down there.
+//!
+//! True time is the simulator's clock, from which the nodes' clocks drift.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

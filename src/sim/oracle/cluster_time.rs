@@ -1,5 +1,7 @@
 //! Oracle for cluster time: wrong wall clocks of a minority of the controllers never reach the log,
 //! and after the clocks of a majority have jumped, the log returns to their time.
+//!
+//! True time is the simulator's clock, from which the nodes' clocks drift.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,7 +71,7 @@ fn tolerance_ms(book: &Book, at: Micros) -> i128 {
     i128::from(TOLERANCE / MS) + i128::from(at / MS) * i128::from(book.worst_ppm) / 1_000_000
 }
 
-/// The node of each controller that has published a view.
+/// The node of each controller that has published its state.
 #[derive(Debug, Default)]
 pub(super) struct ClusterTime {
     nodes: BTreeMap<MemberId, usize>,

@@ -1,5 +1,6 @@
 //! Convergence oracle: at the end of a run, members with the same applied index hold byte-identical
-//! state. If the cluster is at rest, no member of the quorum lags far behind.
+//! state. If the faults have ended and the cluster has finished all work in progress, no member of
+//! the quorum lags far behind.
 
 use std::collections::BTreeMap;
 

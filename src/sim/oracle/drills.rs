@@ -22,7 +22,8 @@ use crate::queue::Micros;
 #[derive(Debug, Default)]
 pub(super) struct Drills {
     fold: FreezeTracker,
-    /// The drills requested at each log index, with the freezes and drains in force at that point.
+    /// The drills requested at each log index, with the freezes and plane exclusions (drains) in
+    /// force at that point.
     wanted: BTreeMap<u64, Vec<(GroupName, DrillKind, FreezesAndDrains)>>,
     /// The freezes and drains after each entry that changed them.
     after: BTreeMap<u64, FreezesAndDrains>,

@@ -1,6 +1,6 @@
-//! Oracle for fences: a fence permanently ends the leases of the epoch that it names, but not those
-//! of a newer epoch. An agent never renews an epoch that its disk records as fenced, and never
-//! stops at a newer epoch because an older one was fenced.
+//! Oracle for fences: a fence is a log entry that permanently ends the leases of the epoch that it
+//! names, but not those of a newer epoch. An agent never renews an epoch that its disk records as
+//! fenced, and never stops at a newer epoch because an older one was fenced.
 
 use biplane_kernel::domain::{Epoch, GroupName};
 

@@ -1,5 +1,5 @@
-//! Oracle for freezes and drains: at every index they match the log, with each request applied once
-//! and in log order.
+//! Oracle for freezes and drains (exclusions of a plane as a target): at every index they match the
+//! log, with each request applied once and in log order.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,7 @@
 //! Oracle for guarantee P4 (hold when unsure):
 //!
-//! - No automatic switchover moves a frozen group or targets a drained plane, according to the log.
+//! - No automatic switchover moves a frozen group or targets a drained (excluded) plane, according
+//!   to the log.
 //! - No automatic or approved switchover targets a plane that has been unhealthy for longer than a
 //!   health vote stays valid, or happens after everything has been healthy for that long.
 //! - No automatic switchover happens while a dependency of both planes is down.

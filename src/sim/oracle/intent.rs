@@ -1,6 +1,9 @@
 //! Oracle for external effects: the log must justify each effect of a controller before it happens.
 //! For example, a controller queries DNS for a switchover only during verification or while some
 //! server still has the old route, and sends only notifications that are in the ledger.
+//!
+//! An effect is an action outside the kernel, such as a query, a hook or a notification. In a turn,
+//! a kernel handles one input. A view is the copy of its state that a node publishes.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,10 @@
 //! Oracle for guarantee P5 (linearizable): the responses that clients received about a group are
 //! linearizable. It relies on the true times of requests, responses and published views, not on log
 //! positions. A write without a response may take effect at any later time, or never.
+//!
+//! True time is the simulator's clock, from which the nodes' clocks drift. A view is the copy of
+//! its state that a node publishes. The cluster is at rest when the faults have ended and it has
+//! finished all work in progress.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

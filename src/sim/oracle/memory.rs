@@ -4,7 +4,7 @@ use biplane_kernel::controller::Size;
 
 use super::{Finding, Oracle};
 
-/// Checks the sizes of a controller's collections after each of its turns.
+/// Checks the sizes of a controller's collections after each input that it handles.
 #[derive(Debug, Default)]
 pub(super) struct Memory;
 

@@ -25,7 +25,7 @@ pub(super) struct NeverOlder {
     /// The plane of each epoch, which must be the same on all nodes.
     planes: BTreeMap<(GroupName, Epoch), PlaneName>,
     contents: BTreeMap<(String, u32), Arc<Zone>>,
-    /// The last view of each node, to skip views that have not changed.
+    /// The state (view) that each node published last, to skip views that have not changed.
     shown: BTreeMap<usize, ViewParts>,
 }
 

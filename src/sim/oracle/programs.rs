@@ -71,8 +71,8 @@ impl Oracle for Programs {
         }
         self.shown = view.applied;
         for s in view.ledger.switchovers().values() {
-            // Check a hook only if it is configured both at the decision and in this view. One that
-            // was added or removed in between proves nothing.
+            // Check a hook only if it is configured both at the decision and in this published
+            // state. One that was added or removed in between proves nothing.
             let of = |cluster: &biplane_kernel::ledger::Cluster| {
                 cluster.groups.get(&s.group).map(|group| group.hooks.clone())
             };

@@ -2,8 +2,8 @@
 //!
 //! - Every route change has a decision in the log.
 //! - An automatic decision has health votes (ballots) for its confirmation round from a majority of
-//!   the *configured* observers. Isolated observers do not count, and the votes against the source
-//!   plane come from at least two sites.
+//!   the *configured* observers. Isolated observers, which reach no other site, do not count, and
+//!   the votes against the source plane come from at least two sites.
 //! - Each vote rests on a probe that really began after the round was logged, and really had that
 //!   result.
 
@@ -215,7 +215,8 @@ impl QuorumDecision {
         member.or_else(|| self.cluster.observers.get(&observer).map(|beside| &beside.site))
     }
 
-    /// Returns whether another site has a member or a reference address for this observer to reach.
+    /// Returns whether another site has a member or an address in `references` for this observer to
+    /// reach.
     fn has_outside(&self, book: &Book, observer: MemberId) -> bool {
         let own = self.site(book, observer);
         let mut members = self.cluster.members.values().map(|member| &member.site);

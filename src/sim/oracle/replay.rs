@@ -128,7 +128,8 @@ pub(super) fn digest_whole(into: &mut Digest, states: &mut States, output: &Outp
         }
         Output::Probe(order) => into.value_of(order),
         Output::Publish(view) => digest_view(into, states, view),
-        // The view is as large as the whole state, and earlier `Publish` outputs already cover it.
+        // The view in a read's reply is as large as the whole state, and earlier `Publish` outputs
+        // already cover it.
         Output::Reply { id, response: Response::Read(view) } => {
             into.value_of(&(id.0, view.applied, view.term, &view.routes));
         }

@@ -24,7 +24,7 @@ struct ObserverReport {
 pub struct MajorityVerdicts {
     /// The (group, plane) pairs in which all critical services are up.
     pub good: BTreeSet<(GroupName, usize)>,
-    /// The groups that depend on a shared service which is down on both planes.
+    /// The groups that depend on a service which both planes use, and which is down on both.
     pub in_vain: BTreeSet<GroupName>,
 }
 

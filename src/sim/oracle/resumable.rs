@@ -2,6 +2,8 @@
 //! changes. It never goes back a step or moves a group twice, and none is left unfinished when the
 //! cluster is at rest. Its epoch routes to the target, and after a rollback the next epoch routes
 //! to the source.
+//!
+//! The cluster is at rest when the faults have ended and it has finished all work in progress.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

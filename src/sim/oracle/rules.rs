@@ -1,6 +1,7 @@
-//! Oracle for safety rules: after a long healthy period, no switchover breaks a rule unless its
-//! record lists that rule as skipped. Even in an outage, a group that a rule names in `yields` does
-//! not move to a plane that has reached the rule's `at_most` limit.
+//! Oracle for safety rules, which limit where groups may run and in which order they move: after a
+//! long healthy period, no switchover breaks a rule unless its record lists that rule as skipped.
+//! Even in an outage, a group that a rule names in `yields` does not move to a plane that has
+//! reached the rule's `at_most` limit.
 //!
 //! The planes of the other groups are inferred from their switchovers. Where that is uncertain, the
 //! oracle reports nothing.

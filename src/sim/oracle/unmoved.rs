@@ -1,7 +1,8 @@
 //! Oracle for changes of the configuration: they move no users. A group, DNS name or gateway route
 //! is on another plane than before only if a switchover took it there. Groups are followed across a
 //! rename, and groups and DNS names across a removal and its undo. No simulated DNS name or gateway
-//! route outlasts a rename: `extra` has no route, and its DNS name changes with it.
+//! route outlasts a rename: the only renamed group, `extra`, has no gateway route, and its DNS name
+//! changes with it.
 
 use std::collections::BTreeMap;
 

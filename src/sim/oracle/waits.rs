@@ -4,6 +4,8 @@
 //!
 //! `single_writer` detects a wait that is too short only if the holder is unreachable, has a slow
 //! clock and stops at the last instant. This oracle assumes such a holder for every grant.
+//!
+//! True time is the simulator's clock, from which the nodes' clocks drift.
 
 use std::collections::BTreeMap;
 

@@ -113,8 +113,8 @@ pub(crate) fn vote(
     let states: BTreeMap<_, _> = states.into_iter().filter(|(s, _)| asked(s)).collect();
     let mut services: BTreeSet<ServiceName> = states.keys().cloned().collect();
     if ballot.isolated != isolated {
-        // An isolated observer's votes do not count, so a change of isolation affects every service
-        // on which it has voted.
+        // The votes of an isolated observer (one that cannot reach other sites) do not count, so a
+        // change of isolation affects every service on which it has voted.
         services.extend(ballot.states.keys().cloned());
     }
     ballot.incarnation = word.0;

@@ -1,4 +1,6 @@
 //! Turns the state of a backup into the first state of a new cluster.
+//!
+//! A lineage identifies one history of the log. Each restore begins a new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,6 @@
 //! The record of a restore in the replicated state.
+//!
+//! A lineage identifies one history of the log. Each restore begins a new one.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Applies a new configuration, which replaces the old one as a whole. No route moves: an existing
-//! group keeps its plane, epoch, conditions and history, and a renamed or returning one resumes
-//! them.
+//! group keeps its plane, epoch, history and conditions (such as a freeze or a cooldown), and a
+//! renamed or returning one resumes them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -196,15 +196,16 @@ pub struct Notify {
 /// its program locally.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Device {
-    /// The hosts that the device can cut off, by the names under which their holders register.
+    /// The hosts that the device can cut off, by the names under which their lease holders (agents
+    /// and gateways) register.
     pub hosts: BTreeSet<HostName>,
     /// The exclusive groups that the device serves. An empty set means all.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub groups: BTreeSet<GroupName>,
     /// Timeout for one request, after which the program is killed.
     pub timeout: Duration,
-    /// The time to wait for the holders' confirmation, beyond their stop time, before the device is
-    /// called.
+    /// The time to wait for the holders to confirm that they have stopped, beyond the time that
+    /// they need to stop, before the device is called.
     pub after: Duration,
 }
 
@@ -242,7 +243,8 @@ pub struct Timing {
     pub question_window: Duration,
     /// The time without a message after which an observer counts as lost.
     pub observer_silence: Duration,
-    /// The interval and timeout of probes of controllers and reference targets at other sites.
+    /// The interval and timeout of the probes by which an observer tests whether it reaches other
+    /// sites: their controllers and the addresses in `references`.
     pub reference_interval: Duration,
     /// Timeout for the evidence in the `Verifying` state.
     pub verify_timeout: Duration,
@@ -309,7 +311,7 @@ pub struct Cluster {
     /// The freeze windows.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub freezes: BTreeMap<FreezeName, FreezeWindow>,
-    /// The safety rules that span groups.
+    /// The safety rules: how many groups may or must be on a plane, and in which order they move.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub rules: BTreeMap<RuleName, Rule>,
     #[serde(default, skip_serializing_if = "Goals::are_usual")]
@@ -356,7 +358,7 @@ impl Cluster {
     /// Returns the lowest ruleset under which controllers can read these settings from the log.
     /// Many features need a later ruleset than the first, among them some kinds of probe, alarm
     /// receivers, witnesses, standalone observers, exclusive groups, hooks, drill requirements,
-    /// failback, safety rules, freeze windows and the two-person rule.
+    /// failback, safety rules, freeze windows and a second operator's approval of switchovers.
     pub fn needs_ruleset(&self) -> u32 {
         let checks = self.services.values().flat_map(|service| service.checks.values());
         let targets = checks.flat_map(|check| check.targets.values()).map(|target| &target.kind);

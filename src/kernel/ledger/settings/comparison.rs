@@ -13,7 +13,7 @@ use crate::insight::{LEARNING_WINDOWS, WINDOW_SECONDS};
 pub struct ComparisonSettings {
     /// The minimum length of a window over which responses are summarised.
     pub window: Duration,
-    /// Number of windows to learn from before the first result.
+    /// Number of windows from which the usual behaviour is learned before the first result.
     pub learn: u32,
     /// Groups that are not compared.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]

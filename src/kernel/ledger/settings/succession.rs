@@ -22,7 +22,7 @@ pub(super) struct Succession<'a> {
     predecessors: BTreeMap<GroupName, GroupName>,
 }
 
-/// Returns the group that an added group continues, if the rule finds one.
+/// One way of matching groups. Returns the group that an added group continues, if it finds one.
 type MatchRule<'a> = &'a dyn Fn(&GroupName) -> Option<GroupName>;
 
 /// A removal, rename or return, for the event log.

@@ -1,5 +1,8 @@
 //! Applies the commands and steps of gradual shifts. The leader logs how the planes compare, and
 //! every node derives the same steps from that.
+//!
+//! A route's share is the percentage of its users that go to the other plane. A trial is a shift
+//! that only tests the other plane: its users return after the last step.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -12,9 +12,9 @@ use crate::switchover::{self, Switchover};
 pub(crate) enum NextShiftStep {
     /// Return the users: step by step, or all at once if the other plane has failed.
     Back { verdict: Verdict, why: Reason, at_once: bool },
-    /// Lower the share by one step.
+    /// Lower the share of users on the other plane by one step.
     Lower,
-    /// The shift ends with this verdict.
+    /// The shift ends with this result.
     End(Verdict, Reason),
 }
 

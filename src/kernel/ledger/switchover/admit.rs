@@ -1,5 +1,10 @@
 //! Checks whether a requested switchover may start. The command and its dry run use the same
 //! functions: the command is refused with the first obstacle, and the dry run lists all of them.
+//!
+//! Safety rules are the cluster file's limits on how many groups may or must be on a plane, and on
+//! the order in which they move. Under the two-person rule, a second operator must approve a
+//! switchover. A proposer is a caller of the API whose role may only read, and request approval of
+//! a planned switchover.
 
 use std::collections::BTreeSet;
 
@@ -221,8 +226,8 @@ fn may_not_act(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
     tenure.is_some_and(|tenure| tenure.active().is_none_or(|(active, _)| active != plane))
 }
 
-/// Returns whether the group's switchover is waiting for holders to stop or start, including during
-/// a rollback. An operator may then force another switchover.
+/// Returns whether the group's switchover is waiting for lease holders to stop or start, including
+/// during a rollback. An operator may then force another switchover.
 fn waits_for_holders(ledger: &Ledger, group: &GroupName) -> bool {
     let last = ledger.last_switchover(group);
     last.is_some_and(|last| match last.state {

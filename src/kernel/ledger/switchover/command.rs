@@ -27,8 +27,8 @@ pub struct HookReceipt {
     /// For `replication`, the target's lag, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_ms: Option<u64>,
-    /// For `replication`, the log index of the fence. The leader ran the hook after it had applied
-    /// that entry.
+    /// For `replication`, the index of the log entry that fenced the source plane. The leader ran
+    /// the hook after it had applied that entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<u64>,
 }
@@ -73,10 +73,12 @@ pub struct SwitchCommand {
     /// For a forced switchover, how much of the source's writes may be lost. Since ruleset 4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
-    /// Safety rules that the switchover ignores. Since ruleset 6.
+    /// The safety rules (configured limits on where groups may run) that the switchover ignores.
+    /// Since ruleset 6.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub overrides: BTreeSet<RuleName>,
-    /// Whether `by` has the role `proposer`. Since ruleset 11.
+    /// Whether `by` has the API role `proposer`, which may request approval but not switch. Since
+    /// ruleset 11.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposer: bool,
 }

@@ -1,5 +1,8 @@
 //! Tests that a dry run predicts the outcome of the real command in many random states, and that a
 //! manual switchover reports the conditions it overrides.
+//!
+//! Safety rules are the cluster file's limits on how many groups may or must be on a plane, and on
+//! the order in which they move.
 
 use super::*;
 use crate::domain::bits::next_splitmix;

@@ -1,5 +1,7 @@
 //! Tests of changing a group from shared to exclusive and back. Any plane that may be running the
 //! service is fenced first.
+//!
+//! A fence is the log entry that revokes a plane's lease.
 
 use super::leases::{exclusive, holder};
 use super::*;

@@ -1,4 +1,7 @@
 //! Tests of exclusive groups: how log entries decide which plane may hold the lease.
+//!
+//! A holder is an agent or a gateway that registers for a group's lease. A fence is the log entry
+//! that revokes a plane's lease.
 
 use super::*;
 use crate::domain::{HolderName, HostName};

@@ -1,6 +1,8 @@
 //! Tests of monthly outage statistics, of which moves count against the budget, and of an outage's
 //! timestamps. An outage is *detected* when the first observer reports it, and *located* when a
 //! quorum does.
+//!
+//! The goals are the configured times for detecting, locating and recovering from an outage.
 
 use super::golden::golden;
 use super::*;

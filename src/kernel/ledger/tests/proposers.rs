@@ -1,5 +1,7 @@
-//! Tests of the role `proposer`. Its requests need approval, block no other request, and are
-//! limited in number.
+//! Tests of the API role `proposer`, which may only read and propose a planned switchover. Its
+//! requests need approval, block no other request, and are limited in number.
+//!
+//! Under the two-person rule, moving a healthy group needs a second operator's approval.
 
 use super::*;
 use crate::switchover::AcceptedLoss;

@@ -1,5 +1,8 @@
 //! Tests of confirmation rounds (questions) and health votes (ballots): which votes count, and when
 //! a round closes.
+//!
+//! An observer is isolated if it cannot reach other sites, and lost if it has been silent for too
+//! long.
 
 use super::*;
 use crate::domain::HealthState;

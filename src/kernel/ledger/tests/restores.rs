@@ -1,4 +1,7 @@
 //! Tests of backups and of the state that a restore builds from one.
+//!
+//! A rewind sets the log's cluster time back. In a certification, operators attest that the old
+//! controllers are off.
 
 use proptest::prelude::*;
 use sha2::{Digest as _, Sha256};

@@ -1,4 +1,6 @@
-//! Tests of setting the wall time back.
+//! Tests of rewinds, which set the log's wall time (cluster time) back when it is ahead of the
+//! clocks of a majority. If the time then jumps forward to where it was, the rewind was wrong and
+//! is undone.
 
 use super::months::outage;
 use super::restores::restore_of;

@@ -1,6 +1,10 @@
 //! Tests of safety rules, which restrict where groups may run relative to each other. They apply to
 //! every move of a healthy group, and a switchover's record names the rules that an operator
 //! overrode.
+//!
+//! A group that yields stays on a failed plane if an `at_most` rule leaves no room on the other. A
+//! `gate` rule lets groups move to a plane only if certain others are already there. A switch drill
+//! moves a group by a planned switchover.
 
 use super::*;
 use crate::domain::{RuleName, Verdict};

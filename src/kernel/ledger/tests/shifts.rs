@@ -1,4 +1,6 @@
 //! Tests of gradual shifts: stepping up, rolling back when the target is worse, and interruptions.
+//!
+//! A trial is a shift that only tests the other plane: its users return after the last step.
 
 use super::golden::golden;
 use super::*;

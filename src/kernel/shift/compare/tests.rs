@@ -1,4 +1,7 @@
 //! Monte Carlo tests of how often the comparison rolls back a shift between simulated planes.
+//!
+//! A bucket of the latency histogram is 9 % slower than the previous one. A tick is one connection
+//! to the target. Interim checks compare the planes while a step of the shift is still running.
 
 use std::time::Duration;
 

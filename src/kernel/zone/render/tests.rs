@@ -1,4 +1,5 @@
-//! Tests of the records that a zone has for given routes, and of sharing between renderings.
+//! Tests of the records that a zone has for given routes, and of sharing between renderings. An
+//! epoch record is the TXT record at `_biplane.NAME` that shows a name's route.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! Tests of how the inbox orders, merges and refuses inputs.
+//!
+//! The inbox is the kernel's input queue, with one bounded lane per kind of input. A receipt
+//! reports how a disk write or an external action ended.
 
 use std::time::Instant;
 

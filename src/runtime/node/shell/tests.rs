@@ -1,5 +1,7 @@
 //! Tests of three kernel runtimes with the real controller, mutual TLS and real time, but fake
 //! disks and planes.
+//!
+//! A view is the copy of its state that the kernel publishes.
 
 // Reuses the certificates of the transport's tests.
 #[path = "../../../edge/transport/fixture.rs"]
