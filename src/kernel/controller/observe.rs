@@ -1,5 +1,5 @@
-//! The observer stage of a turn: sends this member's failed probes, heartbeat, health reports and
-//! health votes to the others.
+//! The observer stage, which runs after each input: sends this member's failed probes, heartbeat,
+//! health reports and health votes to the others.
 
 use super::member::echo;
 use super::observer::turn::Suspects;

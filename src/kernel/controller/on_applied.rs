@@ -146,7 +146,7 @@ impl Controller {
         }
     }
 
-    /// Passes a change to the parts that every member runs.
+    /// Passes a change to the components that every member runs.
     fn on_applied(&mut self, change: &Applied) {
         match change {
             Applied::Configured => {
@@ -259,8 +259,8 @@ impl Controller {
         if self.participation.stands_apart() || self.cx.ledger.index() == 0 {
             return;
         }
-        // Unapplied entries cannot be compacted. A snapshot that frees little would be rewritten in
-        // every turn.
+        // Unapplied entries cannot be compacted. A snapshot that frees little would be rewritten
+        // after every input.
         let tail = self.tail();
         let (entries, bytes) = self.consensus.reclaimable(self.cx.ledger.index(), tail);
         let enough = limits::COMPACTED_ENTRIES.min(self.log_entries / 4);

@@ -1,5 +1,5 @@
-//! Dispatches each input and peer message to the parts. The handlers are short, and leave most work
-//! to the turn.
+//! Dispatches each input and peer message to the controller's components. The handlers are short,
+//! and leave most work to the stages that run after each input.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -173,7 +173,8 @@ impl Controller {
             PeerMessage::OwnPaths(json) => self.on_controller_paths(from, &json),
             PeerMessage::RoundTrips(row) => self.on_round_trips(from, row),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
-            // Only standalone observers send `Present`, and only they receive `Brief`.
+            // Only standalone observers send `Present` (their heartbeat), and only they receive
+            // `Brief` (a state update).
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}
         }
     }

@@ -1,5 +1,8 @@
 //! The outputs of a controller. The runtime makes no decisions: it carries out each output and
-//! returns a receipt as an input.
+//! returns the result (a receipt) as an input.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
+//! gateway that is registered for a lease.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -35,8 +35,8 @@ pub(super) enum PeerMessage {
     Heartbeat { incarnation: Incarnation, applied: u64, ruleset: u32, apart: bool },
     /// Commands for the leader to append to the log.
     Forward(Vec<Bytes>),
-    /// The (service, plane) pairs that the sender has just begun to suspect. Sent to the leader at
-    /// once.
+    /// The (service, plane) pairs that the sender has just begun to suspect of having failed. Sent
+    /// to the leader at once.
     Suspect(Vec<(ServiceName, u8)>),
     /// A gateway's report, relayed to all members.
     Gateway(RelayedGatewayReport),
@@ -72,8 +72,8 @@ pub(super) enum PeerMessage {
     /// The sender's report on its backups and on old controllers. Sent to members that support
     /// ruleset 9.
     Upkeep(UpkeepReport),
-    /// Sent by the leader: the parties that each switchover's verification is waiting for. Requires
-    /// ruleset 10.
+    /// Sent by the leader: the DNS servers, gateways and public endpoints that each switchover's
+    /// verification is waiting for. Requires ruleset 10.
     Awaited(BTreeMap<SwitchoverId, Vec<String>>),
     /// The path report of a gateway or driver, as JSON. Sent to members that support ruleset 12.
     CarrierPaths(#[serde(with = "serde_bytes")] Vec<u8>),

@@ -1,5 +1,5 @@
-//! Publishes the `View` that DNS, gateways and the API read. The replicated state in it is
-//! committed and durable.
+//! Publishes the `View`, a snapshot of the controller's state that DNS, gateways and the API read.
+//! The replicated state in it is committed and durable.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

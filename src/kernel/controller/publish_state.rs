@@ -1,4 +1,4 @@
-//! Tracks the published zones and the changes that require rendering them again.
+//! Tracks the published DNS zones and the changes that require rendering them again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,9 @@
 //! Collects the work that a controller's components produce: outputs for the runtime and commands
 //! for the log.
+//!
+//! A *turn* is one pass through the controller's stages, which follows each input. The *outbox*
+//! holds the commands that the leader has yet to hand to consensus, and a command's *weight* is its
+//! approximate size.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -70,7 +74,7 @@ impl Sink {
         self.replaying
     }
 
-    /// Requests that a new view be published at the end of the turn.
+    /// Requests that a new snapshot of the state (`View`) be published at the end of the turn.
     pub(crate) const fn view_changed(&mut self) {
         self.view_changed = true;
     }
@@ -89,7 +93,7 @@ impl Sink {
         cx.others().for_each(|to| self.send(to, frame.clone()));
     }
 
-    /// Requests an effect from the runtime. Its receipt will carry the returned id.
+    /// Requests external work (an effect) from the runtime. Its result will carry the returned id.
     pub(crate) fn perform(&mut self, effect: Effect, timeout: Duration) -> EffectId {
         self.effects_ordered += 1;
         let id = EffectId(self.effects_ordered);
@@ -104,8 +108,8 @@ impl Sink {
         if self.outbox.len() < limits::OUTBOX && weight <= limits::OUTBOX_WEIGHT {
             self.foreign_weight = weight;
             if let Command::Upgrade(upgrade) = &command {
-                // Log `Raise` first, so that an older member halts there instead of skipping an
-                // unknown command.
+                // Log `Raise`, which activates the new ruleset, first, so that an older member
+                // halts there instead of skipping an unknown command.
                 self.outbox.push(Command::Raise { ruleset: upgrade.ruleset });
             }
             self.outbox.push(command);

@@ -79,8 +79,8 @@ impl SoftState {
         }
     }
 
-    /// Returns a survey of the paths from users to the planes, or `None` until there is a
-    /// configuration.
+    /// Returns the evidence (a survey) about the paths from users to the planes, or `None` until
+    /// there is a configuration.
     pub(crate) fn survey<'a>(&'a self, cx: &'a Context) -> Option<Survey<'a>> {
         Survey::new(cx, &self.paths, self.gateways.shown())
     }

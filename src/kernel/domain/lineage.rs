@@ -1,4 +1,5 @@
-//! Lineages, which distinguish a restored cluster from the one that it was restored from.
+//! Lineages, which distinguish a cluster that was restored from a backup from the one that made the
+//! backup.
 
 use std::fmt;
 use std::str::FromStr;

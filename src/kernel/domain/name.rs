@@ -129,7 +129,8 @@ names! {
     DeviceName
     /// The name of a freeze, a period without automatic switchovers.
     FreezeName
-    /// The name of a safety rule that spans groups.
+    /// The name of a safety rule, which restricts where several groups may be or in which order
+    /// they move.
     RuleName
 }
 

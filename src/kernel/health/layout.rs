@@ -1,4 +1,7 @@
 //! Maps health checks to probe targets, so that equal checks of one endpoint share a probe.
+//!
+//! A *reference target* is an address that an observer connects to in order to check its own
+//! network. The observer is *isolated* if it reaches none.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -15,8 +15,8 @@ pub const RESULT_GRACE: Duration = Duration::from_secs(1);
 /// Minimum interval between two probes of a target, regardless of the configuration.
 pub const SHORTEST_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Interval between probes of a reference target while its state is unknown or a confirmation round
-/// needs it.
+/// Interval between probes of a reference target (an address at which an observer tests its own
+/// network) while its state is unknown or a confirmation round needs it.
 pub const REFERENCE_FAST_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Probe intervals vary by up to one part in this many, so that probes do not synchronise.

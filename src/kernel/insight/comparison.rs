@@ -1,4 +1,8 @@
 //! The plane comparison for one group. Each plane serves as the baseline for the other.
+//!
+//! It measures in fixed periods, called *windows*. A *finding* is a problem that it has confirmed,
+//! and a *culprit* is a service that likely causes it. A *load class* is a range of request rates,
+//! each with its own usual latency.
 
 use serde::{Deserialize, Serialize};
 

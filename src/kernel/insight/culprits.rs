@@ -56,7 +56,8 @@ impl FromIterator<(usize, usize)> for Calls {
     }
 }
 
-/// A likely culprit. Rises are in the unit of the signal.
+/// A likely culprit. A rise is the amount by which latency or the failure rate is worse than usual,
+/// in the unit of that metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Culprit {
     /// The index of the service.

@@ -3,6 +3,9 @@
 //! A few probes are weak evidence of a failure rate, and failures come in bursts. A finding
 //! therefore needs a cumulative sum (CUSUM) to which each window adds a limited amount, and a χ²
 //! test over all counts since that sum was last zero.
+//!
+//! The plane comparison measures in fixed periods, called *windows*. A *finding* is a problem that
+//! it has confirmed. A *place* is one plane, or both.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,7 @@
 //! The result types of the plane comparison.
+//!
+//! It measures in fixed periods, called *windows*. A *culprit* is a service that got worse by more
+//! than the services it calls can explain.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,6 @@
-//! Detects that the time has jumped for good. A history that followed a brief clock error would
-//! expire all its data, and one that never followed a jump would stop advancing.
+//! Detects that the time has jumped for good. A history (a series of daily or hourly values) that
+//! followed a brief clock error would expire all its data, and one that never followed a jump would
+//! stop advancing.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,7 @@
 //! Load classes, four for each doubling of the request rate. Each class has a slot that indexes the
 //! usual values at that load.
+//!
+//! The plane comparison measures in fixed periods, called *windows*.
 
 use serde::{Deserialize, Serialize};
 

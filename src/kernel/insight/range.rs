@@ -1,4 +1,5 @@
-//! Detects unusual values: those well outside the range of the last 28 days.
+//! Detects unusual values of one metric (a signal): those well outside its range in the last 28
+//! days. An *episode* is a run of unusual values that is not separated by enough usual ones.
 
 use serde::{Deserialize, Serialize};
 

@@ -3,6 +3,9 @@
 //! A plane is blamed only if the difference between the planes is unusual, the plane's own rise
 //! explains it, and it is currently slower than the other plane. If a plane gets faster or
 //! recovers, only the first condition holds.
+//!
+//! The plane comparison measures in fixed periods, called *windows*. A *finding* is a problem that
+//! it has confirmed. A *load class* is a range of request rates, each with its own usual latency.
 
 use serde::{Deserialize, Serialize};
 

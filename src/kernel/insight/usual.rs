@@ -1,4 +1,8 @@
 //! The usual latency of one service on both planes, in one load class.
+//!
+//! The plane comparison measures in fixed periods, called *windows*. A *load class* is a range of
+//! request rates. A *level* is the logarithm of a latency, and a *bucket* is an eighth of a
+//! doubling on that scale.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,6 @@
 //! Summarises the responses and failures of one service on one plane during one window.
+//!
+//! The plane comparison measures in fixed periods, called *windows*.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,8 @@
 //! The entry of the lease table that holders follow for a group: the active plane, the epoch and
 //! any fence.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
+//! gateway that is registered for a lease.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
 //! Requests to fencing devices, and the source of a confirmation that a host is cut off.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry.
 
 use serde::{Deserialize, Serialize};
 

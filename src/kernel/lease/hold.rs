@@ -1,6 +1,8 @@
 //! The holder's side of a lease: when it may run the service, and when it must stop on its own.
 //! Each decision compares the lease's end with a fresh reading of the holder's clock, so a timer
 //! that fires late cannot extend a lease.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

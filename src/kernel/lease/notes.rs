@@ -1,5 +1,8 @@
 //! Records when a controller process applied each fence or removal of a holder, on its own clock.
 //! The wait for leases to expire counts from that time.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
+//! gateway that is registered for a lease.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -3,6 +3,10 @@
 //!
 //! The state is part of the ledger. Each command either succeeds, or is refused with a reason and
 //! changes nothing.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
+//! gateway that is registered for a lease. A *tombstone* is the registration of a removed process
+//! whose last lease may not have ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

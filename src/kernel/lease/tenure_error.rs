@@ -1,4 +1,7 @@
 //! The reasons for refusing a command about a lease.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
+//! gateway that is registered for a lease.
 
 use std::fmt;
 

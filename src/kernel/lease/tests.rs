@@ -1,5 +1,9 @@
 //! Tests of a lease from its first renewal to the handover to the other plane, including late,
 //! duplicate and mismatched messages.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
+//! gateway that is registered for a lease. A *tombstone* is the registration of a removed process
+//! whose last lease may not have ended.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

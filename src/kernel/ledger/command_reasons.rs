@@ -1,5 +1,5 @@
-//! Converts the reasons that the leader puts into commands to the form that the ruleset requires:
-//! plain text below ruleset 9, and structured data from then on.
+//! Converts the reasons (explanations for people) that the leader puts into commands to the form
+//! that the ruleset requires: plain text below ruleset 9, and structured data from then on.
 
 use super::command::Command;
 use crate::domain::Form;

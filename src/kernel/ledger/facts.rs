@@ -1,5 +1,9 @@
 //! Collects, from all parts of the ledger, the facts on which the policy decides about a group.
 //! This module only reads the ledger.
+//!
+//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
+//! move. The *flap limit* is the number of failures within a set time after which a plane is not a
+//! target.
 
 use std::collections::BTreeSet;
 

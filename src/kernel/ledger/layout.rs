@@ -1,5 +1,6 @@
-//! The layout of a snapshot: one flat object, regardless of which store holds a field. Controllers
-//! of different versions compare these bytes, so names, order and omissions must not change.
+//! The layout of a snapshot: one flat object, regardless of which part of the ledger holds a field.
+//! Controllers of different versions compare these bytes, so names, order and omissions must not
+//! change.
 
 use std::fmt;
 use std::sync::Arc;

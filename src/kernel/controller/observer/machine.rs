@@ -133,7 +133,7 @@ impl Observer {
         }
     }
 
-    /// Handles one input, then runs one turn.
+    /// Handles one input, then does the work that is due.
     pub fn handle(&mut self, now: Moment, input: ObserverInput) {
         assert!(now >= self.now, "one process's clock never goes back");
         self.now = now;
@@ -153,7 +153,7 @@ impl Observer {
         self.outputs.push_back(ObserverOutput::WaitUntil(wake));
     }
 
-    /// Returns the next output, or `None` after the `WaitUntil` that ends a turn.
+    /// Returns the next output, or `None` after the `WaitUntil` that ends an input's outputs.
     pub fn poll(&mut self) -> Option<ObserverOutput> {
         self.outputs.pop_front()
     }

@@ -70,7 +70,7 @@ impl OwnReports {
         self.asked.len()
     }
 
-    /// Clears the wake-up time, so that this turn computes it again.
+    /// Clears the wake-up time, so that it is computed again for the current input.
     pub(crate) const fn clear_wake_time(&mut self) {
         self.due = None;
     }
@@ -100,8 +100,8 @@ impl OwnReports {
                 asked.ballot.fresh = true;
             }
         }
-        // One target may cover hundreds of services and be checked several times a second, so skip
-        // results that are not new to any round.
+        // One probed endpoint may cover hundreds of services and be checked several times a second,
+        // so skip results that are not new to any round.
         let is_news =
             |asked: &PendingBallot| changes.no_news_since.is_none_or(|began| began < asked.seen);
         if !self.asked.values().any(is_news) {
@@ -204,8 +204,8 @@ impl OwnReports {
                 commands.push(ballot);
             }
         }
-        // Faults go first, so that the ledger has the cause when the report or vote changes a
-        // verdict.
+        // The errors of failed checks (faults) go first, so that the ledger has the cause when the
+        // report or vote changes a verdict.
         let faults = super::faults::explain(eye.me, eye.prober, eye.now, &commands);
         faults.into_iter().chain(commands).collect()
     }
@@ -244,7 +244,8 @@ impl OwnReports {
     }
 
     /// Returns the part of this observer's vote that the ledger lacks. Nothing is sent until checks
-    /// begun after the round opened show whether the observer is isolated.
+    /// begun after the round opened show whether the observer is isolated: cut off from other
+    /// sites.
     fn next_ballot(
         &mut self,
         eye: &ObserverView<'_>,

@@ -95,7 +95,8 @@ impl Briefs {
         visitor.present = Some(present);
     }
 
-    /// Accepts an observer's commands. It may only send its own reports, votes and faults.
+    /// Accepts an observer's commands. It may only send its own reports, votes and errors of failed
+    /// checks (faults).
     pub(crate) fn on_observer_commands(
         &mut self,
         out: &mut Sink,

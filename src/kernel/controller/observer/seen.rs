@@ -45,7 +45,7 @@ pub(crate) fn seen_of(
         .collect()
 }
 
-/// Encodes the response to a `WantSeen` request.
+/// Encodes the response to another member's request for these results (`WantSeen`).
 pub(crate) fn seen_frame(ask: u64, seen: &ObservedChecks) -> Bytes {
     let seen = serde_json::to_string(seen).expect("names, numbers and words are all JSON");
     PeerMessage::Seen { ask, seen }.encode()

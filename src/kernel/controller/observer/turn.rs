@@ -166,9 +166,9 @@ const fn observer_view<'a>(cx: &Context, prober: &'a Prober) -> ObserverView<'a>
     ObserverView { me: cx.me, incarnation: cx.incarnation, now: cx.now, prober }
 }
 
-/// Returns, for each plane, the members and reference targets at its site, for an observer at
-/// `site` to check. If the plane's site has none, those of all sites other than `site` are used.
-/// Empty for a plane at `site` itself.
+/// Returns, for each plane, the members and reference targets (addresses at which an observer tests
+/// its own network) at its site, for an observer at `site` to check. If the plane's site has none,
+/// those of all sites other than `site` are used. Empty for a plane at `site` itself.
 pub(crate) fn landmarks_of(
     config: &Cluster,
     site: &SiteName,

@@ -137,8 +137,8 @@ impl UnrunnableChecks {
         all
     }
 
-    /// Adds a condition for each unrunnable check, or a single one for an observer that has too
-    /// many to list.
+    /// Adds a cause for an alarm for each unrunnable check, or a single one for an observer that
+    /// has too many to list.
     pub(crate) fn conditions(&self, cx: &Context, local: &LocalObserver, all: &mut Conditions) {
         let UnrunnableSummary { checks, blind } = self.gather(cx, local);
         for (which, (who, why)) in checks {

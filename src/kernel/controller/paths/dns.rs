@@ -1,4 +1,6 @@
 //! Judges the paths through DNS: the addresses in answers, the name servers, and the secondaries.
+//!
+//! A *secondary* is a name server that copies the zones from the controllers.
 
 use std::collections::BTreeMap;
 

@@ -134,7 +134,8 @@ impl<'a> Survey<'a> {
     }
 }
 
-/// Returns the first few distinct texts of the findings, followed by a count of the rest.
+/// Returns the first few distinct texts of the findings (the results of judging each path),
+/// followed by a count of the rest.
 pub(super) fn texts<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<Reason> {
     let mut named = Vec::new();
     let mut more = 0_usize;

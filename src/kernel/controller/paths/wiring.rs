@@ -139,8 +139,8 @@ fn path_check(check: Option<&Check>, plane: &PlaneName) -> PathCheck {
 /// Returns the check that gateways run for each plane of a route.
 ///
 /// A health check at the upstream of either plane reveals the protocol of both, even if the other
-/// upstream has a typo. Failing that, a check that names the plane is the only way to learn where
-/// the upstream leads.
+/// upstream has a typo. Failing that, a check whose expected response names the plane is the only
+/// way to learn where the upstream leads.
 pub(crate) fn route_checks(
     config: &Cluster,
     route: &GatewayRoute,

@@ -55,8 +55,8 @@ impl Questions {
         &self.backoff
     }
 
-    /// Records a suspicion against a service on a plane. It is ignored unless the service is
-    /// critical and the plane is active.
+    /// Records a suspicion (a failed check or a gateway hint) against a service on a plane. It is
+    /// ignored unless the service is critical and the plane is active.
     pub(crate) fn suspect(
         &mut self,
         cx: &Context,

@@ -1,5 +1,5 @@
 //! A queue of groups by the time of their next confirmation round, indexed by both name and time.
-//! The leader polls it in every turn, and ten thousand groups may be waiting.
+//! The leader polls it after every input, and ten thousand groups may be waiting.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -73,8 +73,8 @@ impl Logins {
     }
 }
 
-/// Adds a condition for each long-lived token that expires soon. Its clients would be locked out,
-/// and an agent would stop its service.
+/// Adds a cause for an alarm for each long-lived token that expires soon. Its clients would be
+/// locked out, and an agent would stop its service.
 pub(crate) fn conditions_of_tokens(cx: &Context, all: &mut Conditions) {
     let now = cx.wall_now();
     let soon = limits::CERTIFICATE_DAYS.unsigned_abs() * DAY_MS;

@@ -1,5 +1,5 @@
-//! Takes a request through a turn: admission, a linearizable read if it needs one, and the
-//! response.
+//! Takes a request through admission, a linearizable read if it needs one, and the response. A
+//! *turn* is one pass through the controller's stages, which follows each input.
 
 use std::sync::Arc;
 use std::time::Duration;

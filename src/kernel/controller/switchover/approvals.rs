@@ -55,7 +55,8 @@ impl Approvals {
 
 /// Returns why an approval request is obsolete, if it is.
 fn why_over(ledger: &Ledger, ask: &ApprovalRequest) -> Option<Reason> {
-    // A request to certify a fence only becomes void when that fence ends.
+    // A request to certify that a fenced plane has stopped only becomes void when that fencing
+    // ends.
     if ask.certifies.is_some() {
         return None;
     }

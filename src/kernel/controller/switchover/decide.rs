@@ -1,6 +1,8 @@
 //! Decides on failovers. A decision is *held* while a condition, such as a freeze or missing votes,
 //! blocks the failover; each such reason is a *hold*. The leader evaluates a group when its health
 //! votes (ballots) change, or when time passes while its decision is held.
+//!
+//! A *turn* is one pass through the controller's stages, which follows each input.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -101,7 +101,7 @@ impl DnsBehind {
         });
     }
 
-    /// Handles the receipt of a query. Returns false for any other receipt.
+    /// Handles the runtime's result (receipt) of a query. Returns false for any other result.
     pub(crate) fn on_receipt(&mut self, ledger: &Ledger, receipt: &Receipt) -> bool {
         let found = self.late.iter_mut().find(|(_, late)| late.retry.awaits(receipt));
         let Some((member, late)) = found else { return false };

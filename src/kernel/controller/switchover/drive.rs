@@ -1,5 +1,8 @@
 //! Drives switchovers from step to step. Every step is a command. A lost proposal is repeated, and
 //! the ledger refuses duplicates.
+//!
+//! A *turn* is one pass through the controller's stages, which follows each input. A *holder* is an
+//! agent or a gateway that is registered for a lease.
 
 use std::sync::Arc;
 
@@ -113,8 +116,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns why users could not reach the target of a graceful switchover. A failover never
-    /// waits for this.
+    /// Returns why users could not reach the target of a planned switchover or a drill's. A
+    /// failover never waits for this.
     fn unreachable_target(&self, switchover: &Switchover) -> Option<Reason> {
         let survey = switchover.graceful().then(|| self.witnesses.survey(self.cx))??;
         survey.unreachable(&switchover.group, &switchover.to)

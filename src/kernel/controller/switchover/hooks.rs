@@ -19,7 +19,8 @@ use crate::switchover::{Hook, Replication, State, Switchover, parse_lag};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct HookRun {
     hook: Hook,
-    /// For the `replication` hook, the log index of the fence.
+    /// For the `replication` hook, the index of the log entry that revoked the source's lease (the
+    /// fence).
     fence: Option<u64>,
     retry: Retry,
     /// Whether the next run may start.
@@ -180,7 +181,7 @@ impl RunningHooks {
         });
     }
 
-    /// Handles the receipt of a hook. Returns false for any other receipt.
+    /// Handles the runtime's result (receipt) of a hook. Returns false for any other result.
     pub(crate) fn on_receipt(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
         let known = self.by_switchover.iter_mut().find(|(_, it)| it.retry.awaits(receipt));
         let Some((id, running)) = known else { return false };

@@ -15,7 +15,7 @@ use crate::domain::{GatewayName, GroupName, Incarnation, Moment, SwitchoverId};
 use crate::ledger::{Command, DRILLS_SINCE, Ledger};
 
 /// Samples of one group's total lost connections since this process started. The oldest sample
-/// predates the window and serves as its baseline.
+/// predates the last `LOSSES_BEFORE` (the window) and serves as its baseline.
 type LossSamples = VecDeque<(Moment, u64)>;
 
 /// A switchover whose losses are not in the ledger yet.
@@ -161,7 +161,7 @@ impl Losses {
     }
 
     /// Proposes the losses of recently ended switchovers. Scans all of them, so it should not be
-    /// called in every turn.
+    /// called after every input.
     pub(crate) fn propose(&mut self, cx: &Context, out: &mut Sink, gateways: &Gateways) {
         if self.open.is_empty() || gateways.heard().is_empty() {
             return;

@@ -1,4 +1,6 @@
 //! Prechecks: fresh health votes (ballots) must confirm the target before a switchover moves users.
+//!
+//! A *turn* is one pass through the controller's stages, which follows each input.
 
 use std::collections::{BTreeMap, BTreeSet};
 

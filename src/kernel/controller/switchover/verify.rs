@@ -8,6 +8,9 @@
 //!
 //! Then the paths of users are judged by `paths::verdict`. The switchover is verified only if each
 //! has shown that the new plane serves.
+//!
+//! Each query is an *effect*: work for the runtime, which reports the result in a *receipt*. The
+//! number in flight is limited, and each takes one *slot*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -21,8 +21,8 @@ impl<'a> RouteEvidence<'a> {
         Self { peers: &soft.peers, gateways: &soft.gateways, paths: &soft.paths }
     }
 
-    /// Returns a survey of the paths, or `None` below ruleset 12, whose records cannot store its
-    /// findings.
+    /// Returns the evidence (a survey) about the paths from users to the planes, or `None` below
+    /// ruleset 12, whose records cannot store its findings.
     pub(crate) fn survey(&self, cx: &'a Context) -> Option<Survey<'a>> {
         if cx.ledger.ruleset() < EVIDENCE_SINCE {
             return None;

@@ -1,4 +1,7 @@
 //! Tests of each limit, at the limit and one beyond it.
+//!
+//! A *trio* is the test harness: three controllers on a virtual clock. An *effect* is external work
+//! for the runtime, such as a DNS query. A command's *weight* is its approximate size.
 
 use super::*;
 use crate::domain::{ServiceName, StatePair};

@@ -114,7 +114,7 @@ fn time_recovers_after_all_clocks_were_wrong() {
 }
 
 #[test]
-fn idle_time_and_new_leader_do_not_undo_rewind() {
+fn idle_time_and_new_leader_do_not_undo_setting_time_back() {
     let logged = |trio: &Trio, kind: &str| {
         ledger(trio).events().kept.iter().any(|event| event.text.kind() == Some(kind))
     };

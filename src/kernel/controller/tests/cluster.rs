@@ -1,5 +1,8 @@
 //! The test harness `Trio`: three controllers, their disks, a network and two planes, on one
 //! virtual clock.
+//!
+//! An *effect* is external work that the controller asks the runtime to do, such as a DNS query.
+//! Its *receipt* is the input that reports the result.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -49,7 +52,7 @@ pub(super) struct Network {
     pub(super) narrow: Option<MemberId>,
 }
 
-/// The receiver of notices.
+/// The receiver of alarm notifications.
 pub(super) struct Pager {
     /// Whether every delivery fails.
     pub(super) fails_all_deliveries: bool,

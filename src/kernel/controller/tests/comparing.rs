@@ -193,7 +193,7 @@ fn dry_runs_drills_and_approval_requests_warn_of_unproven_capacity() {
 }
 
 #[test]
-fn learned_range_survives_restart_and_outlier_is_only_remark() {
+fn usual_latency_range_survives_restart_and_outlier_is_only_remark() {
     let mut trio = learned(Mode::Auto);
     let to_day = |trio: &mut Trio, day: u64| {
         let wall = WallTime(1_700_003_600_000 + day * 86_400_000);

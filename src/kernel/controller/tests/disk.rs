@@ -95,7 +95,7 @@ fn finished_switchover_emits_done_event_on_each_node() {
 }
 
 #[test]
-fn cooldown_expires_in_idle_cluster_and_ticks_then_stop() {
+fn cooldown_expires_in_idle_cluster_which_then_logs_nothing() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.set_plane("east", false);
     trio.run_until("done", |t| t.last_state() == "done");
@@ -106,7 +106,7 @@ fn cooldown_expires_in_idle_cluster_and_ticks_then_stop() {
     assert!(!dwell(&trio).open, "{:?}", dwell(&trio));
     trio.run(limits::DWELL_TICK + Duration::from_secs(1));
     assert!(dwell(&trio).open, "{:?}", dwell(&trio));
-    // Wait until the confirmation round's window has ended.
+    // Wait for longer than a confirmation round can stay open.
     trio.run(Duration::from_secs(20));
     let quiet = trio.view(1).applied;
     trio.run(Duration::from_secs(30));

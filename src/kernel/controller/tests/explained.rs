@@ -1,4 +1,6 @@
 //! Tests of `explain`: the observers' samples, and one test for each reason to hold a failover.
+//!
+//! A *trio* is the test harness: three controllers on a virtual clock.
 
 use super::*;
 use crate::domain::{Endpoint, ServiceName};

@@ -1,5 +1,8 @@
 //! A context and a sink for unit tests of one component, without consensus, network or other
 //! members.
+//!
+//! The context holds the ledger and the time that a component reads. The sink collects the commands
+//! that it proposes, and the work (effects) that it asks of the runtime.
 
 pub(crate) use super::bounds::many;
 pub(crate) use super::cluster::{group, plane};

@@ -1,5 +1,9 @@
 //! Tests of DNS responses while a node may be behind, and of the alarm for a server that has not
 //! followed a switchover.
+//!
+//! A *trio* is the test harness: three controllers on a virtual clock. `Following` is the state
+//! machine that decides what a DNS server serves while its controller may be stale. A *name table*
+//! holds the routes behind all DNS names.
 
 use super::*;
 use crate::ledger::{AlarmKind, WATCHED_SINCE};

@@ -1,4 +1,6 @@
 //! Helpers that deliver gateway reports to a trio, and a test of counting lost connections.
+//!
+//! A *trio* is the test harness: three controllers on a virtual clock.
 
 use super::*;
 use crate::domain::{Epoch, GroupName};

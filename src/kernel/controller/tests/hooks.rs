@@ -361,7 +361,7 @@ fn lag_polls_beyond_concurrency_limit_wait() {
     trio.lost_receipts = limits::LAGS_AT_ONCE;
     trio.run(secs(4));
     assert_eq!((trio.lags_asked.len(), trio.lost_receipts), (limits::LAGS_AT_ONCE, 0));
-    // No receipt arrives. Once the polls expire, there is room for the last group.
+    // No result of a poll arrives. Once the polls expire, there is room for the last group.
     trio.run(secs(4));
     let asked: BTreeSet<String> = trio.lags_asked.iter().cloned().collect();
     assert_eq!((asked.len(), trio.lags_asked.len()), (groups, groups));

@@ -1,5 +1,7 @@
 //! Tests of exclusive groups with three controllers: agents that hold leases, and which of them may
 //! run the service when.
+//!
+//! A *holder* is an agent or a gateway that is registered for a lease.
 
 mod devices;
 mod rounds;
@@ -410,7 +412,7 @@ fn holder_request_with_too_many_groups_or_runs_is_refused() {
         let resigns = BTreeSet::new();
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
-        // Resigned groups count towards the same limit.
+        // Groups from which the holder unregisters (resigns) count towards the same limit.
         let holder = east.holder.clone();
         let fences = [(group("shop"), 1)].into();
         let after = BTreeSet::new();

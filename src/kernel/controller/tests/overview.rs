@@ -125,7 +125,7 @@ fn drill_resent_with_same_key_starts_once() {
 }
 
 #[test]
-fn gauges_keep_members_and_verdicts_beyond_the_labelled_groups() {
+fn metrics_cover_members_and_verdicts_of_groups_without_own_gauges() {
     let mut trio = Trio::steady(Mode::Observe);
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(5));

@@ -1,4 +1,5 @@
-//! Tests of requests from clients with the proposer role, through a follower and the leader.
+//! Tests of requests from clients with the proposer role, through a follower and the leader. Such a
+//! client may only read, and request approval of a planned switchover (a proposal).
 
 use super::*;
 use crate::domain::{AccessRole, PrincipalName};

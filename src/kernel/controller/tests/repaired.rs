@@ -1,4 +1,7 @@
 //! Tests of recovery from lost, late and reordered messages, and of queue limits.
+//!
+//! The *outbox* holds the commands that the leader has yet to log, and a command's *weight* is its
+//! approximate size.
 
 use super::*;
 use crate::consensus::SnapshotRecord;
@@ -60,7 +63,8 @@ impl LoneController {
         self.controller.apply_one(self.index, 1, &data);
     }
 
-    /// Runs one turn. Checks of east pass only if `east_up` is set; all others always pass.
+    /// Advances time by 100 ms and completes the checks that start. Checks of east pass only if
+    /// `east_up` is set; all others always pass.
     fn turn(&mut self, east_up: bool) {
         self.now = self.now + Duration::from_millis(100);
         self.controller.handle(self.now, Input::TimePassed);
@@ -189,7 +193,7 @@ fn lost_reports_and_votes_are_resent_until_logged() {
 fn backoff_from_faulty_observer_does_not_delay_real_failover() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.blind.insert(MemberId(2));
-    // The blind observer's reports drive the backoff between confirmation rounds to its maximum.
+    // The faulty observer's reports drive the backoff between confirmation rounds to its maximum.
     trio.run(Duration::from_secs(240));
     assert!(trio.all_on("east"));
     for _ in 0..3 {

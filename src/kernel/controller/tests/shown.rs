@@ -151,7 +151,7 @@ fn restart_does_not_repeat_old_events() {
 }
 
 #[test]
-fn idle_cluster_keeps_publishing_member_cards() {
+fn idle_cluster_keeps_publishing_status_messages_of_members() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.run(Duration::from_secs(5));
     let index = trio.view(1).ledger.index();

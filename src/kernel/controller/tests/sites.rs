@@ -1,4 +1,6 @@
 //! Tests that the loss of a site causes one notification, and so does its return.
+//!
+//! A *trio* is the test harness: three controllers on a virtual clock.
 
 use serde_json::Value;
 

@@ -1,4 +1,5 @@
-//! Tests of alarm delivery, with receivers that accept, refuse or delay messages.
+//! Tests of alarm delivery, with receivers that accept, refuse or delay messages. A *notice*
+//! reports one change of an alarm, and a message can carry several.
 
 use super::*;
 use crate::domain::NotifyName;

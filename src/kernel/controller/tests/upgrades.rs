@@ -1,4 +1,4 @@
-//! Tests of delayed ruleset activation, after a set time or by an operator.
+//! Tests of delayed ruleset activation (a raise), after a set time or by an operator.
 
 use super::*;
 use crate::domain::MemberName;

@@ -1,5 +1,8 @@
 //! Tests of verification and prechecks when DNS servers, gateways or observers are silent, outdated
 //! or disagree.
+//!
+//! A *trio* is the test harness: three controllers on a virtual clock. A *receipt* is the runtime's
+//! report of a query's result. Each query in flight takes one of a limited number of *slots*.
 
 use super::*;
 use crate::domain::{Epoch, GatewayName};

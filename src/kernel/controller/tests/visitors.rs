@@ -1,5 +1,7 @@
 //! Tests of standalone observers. With three controllers and two observers, a majority is three of
 //! five.
+//!
+//! A *trio* is the test harness: three controllers on a virtual clock.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

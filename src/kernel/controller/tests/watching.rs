@@ -82,7 +82,7 @@ fn drill_aborts_when_lost_connections_exceed_limit() {
     lose(&mut trio, 0);
     lose(&mut trio, 5);
     assert_eq!(drilled(&trio).state, State::Away, "so many may be");
-    // Losses older than the window do not count.
+    // Losses older than `LOSSES_BEFORE` do not count.
     trio.run(limits::LOSSES_BEFORE);
     lose(&mut trio, 10);
     assert_eq!(drilled(&trio).state, State::Away, "not within ten seconds");

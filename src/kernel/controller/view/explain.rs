@@ -174,7 +174,7 @@ impl View {
 }
 
 /// Returns what would have to be true for a switchover, as sentences; empty if nothing is missing.
-/// `barring` lists the rules that hold the group even in an outage.
+/// `barring` lists the safety rules (`[rules.NAME]`) that hold the group even in an outage.
 fn would_switch_if(facts: &Facts<'_>, barring: &BTreeSet<&RuleName>) -> Vec<String> {
     let mut remedies: Vec<String> = Vec::new();
     if facts.source.good() {

@@ -99,7 +99,7 @@ fn guard(name: &str, open: bool, value: String) -> GuardStatus {
     GuardStatus { guard: name.to_owned(), open, value, reasons: Reasons::default() }
 }
 
-/// Returns a condition whose value is a `Reason`.
+/// Returns a condition whose value is a structured explanation (`Reason`).
 fn guard_for(name: &str, open: bool, why: &dyn Field) -> GuardStatus {
     let why = why.reason();
     GuardStatus { reasons: Reasons::of("value", &why), ..guard(name, open, why.to_string()) }

@@ -1,5 +1,8 @@
 //! API types for the leases of exclusive groups: which plane may run the group, and which holders
 //! are being waited for.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
+//! gateway that is registered for a lease.
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
-//! Renders the view as `status` and as the route table.
+//! Renders the published state of a controller (`View`) as `status` and as the route table.
+//!
+//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
+//! move. A *shared dependency* is a service that both planes use, so that a failover does not help
+//! while it is down.
 
 mod overview;
 mod records;
@@ -124,7 +128,7 @@ impl View {
         warnings
     }
 
-    /// Returns warnings about shared dependencies that are down and rules that are violated.
+    /// Returns warnings about shared dependencies that are down and safety rules that are violated.
     fn dependency_and_rule_warnings(&self) -> Vec<String> {
         let shared = self.ledger.shared_down().into_iter();
         let shared = shared.map(|(service, groups)| {

@@ -1,4 +1,7 @@
 //! Renders the items that wait for an operator: approval requests and alarms.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *safety rule* (`[rules.NAME]`)
+//! restricts where several groups may be, or in which order they move.
 
 use std::collections::BTreeMap;
 

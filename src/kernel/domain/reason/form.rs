@@ -1,4 +1,5 @@
-//! The two forms in which reasons are stored, and comparisons that work across both.
+//! The two forms in which reasons (the explanations in records, events, refusals and alarms) are
+//! stored, and comparisons that work across both.
 //!
 //! Rulesets below 9 store a reason as a fixed text, its legacy sentence. Later ones store its kind
 //! and fields. An upgrade does not convert stored texts, so the state can hold both forms. A stored

@@ -1,4 +1,5 @@
-//! Renders a reason as text, from the templates of the catalogue.
+//! Renders a reason, an explanation that is stored as a kind with named fields, as text. The
+//! catalogue has the templates of each kind.
 //!
 //! `{name}` inserts a field, and `{name:style}` formats it. A part in `[brackets]` is omitted if a
 //! field in it is empty.

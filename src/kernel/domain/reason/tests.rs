@@ -1,4 +1,7 @@
 //! Tests of the reason catalogue, rendering, comparison and serialisation.
+//!
+//! A *reason* is an explanation in a record, event, refusal or alarm, stored as a kind with named
+//! fields. Its *legacy sentence* is the fixed text that rulesets below 9 store instead.
 
 use std::collections::BTreeSet;
 

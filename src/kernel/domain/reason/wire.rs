@@ -1,4 +1,5 @@
-//! Serialises a reason as a string, a number, a list, or `{"kind": …, "fields": {…}}`.
+//! Serialises a reason (a structured explanation) as a string, a number, a list, or
+//! `{"kind": …, "fields": {…}}`.
 //!
 //! Plain text is encoded exactly like a `String`. Decoding needs a self-describing format, so
 //! commands, snapshots and checkpoints are JSON even inside postcard frames.

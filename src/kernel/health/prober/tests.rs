@@ -1,4 +1,7 @@
 //! Tests of probe scheduling and of how results change reports.
+//!
+//! To *hasten* a target is to probe it early, on a sign that it has failed. A service is *suspect*
+//! if its latest probe failed, or it is reported as down or degraded.
 
 mod ballots;
 mod beside;

@@ -1,4 +1,5 @@
-//! Tests of the capacity estimate.
+//! Tests of the capacity estimate: whether a plane has ever served the load that is forecast for
+//! the next hour from the hourly peaks.
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! Tests of the ranking of likely culprits.
+//! Tests of the ranking of likely culprits: services that got worse by more than the services they
+//! call can explain. A *rise* is the amount by which a service is worse than usual.
 
 use super::*;
 

@@ -1,4 +1,6 @@
-//! Tests of the rules through their public interface.
+//! Tests of the diagnostic rules, such as the plane comparison, through their public interface.
+//!
+//! The plane comparison measures in fixed periods, called *windows*.
 
 mod capacity;
 mod culprits;

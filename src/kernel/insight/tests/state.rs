@@ -1,5 +1,8 @@
 //! Tests of windows, the logarithmic scale, and the size and serialisation of the comparison's
 //! state.
+//!
+//! The plane comparison measures in fixed periods, called *windows*. A *level* is the logarithm of
+//! a latency, and a *load class* is a range of request rates.
 
 use super::super::level::{DOUBLING, from_level, level};
 use super::*;

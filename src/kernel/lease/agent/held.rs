@@ -1,4 +1,8 @@
 //! An agent's state for one group: its lease, its hooks and the fenced epoch on disk.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. The `fence` hook is the program
+//! that force-stops the service. The *lease table* is the controllers' list of the leases of all
+//! exclusive groups.
 
 use std::collections::VecDeque;
 use std::time::Duration;

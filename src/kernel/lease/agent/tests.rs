@@ -1,4 +1,8 @@
 //! Tests of an agent's life cycle, with scripted hooks and disk, against a real `GroupLease`.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. The `fence` hook is the program
+//! that force-stops the service. The *lease table* is the controllers' list of the leases of all
+//! exclusive groups.
 
 use super::super::{GroupLease, LeaseEntry, Proof, RegisteredHolder, Run, answer};
 use super::*;

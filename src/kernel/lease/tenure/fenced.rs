@@ -1,5 +1,7 @@
 //! Accounts for holders whose hosts are cut off, as confirmed by a fencing device that was called
 //! after the fence, or by two operators.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry.
 
 use std::collections::BTreeSet;
 

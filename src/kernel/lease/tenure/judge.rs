@@ -20,7 +20,7 @@ impl GroupLease {
         if known.is_none_or(|known| known.standing != RegistrationState::Live {}) {
             return Err(Refusal::NotRegistered {});
         }
-        // During a fence, report the plane that was active last.
+        // While the lease is revoked (fenced), report the plane that was active last.
         let last = || self.fence.as_ref().map(|fence| (&fence.plane, fence.epoch));
         let (plane, epoch) = self.active().or_else(last).ok_or(Refusal::NoGroup {})?;
         if self.active.is_none() || renewal.plane != *plane || renewal.epoch != epoch {

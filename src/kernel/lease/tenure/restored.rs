@@ -1,6 +1,8 @@
 //! The lease state after a restore from a backup. The log entries after the backup are lost, so a
 //! holder on either plane may have a lease, and the old controllers may still be renewing it. Only
 //! operators can confirm that those controllers are off.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry.
 
 use serde::{Deserialize, Serialize};
 

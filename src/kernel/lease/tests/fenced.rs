@@ -1,4 +1,7 @@
 //! Tests of fencing by devices and by the certification of operators.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *return* is an agent's or
+//! gateway's confirmation that it has stopped.
 
 use super::*;
 

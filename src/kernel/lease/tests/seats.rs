@@ -1,5 +1,8 @@
 //! Tests of the registrations (seats) of lease holders: unregistering on exit (resignation),
 //! removal by an operator, and delayed requests.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
+//! gateway that is registered for a lease.
 
 use super::*;
 

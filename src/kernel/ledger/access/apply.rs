@@ -48,8 +48,8 @@ fn create_token(
     if token.role == AccessRole::Admin && !token.groups.is_empty() {
         return Err(RefusalReason::NoScope);
     }
-    // A name with a proposer token can only propose, so an admin who created such a token under
-    // their own name would lose their access.
+    // A name with a token of the role `proposer` can only read and propose switchovers, so an admin
+    // who created such a token under their own name would lose their access.
     if token.role == AccessRole::Proposer && token.made.by == name.as_str() {
         return Err(RefusalReason::NameTaken(name));
     }

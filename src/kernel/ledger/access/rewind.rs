@@ -1,4 +1,7 @@
 //! Corrects the tokens that were created while the wall time was ahead.
+//!
+//! The ledger's *wall time* is the cluster time that its entries record. A *rewind* sets it back
+//! when it is ahead of the clocks of a majority, and is undone if it proves wrong.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

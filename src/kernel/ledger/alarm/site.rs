@@ -7,7 +7,7 @@ use crate::domain::{AlarmId, SiteName};
 use crate::ledger::Ledger;
 
 impl Ledger {
-    /// Returns the site whose loss would cause this condition.
+    /// Returns the site whose loss would cause this problem.
     pub fn site_behind(&self, condition: &Condition) -> Option<&SiteName> {
         let config = self.config()?;
         let Condition { kind, subject, group, .. } = condition;

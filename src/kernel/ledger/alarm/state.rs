@@ -98,7 +98,7 @@ impl Alarms {
         self.of_kind(kind).find(|alarm| alarm.condition.subject == subject)
     }
 
-    /// Returns the plane and finding of the group's newest `comparison` alarm.
+    /// Returns the plane and the problem (finding) in the group's newest `comparison` alarm.
     pub fn worse_plane(&self, group: &GroupName) -> Option<WorsePlane> {
         let all = self.of_kind(AlarmKind::Comparison).map(|alarm| &alarm.condition);
         let Condition { plane, text, .. } =

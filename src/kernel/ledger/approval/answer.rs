@@ -78,8 +78,8 @@ fn take_answer(
     Outcome::Done {}
 }
 
-/// Applies a second operator's approval of a proposal. The switchover starts immediately and
-/// exactly as proposed, or not at all.
+/// Applies a second operator's approval of a proposed switchover. The switchover starts immediately
+/// and exactly as proposed, or not at all.
 fn approve_proposal(
     ledger: &mut Ledger,
     entry: &mut Entry,

@@ -1,6 +1,12 @@
 //! Applies the commands about approval requests (asks). A group in mode `ask` moves once an
 //! operator has approved and later health votes still call for it. A request closes when it expires
 //! or its cause is gone.
+//!
+//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
+//! move. A *shared dependency* is a service that both planes use, so that a failover does not help
+//! while it is down. A *proposal* is a request to approve a switchover that a caller of the API
+//! wants. A *certification* is an operator's statement that a fenced plane has stopped, which a
+//! second one must approve.
 
 use std::sync::Arc;
 

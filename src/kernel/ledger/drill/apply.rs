@@ -164,8 +164,8 @@ pub(crate) fn end_drill(
         drill.until = None;
         drill.verdict = Some(verdict);
         if verdict == Verdict::Failed {
-            // The drill failed, so drop a verification from its arrival that could be read as a
-            // success. Keep one that found a broken path.
+            // The drill failed, so drop a verification from the arrival on the other plane that
+            // could be read as a success. Keep one that found a broken path.
             drill.verification.take_if(|it| !it.is_broken());
         }
         drill.why.clone_from(&why);

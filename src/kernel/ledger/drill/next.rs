@@ -1,5 +1,8 @@
 //! Determines the next step of a drill. This module only reads the ledger, so every node gets the
 //! same result.
+//!
+//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
+//! move.
 
 use std::sync::Arc;
 
@@ -64,7 +67,8 @@ fn reported(ledger: &Ledger, drill: &Drill, plane: &PlaneName) -> Option<PlaneSu
     Some(ledger.sum(&drill.group, plane, Evidence::Reports))
 }
 
-/// Returns the next step of an outage drill whose group has not moved yet.
+/// Returns the next step of an outage drill (one that simulates a failure of the active plane)
+/// whose group has not moved yet.
 fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Option<NextDrillStep> {
     let Drill { home, group, .. } = drill;
     let end = |why| Some(NextDrillStep::End(Verdict::Interrupted, why));

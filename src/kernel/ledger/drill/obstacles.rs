@@ -29,8 +29,9 @@ impl Ledger {
         obstacles
     }
 
-    /// Returns the obstacles to starting a drill of this kind. An outage drill cannot have
-    /// `overrides`, because the quorum moves its group.
+    /// Returns the obstacles to starting a drill of this kind. An outage drill (one that simulates
+    /// a failure of the active plane) cannot override safety rules, because the quorum moves its
+    /// group.
     pub fn drill_obstacles(
         &self,
         group: &GroupName,

@@ -1,4 +1,4 @@
-//! Queries about drills for other capabilities: simulated (rehearsed) outages and the drill
+//! Queries about drills for other parts of the ledger: simulated (rehearsed) outages and the drill
 //! requirement (licence).
 
 use crate::domain::{DrillId, GroupName, WallTime};

@@ -1,5 +1,8 @@
 //! Applies evacuations. All groups leave a plane, a limited number at a time and each by its own
 //! planned switchover. The progress does not depend on the leader.
+//!
+//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
+//! move.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

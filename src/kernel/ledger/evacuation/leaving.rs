@@ -1,5 +1,8 @@
 //! Decides which groups leave a plane and which stay, by the same rules for an evacuation and its
 //! dry run. This module only reads the ledger.
+//!
+//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
+//! move.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +22,7 @@ pub(crate) enum EvacuationProgress {
     Moving(SwitchoverId),
     /// The other plane serves the group.
     Arrived,
-    /// The group must wait for another turn.
+    /// The group is queued again, because an unrelated switchover has left it on the plane.
     Requeued,
     /// The group stays, for this reason.
     Stays(Reason),

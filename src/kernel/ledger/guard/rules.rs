@@ -1,5 +1,9 @@
 //! Evaluates safety rules against the current location of each group. This module only reads the
 //! ledger.
+//!
+//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
+//! move. A *shared dependency* is a service that both planes use, so that a failover does not help
+//! while it is down.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! Applies the confirmations that hosts are cut off. They come from fencing devices, whose requests
 //! are logged before they are sent, or from the certification of two operators.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *certification* is the
+//! operators' statement that the service has stopped on the fenced plane.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,8 @@
 //! Applies the commands about the leases of exclusive groups, and the switchover steps that fence
 //! one plane and activate the other.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
+//! gateway that is registered for a lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

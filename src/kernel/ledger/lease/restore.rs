@@ -1,5 +1,5 @@
-//! Handles exclusive groups in a restore. Each is fenced, and a switchover waits to activate the
-//! plane that has its users.
+//! Handles exclusive groups in a restore from a backup. Each is fenced, and a switchover waits to
+//! activate the plane that has its users.
 
 use std::sync::Arc;
 
@@ -10,8 +10,9 @@ use crate::ledger::switchover::apply::{begin_switchover, new_switchover};
 use crate::ledger::{Move, RESTORE_SINCE};
 use crate::switchover::{AcceptedLoss, Kind, forced_skips};
 
-/// Fences every lease after a restore. An older ruleset cannot wait for two operators, so no
-/// switchover starts under it, and the group stays fenced until an operator starts one.
+/// Fences every lease after a restore. An older ruleset cannot wait for two operators to certify
+/// that the old controllers are off, so no switchover starts under it, and the group stays fenced
+/// until an operator starts one.
 pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {
     let restored = (ledger.ruleset() >= RESTORE_SINCE).then_some(RestoredFence::Uncertified);
     let groups: Vec<GroupName> = ledger.tenures().keys().cloned().collect();

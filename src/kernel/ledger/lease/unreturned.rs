@@ -1,6 +1,9 @@
 //! Tracks agents that never confirmed their stop before their leases expired and a plane was
 //! activated. A live agent has stopped its service by then. If the agent was killed or hung, the
 //! service may still be running.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. It is complete once the service
+//! there is proven stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -164,8 +164,8 @@ fn take_step(ledger: &mut Ledger, entry: &mut Entry, plan: u64, step: Transition
     Some(())
 }
 
-/// Completes the replacement. Health votes, DNS and digests follow the configuration, so they all
-/// change at this entry.
+/// Completes the replacement. Health votes, DNS and the comparison of state digests follow the
+/// configuration, so they all change at this entry.
 fn finish(ledger: &mut Ledger, entry: &mut Entry) -> Option<()> {
     let config = Arc::clone(ledger.config()?);
     let Replacement { by, reason, old, new, text, .. } = ledger.members.edit().change.take()?;
@@ -177,7 +177,8 @@ fn finish(ledger: &mut Ledger, entry: &mut Entry) -> Option<()> {
 }
 
 impl MemberStore {
-    /// Returns the members for a change. They are copied first if a published view shares them.
+    /// Returns the members for a change. They are copied first if a published snapshot of the state
+    /// shares them.
     fn edit(&mut self) -> &mut Members {
         Arc::make_mut(&mut self.members)
     }

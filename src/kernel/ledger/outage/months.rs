@@ -1,6 +1,6 @@
-//! Counts the outages of each month, and how many met the goals in force at the time. They are
-//! counted as they occur, because switchover records are eventually dropped, and a later change of
-//! a goal must not affect the past.
+//! Counts the outages of each month, and how many met the time limits of `[goals]` in force at the
+//! time. They are counted as they occur, because switchover records are eventually dropped, and a
+//! later change of a goal must not affect the past.
 
 use std::sync::Arc;
 use std::time::Duration;

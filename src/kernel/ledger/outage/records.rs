@@ -25,6 +25,7 @@ impl Outage {
     }
 
     /// Adds the reasons that block the group's failover, or have blocked it since the plane failed.
+    /// Each such *delay* has its total duration.
     fn add_delays(&mut self, ledger: &Ledger) {
         let mut totals: Vec<Delay> = Vec::new();
         for kept in ledger.groups().get(&self.group).into_iter().flat_map(|state| &state.delays) {
@@ -112,8 +113,8 @@ pub(super) fn open_record(ledger: &mut Ledger, group: &GroupName, detected: Stam
     records.open.insert(group.clone(), id);
 }
 
-/// Stores an observer's faults, and adds them to open outages too, because the cause can change
-/// while the verdict stays the same.
+/// Stores an observer's faults (the errors of its failed checks), and adds them to open outages
+/// too, because the cause can change while the verdict stays the same.
 pub(crate) fn note_faults(ledger: &mut Ledger, observer: MemberId, faults: Vec<SharedFault>) {
     store_faults(ledger, observer, faults)
         .iter()

@@ -1,4 +1,4 @@
-//! The stored forms of faults and outages.
+//! The stored forms of faults (the results of failed or slow checks) and outages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,9 @@
 //! Tests of fencing devices with three controllers: when they are called, and which responses
 //! count.
+//!
+//! A *fencing device* cuts off a host whose agent has not confirmed its stop. A *fence* is the
+//! revocation of a plane's lease by a log entry. Instead of a device, two operators can *certify*
+//! that the plane has stopped.
 
 use super::*;
 use crate::domain::{AskId, DeviceName};

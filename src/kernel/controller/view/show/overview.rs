@@ -1,4 +1,5 @@
-//! Builds the overview. Every group is ranked, but only those on the page are rendered.
+//! Builds the overview, the cluster's state on one screen. Every group is ranked, but only those on
+//! the page are rendered.
 
 use std::cmp::Reverse;
 
@@ -63,7 +64,8 @@ impl View {
     }
 }
 
-/// The inputs for building an overview: a configured view at one moment.
+/// The inputs for building an overview: a published state (`View`) that has a configuration, at one
+/// moment.
 struct OverviewBuilder<'a> {
     view: &'a View,
     config: &'a Cluster,

@@ -1,4 +1,7 @@
 //! Tests of which probes count for a health vote (ballot) and for isolation.
+//!
+//! A *reference target* is an address that an observer connects to in order to check its own
+//! network. The observer is *isolated* if it reaches none.
 
 use super::*;
 

@@ -1,4 +1,6 @@
 //! Tests of confirmation rounds that begin while a probe is already in flight.
+//!
+//! `hasten` requests an early probe without a round, on a sign of failure.
 
 use super::*;
 
