@@ -1,4 +1,4 @@
-//! Interprets the columns of a table as independent signals or as services on two planes.
+//! Interprets the columns of a table as independent time series or as services on two planes.
 
 use std::collections::BTreeMap;
 

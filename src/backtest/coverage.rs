@@ -1,4 +1,7 @@
 //! Tracks the windows that the plane comparison cannot evaluate because only one plane has values.
+//!
+//! A backtest runs the comparison over a recorded history of metrics. A window is one sampling
+//! interval of that history.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! The error type of backtests.
+//! The error type of `biplane backtest`, which runs the detection rules over a history of metrics.
 
 /// A backtest error, with advice for the user.
 #[derive(Clone, Debug, PartialEq, Eq)]

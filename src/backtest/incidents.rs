@@ -1,5 +1,8 @@
 //! Ranks the likely culprits of past incidents, from a JSON file of services, calls and
 //! measurements.
+//!
+//! A culprit is a service that caused an incident. A signal is a metric of a service, such as its
+//! latency.
 
 use std::collections::BTreeMap;
 

@@ -40,7 +40,7 @@ pub enum History {
 pub struct Options<'a> {
     /// The call graph: each caller with the services that it calls.
     pub calls: &'a [(String, Vec<String>)],
-    /// Number of windows to learn from before the first report.
+    /// Number of windows (sampling intervals of the history) to learn from before the first report.
     pub learn: u32,
     /// Number of requests assumed per row if the table has no `requests` column.
     pub requests: u64,
@@ -54,7 +54,7 @@ pub enum Report {
     Values(signals::Report),
     /// Periods in which one plane, or both, performed worse than usual.
     Planes(planes::Report),
-    /// The likely culprits of incidents.
+    /// The services that most likely caused past incidents.
     Incidents(incidents::Report),
 }
 

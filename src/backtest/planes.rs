@@ -1,4 +1,7 @@
 //! Runs the plane comparison over a history of services on two planes.
+//!
+//! A window is one sampling interval of the history, with one set of measurements. A finding is the
+//! comparison's report that a signal (latency or failure rate) of a service is worse than usual.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! Converts floats of any magnitude to the integers that the kernel's rules take, and back.
+//! Converts floats of any magnitude to the integers that the kernel's anomaly detection rules take,
+//! and back.
 
 /// The integer to which the largest value is scaled.
 const FULL: f64 = 4e18;

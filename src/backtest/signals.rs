@@ -1,4 +1,7 @@
 //! Finds unusual values in single signals, and scores them against known anomalies.
+//!
+//! A signal is the time series of one metric. The kernel's detection rule (`Range`) learns its
+//! usual values. An alarm here is a period that the rule would have reported.
 
 use biplane_kernel::insight::{Range, Side};
 use serde::Serialize;

@@ -332,8 +332,8 @@ fn ten_thousand_services_parse_unless_probe_load_is_too_high() {
 #[test]
 fn probe_rate_is_accepted_up_to_its_limit() {
     use std::fmt::Write as _;
-    // The example itself has six service targets and four reference targets, each probed five times
-    // a second.
+    // The example itself has six service targets and four reference targets (addresses that show
+    // whether an observer reaches other sites), each probed five times a second.
     let mut text = EXAMPLE.to_owned();
     let mut add = |name: String, endpoints: [u32; 2], interval: &str| {
         let [east, west] = endpoints.map(|port| format!("10.1.0.1:{}", 1 + port));

@@ -26,7 +26,7 @@ pub(super) struct Header {
 /// The line after the entries.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Footer {
-    /// The head of the chain when the export began.
+    /// The newest hash of the log's hash chain when the export began.
     pub(super) end: AuditHead,
     /// The number of entries in the export.
     #[serde(default)]

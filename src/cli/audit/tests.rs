@@ -1,4 +1,7 @@
 //! Tests that verification detects every change to an exported audit log.
+//!
+//! A noted head is a hash of the chain that the user saved earlier from `biplane audit head`, and
+//! that the export must contain.
 
 use biplane_kernel::domain::WallTime;
 use biplane_kernel::ledger::{Audit, AuditRecord};

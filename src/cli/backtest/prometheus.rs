@@ -26,7 +26,7 @@ const FIRST_PAGE: u64 = 100;
 const PAGE: u64 = 10_000;
 /// Target number of values in one page of a Prometheus query, summed over all series.
 const PAGE_VALUES: u64 = 500_000;
-/// The number of requests assumed per window, to turn a failure ratio into counts.
+/// The number of requests assumed per step of a query, to turn a failure ratio into counts.
 const REQUESTS: f64 = 10_000.0;
 const DAY: u64 = 86_400;
 

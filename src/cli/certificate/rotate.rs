@@ -1,4 +1,6 @@
 //! `biplane certificate rotate-ca`: replaces the cluster's authority in three steps.
+//!
+//! A party is a process or a client that connects to the controllers.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

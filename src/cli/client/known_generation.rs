@@ -1,5 +1,6 @@
-//! Keeps a file in the client directory with the newest generation that any command has seen. Later
-//! commands then ignore controllers of an older generation, even if no other controller responds.
+//! Keeps a file in the client directory (the one with `client.toml`) with the newest generation
+//! that any command has seen. Later commands then ignore controllers of an older generation, even
+//! if no other controller responds.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! The client directory, and the API client that is built from its files.
+//! The client directory, which holds `client.toml` and the credentials, and the API client that is
+//! built from its files.
 
 pub(crate) mod client_dir;
 pub(crate) mod known_generation;

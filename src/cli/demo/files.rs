@@ -27,8 +27,8 @@ pub(super) const CLIENT: &str = "cluster";
 /// The sites of the controllers, in order. The planes are at the first two.
 const SITES: [&str; 3] = ["east", "west", "third"];
 
-/// Returns the health check settings of a profile: interval, fast interval, timeout, and the number
-/// of failures after which a service is down (`fall`).
+/// Returns the health check settings of a timing `Profile`: interval, fast interval, timeout, and
+/// the number of failures after which a service is down (`fall`).
 const fn checks(profile: Profile) -> (&'static str, &'static str, &'static str, u32) {
     match profile {
         Profile::Default => ("1s", "200ms", "500ms", 3),
@@ -68,8 +68,9 @@ pub(super) fn write(dir: &Path, block: &Block, profile: Profile) -> Result<(), F
     std::fs::write(&gateway, text).map_err(|error| bad(error.to_string()))
 }
 
-/// Returns the demo's cluster file: automatic failover and three sites, with a cooldown, budget and
-/// flap limit that allow the scenario.
+/// Returns the demo's cluster file: automatic failover and three sites, with a cooldown, a budget
+/// and a `flap_limit` (the number of recent failures that rules a plane out as a target) that allow
+/// the scenario.
 fn cluster_file(block: &Block, profile: Profile) -> String {
     let mut text = String::from("# The cluster of `biplane demo`.\ncluster = \"demo\"\n\n");
     // Writing to a String cannot fail.

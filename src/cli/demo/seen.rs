@@ -1,5 +1,5 @@
-//! Checks on the status that the cluster itself reports. They do not replace the checks from
-//! outside.
+//! Checks on the status that the cluster itself reports. They do not replace the demo's checks as a
+//! user, through the gateway and DNS.
 
 use biplane_kernel::controller::{Explanation, GroupStatus, Status};
 
@@ -9,7 +9,7 @@ use crate::client::reach::Reach;
 /// Conditions (guards) that need not be met in a healthy cluster, and so are ignored.
 const IGNORED_CONDITIONS: [&str; 3] = ["source", "mode", "sites"];
 
-/// A snapshot of the cluster's status and of the group's explanation.
+/// A snapshot of the cluster's status and of the group's state from `/v1/explain`.
 #[derive(Clone, Debug)]
 pub(super) struct ClusterSnapshot {
     status: Status,
@@ -40,8 +40,8 @@ impl ClusterSnapshot {
         format!("{}: {}", self.group().decision, self.group().because)
     }
 
-    /// Checks that there is a quorum and a leader, and `count` controllers of which none is lost or
-    /// isolated.
+    /// Checks that there is a quorum and a leader, and `count` controllers of which none is
+    /// unreachable (`lost`) or cut off from the other sites (`isolated`).
     pub(super) fn all_members_are_there(&self, count: usize) -> Result<(), String> {
         if !self.status.quorum || self.status.leader.is_none() {
             return Err("no leader yet".to_owned());

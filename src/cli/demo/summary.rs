@@ -11,7 +11,7 @@ use super::onlooker::Stages;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Step {
     pub(super) name: &'static str,
-    /// Whether the step was verified from outside.
+    /// Whether the step was verified as users see it, through the gateway and DNS.
     pub(super) ok: bool,
     /// The duration of the step.
     pub(super) ms: u64,

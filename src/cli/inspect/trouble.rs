@@ -66,8 +66,9 @@ impl Trouble {
             planes.iter().map(|plane| unhealthy_services(group, plane)).collect();
         let both = by_plane.len() > 1 && by_plane.iter().all(|ill| !ill.is_empty());
         let shown = if both { by_plane.concat() } else { by_plane.into_iter().next()? };
-        // Without an unhealthy service or an alarm there is no problem, even if the decision is not
-        // `stay`. That happens while a gradual shift waits for an operator.
+        // Without an unhealthy service or an alarm there is no problem, even if the group's
+        // failover decision is not `stay` (remain on the active plane). That happens while a
+        // gradual shift waits for an operator.
         if shown.is_empty() && own.is_empty() {
             return None;
         }

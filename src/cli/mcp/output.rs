@@ -1,4 +1,5 @@
-//! Makes output safe to pass to a model as data: limited in size, and free of invisible characters.
+//! Makes output safe to pass to a language model as data: limited in size, and free of invisible
+//! characters.
 //!
 //! The output is untrusted: reasons, probe responses and error texts come from other people and
 //! programs.

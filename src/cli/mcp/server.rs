@@ -64,8 +64,8 @@ impl Server {
 }
 
 fn listed(tool: &Tool) -> rmcp::model::Tool {
-    // A proposal only adds an approval request, so it is not destructive. It is not idempotent:
-    // repeated after that request has ended, it adds another.
+    // A tool that proposes a change only adds an approval request, so it is not destructive. It is
+    // not idempotent: repeated after that request has ended, it adds another.
     let reads = tool.effect != Effect::Proposes;
     let hints = ToolAnnotations::new()
         .read_only(reads)

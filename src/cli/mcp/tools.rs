@@ -9,7 +9,7 @@ pub(super) struct Tool {
     pub(super) name: &'static str,
     /// The display name.
     pub(super) title: &'static str,
-    /// The description for the model: what the tool returns and when to use it.
+    /// The description for the language model: what the tool returns and when to use it.
     pub(super) about: &'static str,
     /// The words after `biplane`. The command must accept `--json`.
     pub(super) command: &'static [&'static str],

@@ -378,7 +378,7 @@ fn table(shifts: &[Shift]) -> String {
     table.render_or("no shift has run yet: `biplane shift plan GROUP` shows what one would do")
 }
 
-/// Returns the verdict of a shift, or its state if it has no verdict yet.
+/// Returns the result of a shift as text, or its state if it has no result yet.
 fn result(shift: &Shift) -> &'static str {
     let unverified =
         shift.reasons.get("why").and_then(|why| why.kind()) == Some("route_not_verified");

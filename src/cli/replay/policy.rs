@@ -1,5 +1,5 @@
-//! Builds the policy of a what-if replay: a given or recorded cluster file, with the changes of
-//! `--set`.
+//! Builds the policy of a what-if replay, which simulates a recorded incident under other settings.
+//! The policy is a given or recorded cluster file, with the changes of `--set`.
 
 use std::path::Path;
 

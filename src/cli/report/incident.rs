@@ -1,4 +1,7 @@
 //! Builds an incident report from the record of a switchover, and counts outages by month.
+//!
+//! The goals are target times from a fault until it is detected, until it is located, and until
+//! users have recovered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

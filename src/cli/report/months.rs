@@ -1,4 +1,7 @@
 //! Renders the monthly report as text, Markdown or HTML.
+//!
+//! The goals are target times from a fault until it is detected, until it is located, and until
+//! users have recovered.
 
 use std::fmt::Write as _;
 

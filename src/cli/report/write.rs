@@ -7,7 +7,7 @@ use crate::inspect::trouble::{self, Trouble};
 use crate::output::page;
 use crate::output::render::{Table, millis, printable};
 
-/// Formats whether a stage met its goal.
+/// Formats whether a stage of the incident, such as detection, was reached within its target time.
 fn judged(stage: &Stage) -> String {
     match (stage.goal_ms, stage.in_time) {
         (Some(goal), Some(true)) => format!("in time ({})", millis(goal)),

@@ -1,4 +1,5 @@
-//! Builds the cluster file of a restored cluster: the old file with new member ids.
+//! Builds the cluster file of a restored cluster: the old file with new Raft ids for the
+//! controllers.
 
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::path::Path;
@@ -72,7 +73,7 @@ impl NewFile {
         Ok(Self { cluster: parse_cluster(&name, &text)?.cluster, text })
     }
 
-    /// Fails if anything listens at the member address of an old or a new controller.
+    /// Fails if anything listens at the Raft address of an old or a new controller.
     pub(super) fn check_controllers_stopped(&self, backup: &Backup) -> Result<(), Failure> {
         let old = old_configs(backup);
         let members = old.iter().take(1).chain([&self.cluster]).flat_map(|it| it.members.values());

@@ -80,7 +80,7 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
     let out = plan.new.out.display();
     let cluster = &plan.file.cluster;
     let mut next = Vec::new();
-    // Without `--dir`, a command meant for the rehearsal would go to the real cluster.
+    // Without `--dir`, a command meant for this isolated test copy would go to the real cluster.
     let biplane = if plan.isolated { format!("biplane --dir {out}") } else { "biplane".to_owned() };
     if plan.isolated {
         next.push(format!("start each controller: biplane node {out}/NAME/node.toml"));

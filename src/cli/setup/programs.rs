@@ -2,7 +2,7 @@
 //!
 //! A program that cannot run is a warning, not an error: a file may be checked on one machine and
 //! used on another. A process that starts with the file logs the same warnings: otherwise a missing
-//! `activate` would be found only when it is needed.
+//! hook, such as the one that starts a service, would be found only when it is needed.
 
 use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,5 +1,8 @@
-//! `biplane simulate --compare`: tests the plane comparison on a model of services, with faults and
+//! `biplane simulate --compare`: tests the plane comparison on simulated services, with faults and
 //! without.
+//!
+//! A fault is large if it makes a service twice as slow, or fails 60 of its checks, on each plane
+//! that it affects.
 
 use std::collections::BTreeMap;
 
@@ -23,8 +26,8 @@ const DAYS_PER_FALSE_ALARM: u64 = 100;
 const FOUND_PERCENT: u64 = 75;
 /// Minimum number of large faults before `simulate --compare` can fail for finding too few.
 const FAULTS_NEEDED: u64 = 20;
-/// Maximum number of wrong planes, and of false alarms, in the text output of `simulate --compare`.
-/// JSON lists all.
+/// Maximum number of reports that blame the wrong plane, and of false alarms, in the text output of
+/// `simulate --compare`. JSON lists all.
 const MISTAKES_SHOWN: usize = 10;
 
 #[derive(Serialize)]

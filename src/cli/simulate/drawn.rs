@@ -1,4 +1,5 @@
-//! Implements `--trace`, which prints events as text or writes the timeline of one run to a file.
+//! Implements `biplane simulate --trace`, which prints events as text or writes the timeline of one
+//! run to a file.
 
 use std::path::{Path, PathBuf};
 

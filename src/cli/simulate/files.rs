@@ -1,4 +1,7 @@
 //! `biplane simulate FILE…`: runs scenario files.
+//!
+//! A scenario describes one simulated run: its settings, the expected result, and actions such as
+//! faults. An action happens at a set time, or when an event (its trigger) first occurs.
 
 use std::path::Path;
 

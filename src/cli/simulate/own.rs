@@ -1,5 +1,6 @@
-//! `biplane simulate --cluster FILE`: runs a search with the user's cluster. Then runs trials,
-//! which test its timers and policies under everyday conditions such as a flapping plane.
+//! `biplane simulate --cluster FILE`: searches random runs of the user's cluster for violated
+//! guarantees. Then runs trials, which test its timers and policies under everyday conditions such
+//! as a flapping plane.
 
 mod told;
 

@@ -1,5 +1,7 @@
 //! Reports the progress of a search on standard error: as a bar on a terminal, and as occasional
 //! lines elsewhere.
+//!
+//! A search simulates one random run for each seed, and looks for violated guarantees.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::Mutex;

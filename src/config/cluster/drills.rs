@@ -25,8 +25,8 @@ pub(super) fn read(group: &Section<'_>) -> Option<RegularDrill> {
     Some(RegularDrill { when: when?, kind, stay, goal, late, overrides })
 }
 
-/// Reads the names of overridden safety rules. Their existence is checked later, when the rules are
-/// read.
+/// Reads the names of the safety rules (constraints between groups, from `[rules]`) that a drill
+/// overrides. Their existence is checked later, when the rules are read.
 fn read_overrides(section: &Section<'_>) -> BTreeSet<RuleName> {
     let mut rules = BTreeSet::new();
     for item in section.list("override", "a list of safety rules, for example [\"db-first\"]") {

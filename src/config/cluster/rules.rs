@@ -1,5 +1,5 @@
-//! Parses `[rules]`, the safety rules across groups. Each rule has one constraint, and together
-//! they must not trap a group on a plane.
+//! Parses `[rules]`, the safety rules, which restrict where groups may run and in which order they
+//! move. Each rule has one constraint, and together they must not keep a group on a failed plane.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -65,7 +65,8 @@ pub(super) fn read_goals(top: &Section<'_>) -> Goals {
 }
 
 /// Returns the shortest valid `question_window`, with its formula as text. For every check, the
-/// window must be at least `fall × interval + timeout + 2 × election_max`.
+/// window must be at least `fall × interval + timeout + 2 × election_max`. `fall` is the number of
+/// failures after which a service is down.
 fn shortest_window(services: &Services, election_max: Duration) -> (Duration, String) {
     let mut needed = 2 * election_max;
     let mut why = format!("2 × {} (election_max)", limits::words(election_max));

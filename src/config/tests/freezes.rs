@@ -1,4 +1,7 @@
 //! Tests for freeze windows, goals and shared services in the cluster file.
+//!
+//! A freeze window is a recurring freeze. Goals are target times for handling an outage. A shared
+//! service is one that both planes use.
 
 use biplane_kernel::domain::{FreezeName, GroupName};
 

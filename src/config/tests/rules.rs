@@ -1,5 +1,6 @@
-//! Tests for the safety rules in the cluster file: their errors, and the rejection of rule sets
-//! that would trap a group.
+//! Tests for the safety rules in the cluster file: constraints on where groups may run and in which
+//! order they move. Covers their errors, and the rejection of rule sets that would keep a group on
+//! a failed plane.
 
 use biplane_kernel::domain::{GroupName, RuleName};
 use biplane_kernel::policy::Demand;

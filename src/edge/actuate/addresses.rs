@@ -1,4 +1,4 @@
-//! The IP addresses that a target gets for each plane.
+//! The IP addresses that a driver's target gets for each plane.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -14,7 +14,8 @@ pub struct Addresses {
     pub name: String,
     /// The TTL in seconds.
     pub ttl: u32,
-    /// The addresses of each plane. If the map is empty, the route's upstreams are used.
+    /// The addresses of each plane. If the map is empty, the upstream addresses of the gateway
+    /// route are used.
     pub planes: BTreeMap<PlaneName, BTreeSet<IpAddr>>,
 }
 

@@ -3,6 +3,9 @@
 //!
 //! File operations block their task instead of moving to another thread: a write on another thread
 //! would outlive a cancelled call, and could overwrite a newer route.
+//!
+//! Besides the epoch, a stamp holds a digest of the route's settings, such as its upstream
+//! addresses, and the revision of the route table that they came from.
 
 use std::fs::{self, File, Metadata, Permissions, TryLockError};
 use std::io::{self, Read as _, Write as _};

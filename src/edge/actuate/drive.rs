@@ -1,4 +1,5 @@
-//! Runs the reconciler of one target in real time, and emits its logs and metrics.
+//! Runs a `Reconciler`, the state machine that keeps one target of a driver on its route, in real
+//! time. Emits its logs and metrics.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -28,7 +28,7 @@ pub(super) struct External {
     pub(super) timeout: Duration,
 }
 
-/// The response to `observe`.
+/// The response to `observe`, the call that asks what the target currently serves.
 #[derive(Debug, Deserialize)]
 struct ObserveResponse {
     epoch: Option<Epoch>,

@@ -1,5 +1,8 @@
 //! Compares what a target holds with the route that a driver has, and so decides whether the driver
 //! may write.
+//!
+//! A configuration change does not raise the epoch, so a stamp also holds the revision of the route
+//! table, which grows whenever the table changes.
 
 use super::interface::{Failure, Observed, Wanted, detail};
 

@@ -3,6 +3,9 @@
 //!
 //! Values are names, numbers and addresses, so they need no escaping. A line that holds only a
 //! section's tag is left out.
+//!
+//! A driver renders a template into the file of a target. The section `idle` lists the planes that
+//! get no traffic.
 
 use std::path::Path;
 

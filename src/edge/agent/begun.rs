@@ -1,8 +1,8 @@
 //! The on-disk record of running hooks. Each hook is recorded before it does anything.
 //!
-//! Hooks survive when the agent is killed, and a surviving `activate` could start the service after
-//! the next agent process has fenced it. The next process therefore kills the recorded hooks before
-//! it does anything else.
+//! Hooks survive when the agent is killed, and a surviving `activate` hook could start the service
+//! after the next agent process has fenced it. The next process therefore kills the recorded hooks
+//! before it does anything else.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -3,6 +3,8 @@
 //!
 //! An epoch is written before the agent reports that the service has stopped. The directory is
 //! locked, so the running process knows that its predecessors have exited.
+//!
+//! A group's fenced epoch is the highest epoch at which this agent may never hold its lease again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;

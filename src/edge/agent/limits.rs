@@ -22,6 +22,6 @@ pub const APP_REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of recorded agent processes that used a directory and whose exit no controller
 /// has confirmed yet. For further ones, the controllers wait until the leases expire.
 pub const RUNS_KEPT: usize = 64;
-/// Maximum size of each state file of an agent, in bytes. One file lists the fenced epochs, the
-/// other the running hooks.
+/// Maximum size of each state file of an agent, in bytes. One file lists the epochs up to which the
+/// agent may not hold a lease again, the other the running hooks.
 pub const STATE_FILE_BYTES: u64 = 1 << 20;

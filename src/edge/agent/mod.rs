@@ -1,5 +1,6 @@
-//! The I/O of an agent: hooks and their cgroups, the files that record fenced epochs and running
-//! hooks, the watchdog, and the HTTP endpoint for applications.
+//! The I/O of an agent: hooks and their cgroups, the files that record running hooks and fenced
+//! epochs (at which no lease may be held again), the watchdog, and the HTTP endpoint for
+//! applications.
 
 mod ask;
 mod begun;

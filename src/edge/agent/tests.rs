@@ -1,5 +1,5 @@
-//! Tests of hooks that exit, hang, fork and write, of the file of fenced epochs, and of the HTTP
-//! endpoint for applications.
+//! Tests of hooks that exit, hang, fork and write, of the file of fenced epochs (at which the agent
+//! may not hold a lease again), and of the HTTP endpoint for applications.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;

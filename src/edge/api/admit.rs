@@ -111,8 +111,8 @@ pub(super) async fn admit(
 }
 
 /// Path prefixes that are authenticated against this node's own state, as with `stale=true`.
-/// Gateways must keep working without a quorum, and their reports change no route. Watches and the
-/// console must open without a quorum too.
+/// Gateways must keep working without a quorum, and their reports change no route. Watches (streams
+/// of changes) and the console must open without a quorum too.
 const LOCAL_AUTH_PATHS: [&str; 7] = [
     "/v1/routes",
     "/v1/gateways/",

@@ -1,4 +1,6 @@
 //! The interface between the API and the node that runs it.
+//!
+//! A view is a snapshot of a controller's state, which its kernel publishes when the state changes.
 
 use std::sync::Arc;
 
@@ -99,7 +101,7 @@ pub trait Backend: Send + Sync + 'static {
     /// Checks that this node can serve requests. The error is a message for operators.
     fn ready(&self) -> Result<(), String>;
 
-    /// Returns the read model of a view. Only tests override this.
+    /// Returns the `ReadModel` that renders reports from a view. Only tests override this.
     fn shows(&self, view: Arc<View>) -> Arc<dyn ReadModel> {
         view
     }

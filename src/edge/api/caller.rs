@@ -22,10 +22,12 @@ pub(super) struct Caller {
 }
 
 impl Caller {
-    /// Authorizes the action itself, including its options, which the table of routes cannot see.
+    /// Authorizes the action itself, including its options, which the table of API routes cannot
+    /// see.
     ///
-    /// # Errors 403 if a viewer requests anything but the dry run of a switch, or a proposer
-    /// anything but such a dry run or the approval of a planned switch.
+    /// # Errors
+    /// 403 if the caller's role forbids it. The role `viewer` may only request the dry run of a
+    /// switch. The role `proposer` may also propose a planned switch, for an operator to approve.
     fn may(&self, action: &Action) -> Result<(), Problem> {
         let Principal { name, role, .. } = &self.principal;
         let why = match (role, action) {

@@ -1,4 +1,6 @@
 //! Write endpoints: operators' commands, and gateways' reports and hints.
+//!
+//! A token's scope is the set of groups that it may act on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -107,7 +107,8 @@ pub(super) async fn confirmed(
     }
 }
 
-/// Returns the kernel action for a read of `path`. An explanation also queries every observer.
+/// Returns the kernel action for a read of `path`. A read of `/v1/explain` also queries every
+/// observer.
 fn read_action(path: &str, state: &ApiState) -> Action {
     let Some(name) = path.strip_prefix("/v1/explain/") else { return Action::Read };
     let group = if name == LAST {

@@ -1,4 +1,5 @@
-//! Looks up the roles that may use a route in the table of routes.
+//! Looks up the roles that may use an API route (a method and a path), in the table of all such
+//! routes.
 
 use axum::http::Method;
 use biplane_kernel::domain::AccessRole;

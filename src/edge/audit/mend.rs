@@ -1,5 +1,8 @@
 //! Repairs the last segment of an archive when it is opened. A line torn by a crash is truncated. A
 //! corrupt line is removed, and the original segment is kept as evidence.
+//!
+//! The archive is a controller's audit log on disk. It consists of segments: files with one log
+//! entry per line.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};

@@ -32,7 +32,7 @@ async fn shell(script: &str) -> Result<String, String> {
 }
 
 #[tokio::test]
-async fn program_gets_host_and_fences_in_environment() {
+async fn program_gets_host_and_fencing_requests_in_environment() {
     let told = shell("env | grep ^BIPLANE_ | sort").await.unwrap();
     assert_eq!(
         told,

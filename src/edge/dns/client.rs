@@ -52,7 +52,7 @@ pub enum QueryError {
 /// The query is retransmitted once, at half of `timeout`.
 ///
 /// # Errors
-/// Fails if the server is silent or refuses, or if the name or its epoch record does not exist.
+/// Fails if the server is silent or refuses, or if the name or that TXT record does not exist.
 pub async fn ask_epoch(
     server: SocketAddr,
     name: &str,

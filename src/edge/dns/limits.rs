@@ -29,8 +29,9 @@ pub(super) const SINGLES: u8 = 31;
 /// TTL of the record that answers an ANY query, in seconds (RFC 8482, section 4.2).
 pub(super) const ANY_TTL: u32 = 3600;
 
-/// Without a heartbeat for this long, as after a suspension of the process, the zones may be stale.
-/// Queries are not answered from them until the next heartbeat.
+/// The code that keeps the zones current sends a heartbeat. Without one for this long, as after a
+/// suspension of the process, the zones may be stale. Queries are not answered from them until the
+/// next heartbeat.
 pub(super) const PULSE_MISSED: Duration = Duration::from_secs(3);
 
 /// Interval at which an idle UDP thread checks whether it should stop.

@@ -161,7 +161,8 @@ fn timeline(report: &DrillReport) -> String {
     format!("<h2>Timeline</h2>\n<table>\n{head}\n{rows}</table>\n")
 }
 
-/// Renders the timeline of a `controllers` drill, which has no switchover.
+/// Renders the timeline of a drill of kind `controllers`, in which the leader hands over and no
+/// group moves.
 fn of_controllers(drill: &Drill) -> String {
     let id = drill.id;
     let at = |after: u64| WallTime(drill.began.wall.0.saturating_add(after));
@@ -191,8 +192,8 @@ fn history(drill: &Drill, all: &[Drill]) -> String {
     drills.reverse();
     let took = |drill: &Drill| drill.took_ms.unwrap_or_default();
     let slowest = drills.iter().map(|drill| took(drill)).max().unwrap_or_default();
-    // When scaling the chart, ignore goals far above the slowest drill: they would flatten the
-    // bars.
+    // When scaling the chart, ignore recovery time goals far above the slowest drill: they would
+    // flatten the bars.
     let goals = drills.iter().filter_map(|drill| drill.goal_ms);
     let most = goals.filter(|goal| *goal <= 2 * slowest).max().unwrap_or_default().max(slowest);
     if most == 0 {

@@ -1,4 +1,7 @@
 //! Renders the results of simulating a cluster file, as text and as JSON.
+//!
+//! A trial tests the file's timers and policies under one everyday condition, such as a flapping
+//! plane. A finding is a problem that a trial has shown.
 
 use std::fmt::Write as _;
 use std::path::Path;

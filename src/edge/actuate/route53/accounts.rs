@@ -1,4 +1,7 @@
 //! Groups a driver's Route 53 targets by account and by hosted zone.
+//!
+//! A request budget keeps a driver within an account's rate limit. Routine requests are the
+//! periodic reads and the permission checks.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! The two requests that a driver makes to a hosted zone, within its account's budget.
+//! The two requests that a driver makes to a hosted zone, within its account's rate limit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

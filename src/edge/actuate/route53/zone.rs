@@ -2,6 +2,9 @@
 //!
 //! Each kind of call has a queue and a task, so that no write waits behind a routine request. The
 //! tasks also let a batch finish when one of its callers is cancelled.
+//!
+//! A call is a read, a write or a check, which tests the permission to write. Periodic reads and
+//! checks are routine requests, and have the lowest priority.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -3,6 +3,9 @@
 //! The client knows several controllers and uses the first that responds. A request that might have
 //! been executed is retried on another controller only if that is harmless: for any method but
 //! POST, or for a POST with an idempotency key.
+//!
+//! A watch is a stream of changes that a controller sends as server-sent events. A problem is an
+//! error response (RFC 9457).
 
 mod answer;
 mod census;
@@ -105,7 +108,7 @@ struct Access {
     /// The gateway or agent that this client acts for, as in [`PARTY`].
     party: Option<String>,
     token: String,
-    /// Advice that replaces the `next` of a 401 problem.
+    /// Advice that replaces the suggested next step (`next`) of a 401 problem.
     credential: Option<String>,
 }
 

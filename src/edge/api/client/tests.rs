@@ -1,4 +1,5 @@
-//! Tests of the client's response size limits, hedged requests and restore detection.
+//! Tests of the client's response size limits, hedged requests and detection of controllers from
+//! before a restore. A hedged request also goes to the next controller if the first is slow.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -93,8 +93,8 @@ pub(in crate::api) async fn state(
     wait_for_local_state(&state).await?;
     let principal = authenticate(&state, &headers, Some(&peer));
     let principal = principal.map_err(|why| reject_login(&state, Some(&peer), why))?;
-    // Renew a viewer's cookie, so that a wall display stays logged in. Roles that can make changes
-    // must log in again.
+    // Renew the cookie of the read-only role `viewer`, so that a wall display stays logged in.
+    // Roles that can make changes must log in again.
     let renewed = cookie::token(&headers).filter(|_| principal.role == AccessRole::Viewer);
     let renewed = renewed.filter(|_| !headers.contains_key(header::AUTHORIZATION));
     let mut response = whoami(State(state), Extension(principal), Extension(peer), headers).await?;

@@ -1,5 +1,9 @@
 //! `/v1/overview` and its stream. One task renders the overview for all viewers, and sleeps while
 //! there are none.
+//!
+//! The overview is the summary of the cluster that the web console shows. It is rendered from a
+//! view, a snapshot of this controller's state. A viewer is one open console. A tick is a periodic
+//! event that tells viewers that their overview is current.
 
 use std::sync::Arc;
 

@@ -38,8 +38,8 @@ async fn request_head_size_and_header_count_limits_are_exact() {
     assert_eq!(status(&with(HEADER_COUNT + 1)).await, 431);
 }
 
-/// Opens a watch without a socket, which would buffer some of the data that the client does not
-/// read.
+/// Opens a watch (a stream of route changes) without a socket, which would buffer some of the data
+/// that the client does not read.
 async fn watch(router: &axum::Router) -> Body {
     let request = Request::get("/v1/watch")
         .header("host", "x")

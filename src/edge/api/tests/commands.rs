@@ -149,7 +149,7 @@ async fn each_refusal_kind_maps_to_status_with_advice() {
 }
 
 #[tokio::test]
-async fn unknown_outcome_returns_504_with_settle_url() {
+async fn unknown_outcome_returns_504_with_url_that_tells_it() {
     let node = Node::with_table(4, "east");
     let limits = Limits { ask: Duration::from_millis(50), ..Limits::default() };
     let server = start(&node, limits).await;

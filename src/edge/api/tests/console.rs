@@ -90,7 +90,7 @@ async fn wrong_tokens_count_as_failed_logins_and_opening_the_page_does_not() {
 }
 
 #[tokio::test]
-async fn only_a_viewers_cookie_is_renewed() {
+async fn cookie_is_renewed_only_for_the_read_only_role() {
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     for (token, renewed) in [("viewer-token", true), ("operator-token", false)] {
         let cookie = cookie(server.address, token).await;

@@ -1,4 +1,7 @@
 //! Tests of route watches over real sockets.
+//!
+//! A watch streams the route table and its changes as server-sent events. A view is a snapshot of a
+//! controller's state, which its kernel publishes when the state changes.
 
 use std::time::Duration;
 

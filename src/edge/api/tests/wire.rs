@@ -139,7 +139,7 @@ pub(super) async fn wait_until(what: &str, mut holds: impl AsyncFnMut() -> bool)
     tokio::time::timeout(DEADLINE, waiting).await.unwrap_or_else(|_| panic!("never: {what}"));
 }
 
-/// Returns whether the server accepts a new watch.
+/// Returns whether the server accepts a new watch (a stream of route changes).
 pub(super) async fn serves_watchers(server: &Server) -> bool {
     let mut stream = TcpStream::connect(server.address).await.unwrap();
     let ask = format!("GET /v1/watch HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {TOKEN}\r\n\r\n");

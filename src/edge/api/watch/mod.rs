@@ -81,7 +81,8 @@ struct Frame {
 }
 
 impl Hub {
-    /// Starts the task that follows the published views. It ends at shutdown.
+    /// Starts the task that follows the views (snapshots of this controller's state) that the
+    /// kernel publishes. It ends at shutdown.
     pub(super) fn start(
         backend: Arc<dyn Backend>,
         limits: Limits,

@@ -69,7 +69,7 @@ pub(in crate::dns) async fn announce(
                     .await;
         }
         // Poll as well, because `changed` is not notified when routes arrive from another
-        // controller, or when a zone stops being withheld.
+        // controller, or when a zone is served again after a time of SERVFAIL.
         let _ = timeout(TICK, transfers.changed.notified()).await;
     }
 }

@@ -137,7 +137,7 @@ fn plane_with_host_name_is_answered_as_cname_also_during_shift() {
 }
 
 #[test]
-fn awaited_zone_gets_servfail_instead_of_refused() {
+fn own_zone_with_records_not_yet_known_gets_servfail_instead_of_refused() {
     let awaited = Arc::from(["shop.test".to_owned()]);
     let starting = Published { awaited, ..Published::default() };
     for (name, code) in
