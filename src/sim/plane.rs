@@ -47,7 +47,8 @@ pub enum Target {
     },
     /// The member with this index.
     Member(usize),
-    /// A reference address, by the index of its site among the sites that have any.
+    /// An address that observers check to learn whether they are isolated (a reference), by the
+    /// index of its site among the sites that have any.
     Reference(usize),
 }
 
@@ -366,7 +367,7 @@ pub fn endpoint(address: SocketAddr) -> Endpoint {
     Endpoint { host: address.ip().to_string(), port: address.port() }
 }
 
-/// Returns a check's timeout in true time.
+/// Returns a check's timeout in the simulator's true time, which no clock drift affects.
 pub fn timeout_of(order: &ProbeOrder) -> Micros {
     Micros::try_from(order.target.timeout.as_micros()).unwrap_or(Micros::MAX).max(MS)
 }

@@ -11,7 +11,7 @@ use super::queue::{MS, Micros};
 /// The behaviour of a hook.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum HookBehaviour {
-    /// The hook succeeds. `replication` reports no lag.
+    /// The hook succeeds. `replication`, the hook that measures replication lag, reports none.
     #[default]
     Passes,
     /// The hook succeeds and reports this lag in milliseconds. For `replication` only.
@@ -43,8 +43,8 @@ impl Programs {
         self.does.clear();
     }
 
-    /// Records a run, and returns whether this hook already ran for its switchover. `replication`
-    /// is exempt, because it is polled and changes nothing.
+    /// Records that a hook runs, and returns whether it already ran for its switchover.
+    /// `replication` is exempt, because it is polled and changes nothing.
     pub fn again(&mut self, order: &HookOrder) -> bool {
         let acts = order.hook != Hook::Replication;
         order.switchover.is_some_and(|id| acts && !self.ran.insert((order.hook, id)))

@@ -53,7 +53,7 @@ fn free(cluster: &Cluster) -> bool {
 }
 
 /// Returns whether an operator froze the group or excluded its target. Generated runs lift both at
-/// the end, but a shrunk run may not.
+/// the end, but a run that was minimised (shrunk) may not.
 fn held_by_a_person(world: &World, view: &View, group: &GroupName, plane: usize) -> bool {
     let frozen = view.ledger.groups().get(group).is_some_and(|state| state.frozen.is_some());
     frozen || view.ledger.drained().contains_key(&world.cluster().planes[1 - plane].name)
@@ -84,7 +84,8 @@ fn switchover_should_progress(world: &World, view: &View, s: &Switchover) -> boo
     }
 }
 
-/// Returns whether a rule may keep the group on its plane because the other has no room.
+/// Returns whether a safety rule, which caps the number of groups on a plane, may keep the group
+/// where it is.
 fn gives_way(world: &World, group: &GroupName) -> bool {
     let named = |rule: &Rule| matches!(&rule.demand, Demand::AtMost { yields, .. } if yields.contains(group));
     world.cluster().rules.values().any(named)
@@ -138,7 +139,8 @@ fn shifts(view: &View, id: ShiftId) -> bool {
     shift.state != shift::State::Paused && !held
 }
 
-/// Returns a description of an unfinished replacement, unless an operator is holding it.
+/// Returns a description of an unfinished replacement of a controller, unless an operator is
+/// holding it.
 fn replaces(world: &World, reference: &View, core: &[usize]) -> Option<String> {
     let members = reference.ledger.members();
     if let Some(change) = members.change.as_ref().filter(|change| !change.hold) {

@@ -32,7 +32,7 @@ pub enum Stream {
     Programs = 11,
     /// Faults of gateways that hold leases.
     Carriers = 12,
-    /// The safety rule over two groups.
+    /// The safety rule, which constrains where two groups may be and how they move.
     Rules = 13,
     /// The theme of a run, which focuses its faults.
     Themes = 14,

@@ -102,7 +102,7 @@ impl Failing<'_> {
     }
 
     /// Removes the actions after the violation. A liveness violation is found only after the run,
-    /// and needs the healing phase.
+    /// and needs the healing phase, in which the faults of a quorum are ended.
     fn cut_the_end(&mut self) {
         if self.at >= self.best.length {
             // If the violation also occurs without the liveness check, the healing phase is
@@ -149,7 +149,7 @@ impl Failing<'_> {
         }
     }
 
-    /// Tries to remove each trigger.
+    /// Tries to remove each trigger: an action that runs when an event first occurs.
     fn fewer_triggers(&mut self) {
         for place in (0..self.best.triggers.len()).rev() {
             let mut candidate = self.best.clone();
@@ -282,7 +282,7 @@ mod tests {
         })
         .expect("it fails");
         assert_eq!(shrunk.oracle, "liveness");
-        // One dead member of the core is enough.
+        // One dead member of the quorum that must recover is enough.
         let left: Vec<_> = shrunk.scenario.actions.clone();
         assert_eq!(left, [(2 * SECOND, crash(1))], "{}", shrunk.what);
         assert_eq!(told.first(), Some(&5));

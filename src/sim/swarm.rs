@@ -1,6 +1,7 @@
 //! Swarm testing (Groce et al., "Swarm testing", ISSTA 2012): each seed selects its own parameters
 //! and kinds of fault. A run has two phases. First faults are injected. Then a quorum is healed,
-//! the other members stay broken, and the cluster must come to rest.
+//! the other members stay broken, and the cluster must come to rest: converge, and finish all work
+//! in progress.
 
 mod around;
 mod carriers;
@@ -63,7 +64,7 @@ pub struct Plan {
     pub struck: u64,
     /// The actions and their times.
     pub actions: Vec<(Micros, Action)>,
-    /// The actions that run the first time that their trigger fires.
+    /// The actions that run the first time that a given event (their trigger) occurs.
     pub triggers: Vec<(Trigger, Action)>,
     /// The nodes of the healed quorum.
     pub core: Vec<usize>,
@@ -159,7 +160,7 @@ impl Plan {
     }
 
     /// Generates the general faults. With `calm` there are only a few, in addition to those of the
-    /// run's theme.
+    /// run's theme, the situation that it focuses on.
     fn draw_faults(&mut self, rng: &mut Rng, calm: bool) {
         let weather = |fault: &Fault| fault.is_weather();
         let (lasting, kinds): (Vec<Fault>, Vec<Fault>) =
@@ -348,7 +349,7 @@ fn arranged(rng: &mut Rng) -> OptionalPolicies {
     }
 }
 
-/// Returns a safety rule in some runs.
+/// Returns a safety rule in some runs. It constrains where groups may be and how they move.
 fn rule(rng: &mut Rng) -> Option<Rule> {
     let names = [["mail", "shop"], ["shop", "mail"]];
     let [one, other] = rng.pick(&names).map(|name| BTreeSet::from([group(name)]));

@@ -57,9 +57,9 @@ pub const DISK_FAILED: &str = "has a failed disk";
 pub enum Note {
     /// A node took an input of this kind.
     Took(usize, &'static str),
-    /// A node published a view: applied index and term.
+    /// A node published its state (a view): applied index and term.
     Published(usize, u64, u64),
-    /// A node ordered a write: batch number and number of entries.
+    /// A node ordered a disk write: batch number and number of entries.
     Ordered(usize, u64, usize),
     /// A node logged an event: kind and text.
     Said(usize, &'static str, String),
@@ -106,8 +106,8 @@ thread_local! {
 /// The location of the last panic on any thread.
 static LAST_PANIC: std::sync::Mutex<String> = std::sync::Mutex::new(String::new());
 
-/// Returns the location of the last panic on any thread, or an empty string without the hook. It
-/// serves to report an uncaught panic at exit.
+/// Returns the location of the last panic on any thread, or an empty string if the panic hook below
+/// is not installed. It serves to report an uncaught panic at exit.
 pub fn last_panic() -> String {
     LAST_PANIC.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
 }

@@ -1,5 +1,7 @@
 //! Replays a whole journal: it checks each segment, and that each one continues from the one
 //! before.
+//!
+//! A segment is one file of the journal.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,4 +1,7 @@
-//! The result of a replay.
+//! The result of replaying a controller's journal.
+//!
+//! A segment is one file of the journal. A checkpoint is a copy of the kernel's state at the start
+//! of a segment.
 
 use std::fmt;
 use std::path::PathBuf;

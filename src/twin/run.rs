@@ -1,4 +1,7 @@
 //! Feeds recorded inputs to one kernel, and compares its outputs.
+//!
+//! The inputs come from a replay journal. A segment is one of its files, and holds inputs in
+//! compressed blocks. A checkpoint is a copy of the kernel's state.
 
 use biplane_edge::journal::{Beginning, Header, Turn, Turns};
 use biplane_kernel::controller::{Controller, Input, Output, OutputDigest};

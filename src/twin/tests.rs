@@ -1,4 +1,7 @@
 //! Tests that replay the journals of a real kernel: intact, damaged, truncated and with gaps.
+//!
+//! A segment is one file of the journal. A checkpoint is a copy of the kernel's state at the start
+//! of a segment.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -78,7 +81,8 @@ impl JournaledKernel {
         self.scribe.turned(self.now, || self.kernel.copy());
     }
 
-    /// Feeds the kernel this many inputs, most of them unreadable and incompressible frames.
+    /// Feeds the kernel this many inputs, most of them unreadable and incompressible messages from
+    /// peers.
     fn live(&mut self, inputs: u64) {
         for _ in 0..inputs {
             let input = match self.receipts.pop_front() {

@@ -109,7 +109,8 @@ fn live(size: usize, compared: bool) -> (Duration, Controller) {
     let used = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap();
     let (began, mut now) = (used(), Moment::ZERO);
     let mut controller = Controller::start(now, boot).unwrap();
-    // Hold the last view as the runtime does, so that the kernel must copy what it changes.
+    // Hold the kernel's last published state (view) as the runtime does, so that the kernel must
+    // copy what it changes.
     let mut _view = None;
     for day in 0..WINDOWS {
         let mut inputs =

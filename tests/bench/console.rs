@@ -1,5 +1,5 @@
-//! Measures the console: how soon it shows a failover, how fast it opens with many groups, and what
-//! open consoles cost a controller.
+//! Measures the web console: how soon it shows a failover, how fast it opens with many groups, and
+//! what open consoles cost a controller.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -34,7 +34,7 @@ const OBSERVER: &str = "window.seen = {};
         requestAnimationFrame(() => setTimeout(() => (seen = { plane, wall: Date.now(), ms: Math.ceil(performance.now()) })));
     }).observe(document, { childList: true, subtree: true });";
 
-/// Runs the benchmark. The large cluster has 1,000 groups per round, up to 10,000.
+/// Runs the benchmark. The large cluster has 1,000 groups for each requested round, up to 10,000.
 pub(crate) fn run(rounds: usize) {
     decisions(rounds);
     let program = chromium::installed().expect("chromium is needed");

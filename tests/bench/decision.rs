@@ -1,6 +1,6 @@
 //! Measures one decision: from the leader applying the health vote that completes the quorum
-//! (`decided` in the record) to the new route in the DNS answers of all three nodes. That takes two
-//! commits, for the decision and the route.
+//! (`decided` in the switchover's record) to the new route in the DNS answers of all three nodes.
+//! That takes two commits, for the decision and the route.
 
 use std::fs::File;
 use std::io::Write as _;

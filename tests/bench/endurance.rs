@@ -34,7 +34,7 @@ const SIZE: Size = Size {
 /// Default number of changes (manual switchovers and new configurations) per simulated hour, which
 /// makes 100,000 a day.
 const CHANGES_PER_HOUR: u64 = 4_167;
-/// Number of samples in a run, twelve per quarter.
+/// Number of samples in a run, twelve in each quarter of it.
 const SAMPLES: usize = 48;
 /// Allowed growth of each file and of the median memory from the second quarter to the last, in
 /// percent. Snapshots and logs vary with the work in progress, but anything that grew with each

@@ -1,5 +1,6 @@
-//! Measures one round of lease grants, in which four holders renew a thousand exclusive groups each
-//! at once. The result is the CPU time of the leader's kernel thread, minus its idle load.
+//! Measures one round of lease grants, in which four holders each renew the leases of a thousand
+//! exclusive groups at once. The result is the CPU time of the leader's kernel thread, minus its
+//! idle load.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -52,8 +52,8 @@ const STOOD_STILL: Duration = Duration::from_millis(150);
 const FAILURES_TO_BLAME_LOAD: usize = 3;
 /// Maximum number of attempts at a window before the machine is considered too noisy.
 const MAX_WINDOW_ATTEMPTS: usize = 10;
-/// With fewer rounds than this, the benchmark neither measures decisions nor loads a follower. It
-/// still checks for elections, missed probes and changed verdicts.
+/// If fewer rounds than this are requested, the benchmark neither measures decisions nor loads a
+/// follower. It still checks for elections, missed probes and changed verdicts.
 const ROUNDS_TO_JUDGE: usize = 5;
 
 /// The kind of load on a node.

@@ -14,8 +14,8 @@ use serde_json::Value;
 use crate::BIPLANE;
 use crate::figure;
 
-/// Goal for the requests lost to a killed plane, with the profile `fast`. The client sends 100 a
-/// second.
+/// Goal for the requests lost to a killed plane, with the demo's profile `fast`, which checks every
+/// 100 ms. The client sends 100 a second.
 const LOST_GOAL: u64 = 2;
 /// Goals for the outage time of a killed plane, with the profile `fast`.
 const DNS_GOAL: Duration = Duration::from_millis(400);

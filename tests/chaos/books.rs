@@ -118,8 +118,8 @@ pub(crate) fn audit(operations: &[Operation], records: &Records) -> Vec<String> 
     findings
 }
 
-/// Returns a finding if an operation was acknowledged but is not in the records, or was refused but
-/// is in them.
+/// Returns a violation (finding) if an operation was acknowledged but is not in the records, or was
+/// refused but is in them.
 fn check_acknowledgement(operation: &Operation, records: &Records) -> Option<String> {
     let (reason, found) = match &operation.ask {
         AdminRequest::Switch { reason, .. } => (reason, records.switchover(reason).is_some()),
@@ -139,8 +139,9 @@ fn check_acknowledgement(operation: &Operation, records: &Records) -> Option<Str
     }
 }
 
-/// Builds the history of one group or plane. `of` maps an operation to the model's operation and a
-/// flag for whether it was answered, or to `None` if it is irrelevant.
+/// Builds the history of one group or plane. `of` maps an operation to that of the sequential
+/// model, against which linearizability is checked, and a flag for whether it was answered, or to
+/// `None` if it is irrelevant.
 fn timed<O>(
     operations: &[Operation],
     of: impl Fn(&Operation) -> Option<(O, bool)>,

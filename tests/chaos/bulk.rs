@@ -50,8 +50,8 @@ fn apply(api: &Api, reason: &str) -> Option<u64> {
     api.configure(version, text, reason).ok()
 }
 
-/// Returns a finding for each acknowledged configuration that is missing from the retained list,
-/// unless it is older than all entries there.
+/// Returns a violation (finding) for each acknowledged configuration that is missing from the
+/// retained list, unless it is older than all entries there.
 pub(crate) fn missing(acknowledged: &[Configured], shown: &Value) -> Vec<String> {
     let Some(kept) = shown["kept"].as_object() else { return vec![format!("no list: {shown}")] };
     let oldest = kept.keys().filter_map(|number| number.parse::<u64>().ok()).min().unwrap_or(0);

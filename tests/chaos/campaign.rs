@@ -1,4 +1,5 @@
-//! Executes a campaign: one run for each seed, each in its own process. Sums up their results.
+//! Executes a campaign of the chaos suite: one run for each seed, each in its own process. Sums up
+//! their results.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -105,7 +106,7 @@ fn sweep() {
 }
 
 impl Sums {
-    /// Adds a run to the totals, prints its line, and returns its findings.
+    /// Adds a run to the totals, prints its line, and returns its findings (violations).
     fn add(&mut self, seed: u64, result: &Value) -> Vec<String> {
         let mut kinds = Vec::new();
         for (kind, counts) in result["kinds"].as_object().into_iter().flatten() {

@@ -49,7 +49,7 @@ pub(crate) struct Operation {
 }
 
 impl Operation {
-    /// Describes the operation for a finding.
+    /// Describes the operation for the report of a violation.
     pub(crate) fn words(&self) -> String {
         let Self { client, node, ask, told, .. } = self;
         format!("client {client} at node {node}: {ask:?} -> {told:?}")

@@ -49,7 +49,7 @@ use biplane_harness::round::report;
 /// The subcommand with which a campaign invokes this program for a single run.
 pub(crate) const ROUND: &str = "one-round";
 
-/// The command-line options of a campaign.
+/// The command-line options of a campaign: a series of runs with different seeds.
 #[derive(Clone, Debug)]
 pub(crate) struct CampaignOptions {
     pub(crate) rounds: u64,

@@ -26,7 +26,7 @@ use super::strike::fill;
 use super::verdict::until;
 use super::world::{World, dns};
 
-/// The subcommand that starts this campaign.
+/// The subcommand that starts this test (campaign).
 pub(crate) const RESOLVER: &str = "resolver";
 /// The subcommand with which the program re-executes itself in its own mount namespace.
 pub(crate) const INSIDE: &str = "resolver-inside";
@@ -46,7 +46,7 @@ const LISTENS: &str = "127.0.0.1:5300";
 type QueryRecord = (Instant, Instant, Result<usize, String>);
 
 /// Runs the campaign in a child process with its own mount namespace. Returns `true` if there were
-/// no findings.
+/// no findings (violations).
 pub(crate) fn run(seconds: u64, biplane: &Path) -> Result<bool, String> {
     let dir = std::env::temp_dir().join(format!("biplane-resolver-{}", std::process::id()));
     let mut command = Isolation::MOUNTS.command(&[INSIDE, &seconds.to_string()], &dir)?;

@@ -41,8 +41,8 @@ pub(crate) struct Plan {
     pub(crate) biplane: PathBuf,
 }
 
-/// Executes a run. Findings are part of the `Ok` value, and an error means that the test
-/// environment failed.
+/// Executes a run. Findings (violations) are part of the `Ok` value, and an error means that the
+/// test environment failed.
 pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
     let length = u64::try_from(plan.length.as_millis()).unwrap_or(u64::MAX);
     let schedule = Schedule::draw(plan.seed, length);

@@ -282,7 +282,7 @@ impl FaultInjector {
     }
 
     /// Returns whether the new gateway process logged its takeover after the offset `log`, and
-    /// records a finding if not. Then makes the gateway reload its configuration.
+    /// records a violation if not. Then makes the gateway reload its configuration.
     fn took_over(&mut self, log: u64) -> bool {
         let seen = said_since(&self.world, "gateway", log).contains(TOOK_OVER);
         self.findings.extend((!seen).then(|| "a gateway's process did not take over".to_owned()));
@@ -290,8 +290,8 @@ impl FaultInjector {
         seen
     }
 
-    /// Frees a node's disk. If the node has left consensus because its disk was full, restarts it
-    /// and returns `true`.
+    /// Frees a node's disk. If the node has stopped taking part in Raft because its disk was full,
+    /// restarts it and returns `true`.
     fn make_room(&mut self, node: usize, log: u64) -> Result<bool, String> {
         let ballast = self.world.files.data(node).join("ballast");
         std::fs::remove_file(&ballast).map_err(|error| error.to_string())?;

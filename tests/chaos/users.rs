@@ -168,7 +168,7 @@ impl<'a> NeverOlder<'a> {
     }
 }
 
-/// Names the source of an epoch for a finding.
+/// Names the source of an epoch for the report of a violation.
 pub(crate) fn source_name(who: usize) -> String {
     if who == GATEWAY { "the gateway".to_owned() } else { format!("DNS of {}", NODES[who]) }
 }

@@ -270,11 +270,13 @@ fn records(apis: &[Api], first: [(u64, String); 2]) -> Result<Records, String> {
     })
 }
 
-/// Returns a finding if no injected fault explains why this automatic switchover left its plane.
+/// Returns a violation (finding) if no injected fault explains why this automatic switchover left
+/// its plane.
 fn causeless(record: &Value, world: &World, watched: &AllWatched, halted: u64) -> Option<String> {
     let id = record["id"].as_str()?;
     let watched = watched.lock().unwrap_or_else(PoisonError::into_inner);
-    // A switchover that no watcher saw must have started after the watchers stopped.
+    // A switchover that no watcher (a thread that polls a node during the run) saw must have
+    // started after the watchers stopped.
     let seen = watched.begun.get(id).copied().unwrap_or(halted);
     let from = PLANES.iter().position(|plane| record["from"] == *plane)?;
     if world.harm.justifies_failover(from, seen) {

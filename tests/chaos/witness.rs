@@ -24,7 +24,8 @@ pub(crate) struct GatewayResponse {
     pub(crate) plane: usize,
 }
 
-/// Returns a finding for each verified switchover whose users were all served by the wrong plane.
+/// Returns a violation (finding) for each verified switchover whose users were all served by the
+/// wrong plane.
 ///
 /// `changes` holds the times at which faults started or ended. A switchover is skipped if such a
 /// time falls between the responses of its epoch and those of the previous or next epoch. The path

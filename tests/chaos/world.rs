@@ -35,7 +35,7 @@ pub(crate) struct World {
     pub(crate) nodes: [Option<Process>; 3],
     pub(crate) planes: [Option<Process>; 2],
     pub(crate) gateway: Option<Process>,
-    /// Gateway processes that were replaced by a takeover. They exit by themselves.
+    /// Gateway processes whose sockets a new process has taken over. They exit by themselves.
     former: Vec<Process>,
     /// The name server that resolves the host names of both planes. It runs on the first plane, and
     /// is paused or killed with that plane.
@@ -192,7 +192,8 @@ impl World {
         all.filter_map(|(process, name)| Some((name, process.as_ref()?.id()))).collect()
     }
 
-    /// Returns a finding for each process that exited without being killed by the suite.
+    /// Returns a violation (finding) for each process that exited without being killed by the
+    /// suite.
     pub(crate) fn ended(&mut self) -> Vec<String> {
         let others = [&mut self.gateway, &mut self.name_server];
         let places = self.nodes.iter_mut().chain(&mut self.planes).chain(others);

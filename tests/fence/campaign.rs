@@ -1,4 +1,7 @@
 //! Runs the rounds of the fencing campaign in sequence, and prints their totals.
+//!
+//! A round injects faults into a fresh cluster. Its enforcement is the mechanism that keeps a plane
+//! from writing after its lease has ended. A finding is a violation that a round detects.
 
 use std::collections::BTreeMap;
 use std::time::Instant;

@@ -50,8 +50,8 @@ fn holder(world: &World, struck: &FaultTargets) -> Host {
     if world.shape.gateway { Host::Gateway } else { Host::Plane(struck.from) }
 }
 
-/// Returns the source and destination of the writes to the active plane's store. The source is the
-/// gateway if there is one, and otherwise the plane itself.
+/// Returns the source and destination of the writes to the data store of the active plane. The
+/// source is the gateway if there is one, and otherwise the plane itself.
 fn way_to_store(world: &World, struck: &FaultTargets) -> (Host, Host) {
     if world.shape.gateway {
         (Host::Gateway, Host::Plane(struck.from))

@@ -1,4 +1,8 @@
 //! Generates the configuration files of a round.
+//!
+//! A round is one run of the fencing suite, on a fresh cluster. A store is a test server that logs
+//! the writes of an exclusive group. In gateway rounds, gateways hold the leases and forward the
+//! writes.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};

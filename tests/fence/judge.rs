@@ -1,4 +1,5 @@
-//! Parses a store's log of writes and counts the late ones.
+//! Parses the log of a store (the test server that the planes write to), and counts the late
+//! writes.
 
 use std::path::Path;
 

@@ -3,8 +3,8 @@
 //! `tests/campaign fence [ROUNDS] [FIRST]`, `fence-points` or `fence-times [ROUNDS]`.
 //!
 //! Each round is a separate process with its own mount and PID namespaces, so everything that it
-//! started ends with it. The exit code is 0 without findings, 1 with findings, 2 for a usage error,
-//! and 3 if this machine cannot run the suite.
+//! started ends with it. The exit code is 0 without findings (violations), 1 with findings, 2 for a
+//! usage error, and 3 if this machine cannot run the suite.
 
 #![allow(
     clippy::disallowed_types,

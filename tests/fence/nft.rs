@@ -15,8 +15,9 @@ use rustix::process::Signal;
 use super::parts::now;
 
 /// The kinds of `nft` transaction of a packet-filter fence: create the table, arm a slot before a
-/// lease renewal, open the slot when the renewal is granted, and close the fence. The module
-/// `edge::kernel_gate` explains slots and arming.
+/// lease renewal, open the slot when the renewal is granted, and close the fence. A slot tracks one
+/// renewal. Arming it starts a timer that expires just before the lease would, and packets pass
+/// only while a slot is both armed and open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NftCommand {
     Make,
@@ -66,8 +67,8 @@ impl Stop {
 pub(crate) struct NftLogEntry {
     pub(crate) told: NftCommand,
     pub(crate) holder: String,
-    /// The way (the index of a fenced route in its process) and the slot, if the command concerns
-    /// one.
+    /// The way (one group on one plane, by its index in the holder's process) and the slot, if the
+    /// command concerns one.
     pub(crate) slot: Option<(usize, usize)>,
     /// The completion time, on the monotonic clock that all processes share.
     pub(crate) at: u64,

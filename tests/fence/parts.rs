@@ -1,5 +1,5 @@
-//! Helper programs that are subcommands of the suite's binary: a store, a writer, a health-check
-//! responder and a clock probe.
+//! Helper programs that are subcommands of the suite's binary: a store that logs the writes it
+//! receives, a writer, a health-check responder and a clock probe.
 
 use std::fs::OpenOptions;
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -1,6 +1,10 @@
 //! Pauses a holder with a packet-filter fence at each point of the renewal cycle (arm the fence,
 //! request the renewal, receive the grant, open the fence), for longer than its lease. No write of
 //! its plane may reach the store after the lease ends.
+//!
+//! Arming starts a timer in the packet filter that expires just before the lease would. Packets
+//! pass only while the fence is both armed and open. The store is the test server that logs the
+//! writes.
 
 use std::path::Path;
 use std::thread::sleep;
@@ -34,7 +38,7 @@ const HOLDERS: u64 = 2;
 /// The point at which a holder is paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Point {
-    /// At an `nft` command, by the wrapper.
+    /// At an `nft` command, by the suite's wrapper around `nft`.
     Nft(NftCommand, Stop),
     /// This many milliseconds after it armed the fence.
     After(u64),
@@ -65,7 +69,7 @@ fn points(gateway: bool) -> Vec<Point> {
 }
 
 /// Tests every `step`-th point, first with agents and then with gateways. Returns `true` if there
-/// were no findings.
+/// were no violations.
 pub(crate) fn run(step: u64) -> bool {
     let (began, mut well) = (Instant::now(), true);
     for holder in 0..HOLDERS {

@@ -1,5 +1,5 @@
 //! One round of the fencing campaign. Its number selects a kind of enforcement and the faults. The
-//! round checks which writes the store accepted.
+//! round checks which writes the store, a test server that both planes write to, accepted.
 
 use std::collections::BTreeMap;
 use std::path::Path;

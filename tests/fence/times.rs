@@ -36,7 +36,7 @@ const DRIFT_PPM: u64 = 500;
 enum Death {
     /// The service is killed. Its agent survives and reports that nothing is running.
     Kill,
-    /// All packets to and from the plane are dropped.
+    /// A blackhole: all packets to and from the plane are dropped.
     Blackhole,
     /// A blackhole, and the leader is killed at the same moment.
     WithLeader,
@@ -46,7 +46,7 @@ enum Death {
 
 const DEATHS: [Death; 4] = [Death::Kill, Death::Blackhole, Death::WithLeader, Death::ThenLeader];
 
-/// Measures `rounds` rounds for each lease length. Returns `true` if there were no findings.
+/// Measures `rounds` rounds for each lease length. Returns `true` if there were no violations.
 pub(crate) fn run(rounds: u64) -> bool {
     let mut well = true;
     for length in LENGTHS {

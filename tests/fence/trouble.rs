@@ -1,5 +1,8 @@
 //! The faults (troubles) of a round. Each is injected, the group is switched to the other plane
 //! while it lasts, and then the fault is ended.
+//!
+//! A round is one run of the fencing suite, on a fresh cluster. The store is the test server that
+//! the active plane writes to. In gateway rounds, gateways hold the leases instead of agents.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -243,7 +246,7 @@ fn kill_service(world: &mut World, plane: usize) {
     world.answers[plane].take().into_iter().for_each(Process::kill);
 }
 
-/// Returns the holder's index in `preloads`, and its host.
+/// Returns the holder's index in `preloads`, the controls of the processes' clocks, and its host.
 fn holder_clock(world: &World, from: usize) -> (usize, Host) {
     if world.shape.gateway { (GATEWAY_CLOCK, GATEWAYS[0]) } else { (3 + from, Host::Plane(from)) }
 }

@@ -1,4 +1,7 @@
 //! Starts and queries the processes of a round, each in the network namespace of its host.
+//!
+//! A round is one run of the fencing suite, on a fresh cluster. A store is a test server that logs
+//! the planes' writes. A preloaded library controls the clocks of a process.
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;

@@ -1,5 +1,5 @@
-//! Helpers with which tests and campaigns run real clusters. This crate depends on none of the
-//! product's crates, so changes to them do not rebuild it.
+//! Helpers with which tests and campaigns (the long suites of `tests/campaign`) run real clusters.
+//! This crate depends on none of the product's crates, so changes to them do not rebuild it.
 
 #![allow(
     clippy::disallowed_types,

@@ -85,8 +85,8 @@ impl Cut {
         } else {
             String::new()
         };
-        // A delayed packet passes the hub twice, the second time from the device `wan`. It must not
-        // risk being dropped twice.
+        // A delayed packet passes the hub twice, the second time from the device `wan`, which adds
+        // the latency. It must not risk being dropped twice.
         let ends = format!("iifname != \"wan\" {ends}");
         let mut rule = |port: &str| {
             let _ = writeln!(

@@ -7,8 +7,8 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-/// A child process of a round. Dropping the handle does not kill it, so the round must end it by
-/// other means.
+/// A child process of a round, which is one run of a test suite. Dropping the handle does not kill
+/// it, so the round must end it by other means.
 #[derive(Debug)]
 pub struct Process(Child);
 

@@ -1,5 +1,5 @@
-//! Runs the rounds of a campaign. The campaign re-executes its own program in new namespaces for
-//! each round, which prints its result as JSON.
+//! Runs the rounds of a campaign, a test suite that repeats independent runs (rounds). The campaign
+//! re-executes its own program in new namespaces for each round, which prints its result as JSON.
 
 use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};

@@ -18,8 +18,9 @@ fn said(ended: &Output) -> String {
     String::from_utf8(ended.stdout.clone()).unwrap()
 }
 
-/// Asserts that `trial` finds the problem `what` in the cluster file `name`, advises raising `key`,
-/// and ends with a rerun that passes with the new value.
+/// Asserts that `trial`, a short simulated run with one everyday fault, finds the problem `what` in
+/// the cluster file `name`, advises raising `key`, and ends with a rerun that passes with the new
+/// value.
 fn is_bad(name: &str, trial: &str, what: &str, key: &str) {
     let file = format!("simulations/clusters/{name}.toml");
     let ended = simulate(&["--cluster", &file, "--trial", trial, "--seeds", "2"]);
@@ -35,7 +36,7 @@ fn is_bad(name: &str, trial: &str, what: &str, key: &str) {
     assert!(last.starts_with(&format!("with {key} = ")), "{said}");
     assert!(last.ends_with(": 2 seeds, nothing found"), "{said}");
 
-    // The suggested command reproduces the finding.
+    // The suggested command reproduces the problem.
     let command = said[finding..].split("to see it: biplane simulate ").nth(1).unwrap();
     let shown: Vec<&str> = command.lines().next().unwrap().split(' ').collect();
     let story = simulate(&shown);

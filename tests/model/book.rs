@@ -1,6 +1,10 @@
 //! The model's replicated log. It consists of real ledgers, built from real commands by
 //! [`Ledger::apply`]. Ledgers that agree on the group's lease state are treated as one, called a
 //! page.
+//!
+//! The model is a bounded state machine of one exclusive group's leases, whose states are all
+//! explored. A fence is the revocation of a plane's lease in the replicated log. A proof is the
+//! evidence that the fenced plane has stopped.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,8 @@
 //! The model's properties: the safety invariants, and the situations that a run must reach.
+//!
+//! The model is a bounded state machine of one exclusive group's leases, whose states are all
+//! explored. A fence is the revocation of a plane's lease in the replicated log. A holder acts
+//! while its service may run.
 
 use stateright::{Model, Property};
 

@@ -1,5 +1,9 @@
 //! Runs the kernel's real [`HeldLease`] (a holder) and [`FenceTimes`] (a member's "notes" of when
 //! it saw each fence) on a clock that always shows [`NOW`], and caches their transitions.
+//!
+//! The model is a bounded state machine of one exclusive group's leases, whose states are all
+//! explored. A fence is the revocation of a plane's lease in the replicated log. A page is the part
+//! of a ledger that leases depend on, and a tick is the model's unit of time.
 
 use std::time::Duration;
 

@@ -14,6 +14,10 @@
 //! read round in two steps), the network, the clocks and the agent. The agent follows its holder's
 //! orders immediately, and runs nothing before it registers. `docs/development/guarantees.md` lists
 //! what the model leaves out.
+//!
+//! A fence is the revocation of a plane's lease in the log, and a proof is the evidence that the
+//! plane has stopped. A member's fence times record when it saw each fence. A mutant is a
+//! deliberate bug that the check must find.
 
 #![allow(
     clippy::disallowed_types,

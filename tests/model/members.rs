@@ -1,4 +1,5 @@
-//! The transitions of the two members and their log.
+//! The transitions of the two members and their log, in the model check of leases. A fence is an
+//! entry that revokes a plane's lease, and a member's fence times record when it saw each one.
 //!
 //! Every entry except a fence is committed as it is appended, because uncommitted entries of other
 //! kinds have no effect. A third member votes, but has no other role.

@@ -1,4 +1,8 @@
 //! The model's transitions (moves) and their effects.
+//!
+//! The model is a bounded state machine of one exclusive group's leases, whose states are all
+//! explored. A fence is the revocation of a plane's lease in the replicated log. In a read round,
+//! the leader confirms its commit index for a linearizable read.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

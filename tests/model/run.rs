@@ -1,4 +1,4 @@
-//! Runs the model check: parses the options, selects the bounds, and reports the results.
+//! Runs the model check of leases: parses the options, selects the bounds, and reports the results.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -29,7 +29,7 @@ const ANY: [u8; 16] = {
 };
 
 /// The bounds to check, in order. `--quick` checks only the first [`QUICK`]. The first entry finds
-/// planted faults soonest.
+/// planted faults, the deliberate bugs that `--mutant` turns on, soonest.
 const BOUNDS: [Bounds; 5] = [TWO_FENCES, ONE_FENCE, ANY_CLOCKS, LONG_LEASE, TWO_FENCES_MORE];
 /// The number of entries of [`BOUNDS`] that `--quick` checks.
 const QUICK: usize = 2;
@@ -101,15 +101,16 @@ impl RunOptions {
     }
 }
 
-/// Returns the invariant that a planted fault must violate. That is `ONE_ACTS`, except for
-/// `M42WayBackKeepsEpoch`: it lets a holder act at a fenced epoch, but never two planes at once.
+/// Returns the invariant that a planted fault must violate. That is `ONE_ACTS` (at most one plane
+/// is active), except for `M42WayBackKeepsEpoch`: it lets a holder act at a fenced epoch, but never
+/// two planes at once.
 fn must_show(mutant: Mutant) -> &'static str {
     if mutant == Mutant::M42WayBackKeepsEpoch { FENCED_IS_OVER } else { ONE_ACTS }
 }
 
 /// Runs the check within the time limit. It succeeds if all states were explored without a
-/// violation and every coverage goal was reached. With a planted fault, it succeeds if the fault
-/// was found.
+/// violation and every coverage goal (a situation that must occur) was reached. With a planted
+/// fault, it succeeds if the fault was found.
 pub(crate) fn run(wanted: &RunOptions) -> ExitCode {
     if let Some(mutant) = wanted.mutant
         && !biplane::kernel::mutants::plant(mutant)

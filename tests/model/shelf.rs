@@ -1,4 +1,5 @@
-//! Interning and memoization of kernel values, so that a state of the model is just a few numbers.
+//! Interning and memoization of kernel values, so that a state in the model check of leases is just
+//! a few numbers.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -79,8 +80,8 @@ const POISON: &str = "no other thread has panicked";
 /// past instead, so that states repeat.
 pub(crate) const NOW: Moment = Moment::from_micros(1_000_000_000_000);
 
-/// Numbers from this value up are timestamps. Nothing else in a holder or in fence times is this
-/// large.
+/// Numbers from this value up are timestamps. Nothing else in a holder's state or in a member's
+/// record of when fencing began is this large.
 const MOMENTS: u64 = NOW.as_micros() / 2;
 
 /// Returns `value` with its timestamps moved `by` into the past. They are clamped at `reach` before

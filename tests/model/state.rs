@@ -1,4 +1,10 @@
 //! The model's state and its bounds.
+//!
+//! The model is a bounded state machine of one exclusive group's leases, whose states are all
+//! explored. A fence is the revocation of a plane's lease in the replicated log. A `Return` is a
+//! holder's acknowledgement of a fence, and a member's fence times record when it saw each fence. A
+//! page is the part of a ledger that leases depend on. A read round confirms the commit index for a
+//! linearizable read. A tick is the model's unit of time.
 
 use super::book::HolderProcess;
 

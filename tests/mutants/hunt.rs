@@ -1,4 +1,4 @@
-//! Searches for the first seed that detects a planted fault.
+//! Searches for the first seed that detects a planted fault: a deliberate bug in the kernel.
 //!
 //! A run is a function of its seed. If a seed's run of the correct code never reaches the place of
 //! a fault, the run with that fault would be identical, so it is skipped.

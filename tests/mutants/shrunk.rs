@@ -1,5 +1,5 @@
-//! `mutants --shrink`: shrinks the first failing seed of a mutant. The shrunk scenario must fail
-//! with the mutant and pass without it.
+//! `mutants --shrink`: shrinks the first failing seed of a mutant, a deliberate bug in the kernel.
+//! The shrunk scenario must fail with the mutant and pass without it.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -42,7 +42,7 @@ fn one(mutant: Mutant, seeds: u64, dir: &Path) -> Result<(), String> {
     let began = Instant::now();
     let shrunk =
         shrink(&scenario, &mut |_, _| began.elapsed() < TIME).map_err(|e| e.to_string())?;
-    // Triggers count as events too.
+    // Triggers, the actions that wait for something to happen, count as events too.
     let events = |scenario: &Scenario| scenario.actions.len() + scenario.triggers.len();
     let (took, before, left) = (began.elapsed(), events(&scenario), events(&shrunk.scenario));
     println!(

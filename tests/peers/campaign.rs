@@ -1,4 +1,5 @@
-//! Runs the rounds for all peers and faults, several at a time, and prints the table of results.
+//! Runs the rounds for all peers (the compared failover tools) and faults, several at a time, and
+//! prints the table of results.
 
 use std::sync::Mutex;
 use std::sync::PoisonError;

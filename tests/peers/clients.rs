@@ -1,5 +1,5 @@
 //! The workload: planes that respond to every request with their number, and clients that send a
-//! request every 10 ms. All are threads of the round, each on its own host, and share one clock.
+//! request every 10 ms. All are threads of one process, each on its own host, and share one clock.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};

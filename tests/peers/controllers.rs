@@ -52,7 +52,7 @@ fn gateway_file(edge: u8) -> String {
 }
 
 /// Returns an agent's configuration. Its hooks do nothing, because the service runs on both planes,
-/// as it does for the other peers.
+/// as it does for the other compared tools.
 fn agent_file(plane: u8) -> String {
     let name = ["east", "west"][usize::from(plane)];
     format!(

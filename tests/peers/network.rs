@@ -1,7 +1,7 @@
-//! The network that all peers use. Each host is a namespace, each plane's side has a bridge, and
-//! the two bridges are joined, so an address can move between hosts. Packets are dropped in the
-//! bridges, where no host can detect the cut. Everything goes away with this process's mount
-//! namespace.
+//! The network that all peers (the compared failover tools) use. Each host is a namespace, each
+//! plane's side has a bridge, and the two bridges are joined, so an address can move between hosts.
+//! Packets are dropped in the bridges, where no host can detect the cut. Everything goes away with
+//! this process's mount namespace.
 
 use std::net::Ipv4Addr;
 use std::process::Command;

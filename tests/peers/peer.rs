@@ -44,7 +44,7 @@ impl Peer {
     }
 
     /// Returns how long a fault lasts. This is long enough for the peer to react to the end of a
-    /// lease or ticket.
+    /// lease, or of Booth's equivalent, a ticket.
     pub(crate) const fn watched(self) -> Duration {
         match self {
             Self::Booth => Duration::from_secs(12),
@@ -68,8 +68,8 @@ impl Peer {
 pub(crate) enum Fault {
     /// A one-way cut: one of the monitoring nodes loses contact with the active plane.
     OneWay,
-    /// The holder for the active plane is partitioned from the nodes that decide. Health checks of
-    /// the planes are unaffected.
+    /// The process that holds the active plane's lease, ticket or address is partitioned from the
+    /// nodes that decide. Health checks of the planes are unaffected.
     Partition,
     /// Like `Partition`, with the active plane on the holder's side. For peers whose holder runs on
     /// the plane, `Partition` already does that.

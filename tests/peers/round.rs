@@ -1,4 +1,5 @@
-//! One round: injects one fault into one peer, and measures the effect on its clients.
+//! One round: injects one fault into one of the compared failover tools (a peer), and measures the
+//! effect on its clients.
 
 use std::path::Path;
 use std::process::Command;

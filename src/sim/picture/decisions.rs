@@ -1,5 +1,8 @@
-//! Records leaders, routes, confirmation rounds and decisions, from the members' published views
-//! and events.
+//! Records leaders, routes, confirmation rounds and decisions in the timeline of a simulated run,
+//! from the members' published views and events.
+//!
+//! A view is the state that a controller publishes. A lane is one row of the timeline, such as a
+//! group or a member.
 
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
-//! Descriptions of faults for the timeline.
+//! Descriptions of faults for the timeline of a simulated run.
+//!
+//! Outsiders are gateways, agents, API clients, resolvers and the public endpoint.
 
 use crate::action::{Action, LinkQuality, Outsider};
 use crate::plane::{Planes, ServiceState};

@@ -1,5 +1,8 @@
 //! Records faults in the timeline: bands from the true state of the world, and events from the
 //! injected actions.
+//!
+//! A band shows a fault from its start to its end. A lane is one row of the timeline, such as a
+//! member or a plane.
 
 use super::fault_words::{
     for_words, from_outside, rough_words, sick, span, state_word, ways_words,

@@ -1,4 +1,4 @@
-//! The data types of a timeline.
+//! The data types of the timeline of a simulated run.
 
 use crate::queue::Micros;
 
@@ -23,7 +23,7 @@ pub struct Head {
     pub title: String,
     /// Whether the run had no violation and met all expectations.
     pub passed: bool,
-    /// The digest of the run.
+    /// A hash of all events of the run.
     pub digest: u64,
     /// The failures, one sentence each.
     pub wrong: Vec<String>,
@@ -92,7 +92,8 @@ pub enum Class {
     Fault,
     /// Any other notable event.
     Word,
-    /// A low-level detail, such as a disk write, a published view or a health vote.
+    /// A low-level detail, such as a disk write, a member's publication of its state, or a health
+    /// vote.
     Detail,
 }
 

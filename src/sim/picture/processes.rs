@@ -1,4 +1,6 @@
 //! Records the starts, pauses and crashes of the members' processes, and other trace events.
+//!
+//! A lane is one row of a run's timeline, and a strip is a value in it that changes over time.
 
 use super::model::Class;
 use super::recorder::{OngoingFault, Recorder, Role};

@@ -1,4 +1,8 @@
 //! Collects the events of a run, and builds its timeline at the end.
+//!
+//! A lane is one row of the timeline, such as a member or a plane. A strip is a value in a lane
+//! that changes over time. A band shows a fault from its start to its end. A frame is a message
+//! between members or observers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +28,7 @@ pub(super) enum OngoingFault {
     Paused(usize),
     /// A member's links to other members and observers are cut.
     Links(usize),
-    /// A member's links to outsiders are cut or degraded.
+    /// A member's links to outside parties, such as gateways and clients, are cut or degraded.
     Ways(usize),
     /// A member's paths to the planes are cut or degraded.
     Blind(usize),
@@ -280,7 +284,7 @@ impl Recorder {
         self.hear(at, node, said);
     }
 
-    /// Records a view that a member published.
+    /// Records the state (view) that a member published.
     pub fn published(&mut self, at: Micros, node: usize, view: &View) {
         self.see(at, node, view);
     }

@@ -1,4 +1,6 @@
 //! Tests for recording timelines and writing them out.
+//!
+//! A band shows a fault from its start to its end.
 
 use super::*;
 use crate::campaign::{Options, run_seed};

@@ -1,5 +1,5 @@
-//! The expectations of a scenario: facts that must occur at some time, hold at the end, or never
-//! occur.
+//! The expectations of a scenario, which describes one simulated run: facts that must occur at some
+//! time, hold at the end, or never occur.
 
 use std::fmt;
 
@@ -57,7 +57,8 @@ pub enum Fact {
     OldControllerStopped,
     /// An approval request was made.
     Asked,
-    /// A store refused a write whose epoch was older than the newest one it had accepted.
+    /// An application's data store refused a write whose epoch was older than the newest one it had
+    /// accepted.
     OldWrite,
     /// A drill ended with this result.
     Drill(Verdict),
@@ -278,7 +279,8 @@ fn is_ready(view: &View, group: &GroupName) -> bool {
     view.group_readiness(view.made, group).is_some_and(|it| it.ready)
 }
 
-/// Returns whether at least one node runs, and the view of every running node satisfies `shows`.
+/// Returns whether at least one node runs, and the published state (view) of every running node
+/// satisfies `shows`.
 fn all_show(world: &World, shows: impl Fn(&View) -> bool) -> bool {
     let mut living =
         (0..world.cluster().members.len()).filter(|node| world.lives(*node)).peekable();

@@ -1,5 +1,5 @@
-//! Expands one file into many runs: `each who leader | follower | third` replaces `$who` with each
-//! of the three values in turn.
+//! Expands one scenario file of the simulator into many runs: `each who leader | follower | third`
+//! replaces `$who` with each of the three values in turn.
 
 use super::Scenario;
 use super::parse::{ScenarioError, parse};

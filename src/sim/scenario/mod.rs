@@ -46,7 +46,8 @@ pub struct Scenario {
     /// Whether the file says `must keep every promise`. The oracles always run, so this only allows
     /// a file without other expectations.
     pub promises: bool,
-    /// The members that must come to rest after the run (a liveness check).
+    /// The members that must come to rest after the run: converge, and finish all work in progress
+    /// (a liveness check).
     pub rest: Option<Vec<usize>>,
 }
 
@@ -79,14 +80,14 @@ pub enum Trigger {
     Snapshot,
     /// A new controller became a learner.
     Learner,
-    /// The joint membership began.
+    /// Raft's joint membership of old and new voters began.
     Joint,
-    /// A replacement ended.
+    /// The replacement of a controller ended.
     Replaced,
 }
 
 impl Trigger {
-    /// Returns whether `mark` is an occurrence of this trigger.
+    /// Returns whether `mark`, a recorded event of the run, is an occurrence of this trigger.
     pub const fn matches(self, mark: &Mark) -> bool {
         matches!(
             (self, mark),
@@ -192,8 +193,8 @@ impl Scenario {
     }
 
     /// Runs the scenario. `trace` keeps every event, and `params.picture` records a timeline. A
-    /// panic of the simulator is reported as a violation, so that a campaign does not lose the
-    /// seed.
+    /// panic of the simulator is reported as a violation, so that a campaign over many seeds does
+    /// not lose the seed.
     pub fn run(&self, trace: bool) -> Report {
         let run = |first_only| catch_unwind(AssertUnwindSafe(|| self.run_world(trace, first_only)));
         // After a violation, the run may reach a state in which the simulator panics. In that case

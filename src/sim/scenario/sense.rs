@@ -1,5 +1,8 @@
 //! Checks that a scenario refers only to parts that its run has. A fault or an expectation about a
 //! missing part would prove nothing.
+//!
+//! Parts are groups, services, processes and the like. A trigger is an `on` line, whose action runs
+//! when an event first occurs.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Parses and writes the `cluster …` and `world …` lines. Each setting has one line, which is
-//! omitted for the default value.
+//! Parses and writes a scenario's `cluster …` and `world …` lines. Each setting has one line, which
+//! is omitted for the default value.
 
 use std::collections::BTreeSet;
 
@@ -70,7 +70,8 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
     Ok(())
 }
 
-/// Parses a safety rule over `mail` and `shop`.
+/// Parses a safety rule, which constrains where the groups `mail` and `shop` may be and how they
+/// move.
 fn read_rule(words: &[&str]) -> Result<Rule, String> {
     let known = |name: &str| match name {
         "mail" | "shop" => Ok(BTreeSet::from([group(name)])),

@@ -1,5 +1,9 @@
 //! Tests of the scenario language. They also check that every scenario in `simulations/` passes,
 //! and that each of its expectations can fail.
+//!
+//! A file's matrix is the set of runs that its `each` lines expand to. A verb is the keyword of an
+//! action, and a trigger starts an action when an event first occurs. The production store is the
+//! controllers' real on-disk store, used in place of a simulated one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -352,7 +356,7 @@ fn rejects_missing_parts_and_bad_values_with_their_line() {
 #[test]
 fn simulator_panic_is_reported_as_violation() {
     // The parser rejects this action. If one like it ever gets through, it must not abort a
-    // campaign.
+    // campaign over many seeds.
     let mut scenario = Scenario { promises: true, ..Scenario::default() };
     scenario.actions.push((SECOND, Action::Cut { from: 0, to: 9, one_way: true, span: None }));
     let violation = scenario.run(false).violation.expect("it panics");

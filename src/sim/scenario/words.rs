@@ -8,7 +8,7 @@ use crate::action::ProcessSelector;
 use crate::cluster::{EXTRA, OBSERVERS, PLANES, SPARE};
 use crate::queue::{MS, Micros, SECOND};
 
-/// The names of the services by index: those of `shop`, then that of `mail`.
+/// The names of the services by index: those of the group `shop`, then that of the group `mail`.
 pub(super) const SERVICES: [&str; 4] = ["log", "pay", "web", "web-mail"];
 /// The names of the members by index.
 pub(super) const MEMBERS: [&str; 3] = ["east", "west", "third"];
@@ -154,7 +154,7 @@ pub(super) fn node(name: &str) -> Result<ProcessSelector, String> {
     }
 }
 
-/// Parses a member, a standalone observer or a role.
+/// Parses a member, a standalone observer or a role such as `leader`.
 pub(super) fn who(name: &str) -> Result<ProcessSelector, String> {
     Ok(match name {
         "leader" => ProcessSelector::Leader,

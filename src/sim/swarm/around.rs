@@ -1,6 +1,9 @@
 //! Generates further faults: planes that mislead their health checks, faulty links to outside
 //! parties, faults of selected frames and of standalone observers, partitioned sites, and
 //! configuration changes.
+//!
+//! A frame is a message between members or observers. A generated run injects faults, and then
+//! heals a quorum, which must recover.
 
 use std::sync::Arc;
 

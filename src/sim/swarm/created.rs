@@ -1,7 +1,7 @@
 //! Generates configuration changes that add an exclusive group, remove it or make it shared while
-//! its agents receive nothing, and then add it again. The last change is requested during the
-//! group's fence, and must be accepted only once no agent runs the service. Other changes rename a
-//! shared group, remove it and restore it.
+//! its agents receive nothing, and then add it again. The last change is requested while the
+//! group's plane is being fenced, and must be accepted only once no agent runs the service. Other
+//! changes rename a shared group, remove it and restore it.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
 use crate::action::{Action, AgentTrouble, ProcessSelector};

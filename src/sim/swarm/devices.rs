@@ -14,7 +14,7 @@ use crate::rng::Rng;
 
 impl Plan {
     /// Draws whether there is a fencing device, and whether only the device can fence a silent
-    /// agent (`on_loss keep`).
+    /// agent, because agents keep running when they lose contact (`on_loss keep`).
     pub(super) fn with_devices(shape: &mut crate::cluster::Shape, rng: &mut Rng) {
         if shape.exclusive.is_some() && rng.chance(400) {
             shape.devices = true;

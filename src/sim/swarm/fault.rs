@@ -30,7 +30,7 @@ listed! {
         /// A process is killed right after it sent a Raft vote, while several candidates compete in
         /// that term.
         CrashAfterVote,
-        /// A process is killed between two outputs.
+        /// A process is killed between two outputs of its kernel, such as messages or disk writes.
         CrashBetweenOutputs,
         /// A process is killed during a disk write.
         CrashInWrite,
@@ -82,7 +82,7 @@ listed! {
         ShutOut,
         /// A disk is full.
         DiskFull,
-        /// Frames of one kind are delayed, lost or duplicated.
+        /// Messages of one kind between members or observers are delayed, lost or duplicated.
         Kinds,
         /// Traffic between a node and outsiders is lost, delayed or duplicated.
         Rough,
@@ -97,7 +97,7 @@ listed! {
 }
 
 impl Fault {
-    /// The faults of the plain profile.
+    /// The faults of `Profile::Plain`.
     const PLAIN: [Self; 6] =
         [Self::Plane, Self::Service, Self::Crash, Self::CutOff, Self::Cut, Self::LeaderAndPlane];
     const NETWORK: [Self; 12] = [
@@ -146,7 +146,7 @@ impl Fault {
     ];
 }
 
-/// The kinds of fault that a campaign's seeds may use.
+/// The kinds of fault that a campaign, a series of runs with different seeds, may use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Profile {
     /// Each seed draws its own subset of faults. One seed in five uses the plain profile.

@@ -1,4 +1,6 @@
 //! Generates faults of an exclusive group's agents, their hosts and their leases.
+//!
+//! A fence is the revocation of a plane's lease in the replicated log.
 
 use biplane_kernel::domain::GroupName;
 

@@ -17,8 +17,8 @@ const ROTATIONS: u32 = 120;
 impl Plan {
     pub(super) fn draw_lifecycle(&mut self, rng: &mut Rng) {
         let shape = &self.params.shape;
-        // With `on_loss keep`, a holder keeps running without a lease, whatever the operators
-        // certify.
+        // With `on_loss keep`, a holder keeps running without a lease, even if operators certify
+        // after a restore that its plane has stopped.
         let restorable = shape.observers == 0 && !shape.keep;
         let restores = RESTORES[usize::from(shape.exclusive.is_some())];
         if self.params.cluster.is_some() {

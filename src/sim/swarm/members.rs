@@ -1,4 +1,6 @@
 //! Adds lost disks and controller replacements to some runs, on top of their other faults.
+//!
+//! A generated run injects faults, and then heals a quorum, which must recover.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
 use crate::action::{Action, Frames, MemberAction, ProcessSelector, Ways};
@@ -61,7 +63,7 @@ impl Plan {
         promoted - at + rng.between(2 * SECOND, 6 * SECOND)
     }
 
-    /// Injects a fault around the steps that follow a promotion.
+    /// Injects a fault around the steps that follow the promotion of a learner to a voter.
     fn strike_step(&mut self, rng: &mut Rng, (begun, promoted): (Micros, Micros), seat: usize) {
         let other = (seat + 1 + rng.place(2)) % self.nodes();
         let soon = promoted + rng.below(40 * MS);

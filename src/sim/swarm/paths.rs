@@ -26,8 +26,8 @@ impl Plan {
             } else {
                 Via::Gateway(rng.place(self.params.gateways))
             };
-            // Leave out `Saturated` for DNS: a controller cannot detect that an address refuses
-            // only users.
+            // Leave out `Saturated` (checks pass, but users are refused) for DNS: a controller
+            // cannot detect that an address refuses only users.
             let faults = [PathState::Blocked, PathState::Crossed, PathState::Saturated];
             let state = *rng.pick(if via == Via::Dns { &faults[..2] } else { &faults });
             let plane = rng.place(2);

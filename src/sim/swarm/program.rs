@@ -8,8 +8,8 @@ use crate::programs::HookBehaviour;
 use crate::rng::Rng;
 
 impl Plan {
-    /// Makes hooks fail, hang or report replication lag at random times. All hooks pass again after
-    /// the healing.
+    /// Makes hooks fail, hang or report replication lag at random times. All hooks pass again in
+    /// the run's last phase, when faults are healed.
     pub(super) fn draw_programs(&mut self, rng: &mut Rng) {
         if !self.params.shape.hooks {
             return;

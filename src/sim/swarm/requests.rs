@@ -19,8 +19,9 @@ use crate::rng::Rng;
 const FROM: u64 = SECOND;
 
 impl Plan {
-    /// Draws requests until the quorum is healed. Without `operator` they are all reads, and with
-    /// it they include switchovers, freezes, drains and configuration changes.
+    /// Draws requests until the run's last phase, in which a quorum is healed of its faults.
+    /// Without `operator` they are all reads, and with it they include switchovers, freezes, drains
+    /// and configuration changes.
     pub(super) fn draw_requests(&mut self, rng: &mut Rng, operator: bool) {
         let every = rng.between(100 * MS, 800 * MS);
         let cluster = std::sync::Arc::clone(&self.cluster);

@@ -85,8 +85,8 @@ impl Plan {
         }
     }
 
-    /// Sometimes adds a trigger that crashes a node at a critical moment, such as the first
-    /// decision.
+    /// Sometimes adds an action that waits for an event (a trigger), and crashes a node at a
+    /// critical moment, such as the first decision.
     fn add_crash_trigger(&mut self, rng: &mut Rng, down: Micros) {
         if self.triggers.len() > 1 || rng.chance(500) {
             return;
@@ -198,9 +198,10 @@ impl Plan {
         }
     }
 
-    /// Delays responses to read rounds, so that a follower retries a round while its stalled disk
-    /// makes it fall behind. The late response must not satisfy reads that arrived in the meantime,
-    /// after a newer write was acknowledged.
+    /// Delays responses to read rounds, in which the leader confirms its commit index for
+    /// linearizable reads, so that a follower retries a round while its stalled disk makes it fall
+    /// behind. The late response must not satisfy reads that arrived in the meantime, after a newer
+    /// write was acknowledged.
     pub(super) fn strike_readers(&mut self, rng: &mut Rng, from: Micros) {
         let rounds = rng.between(3, 8);
         let each = 1_800 * MS;

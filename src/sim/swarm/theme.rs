@@ -1,6 +1,10 @@
 //! Themes of generated runs. With purely random faults, rare combinations hardly ever occur. Most
 //! runs therefore focus on one situation: they use a cluster in which it can go wrong, add few
 //! other faults, and repeat the situation several times.
+//!
+//! A holder is an agent or a gateway that holds leases. A fence is the revocation of a plane's
+//! lease in the replicated log. A safety rule limits which groups may be on a plane, or the order
+//! in which they move.
 
 mod leases;
 mod moves;
@@ -235,7 +239,7 @@ impl Script<'_> {
         self.ask(at, ProcessSelector::Leader, wish);
     }
 
-    /// Schedules a planned switchover of `shop` to the other plane.
+    /// Schedules a planned switchover of the group `shop` to the other plane.
     fn switch(&mut self, at: Micros) {
         let group = group("shop");
         let to = None;

@@ -1,4 +1,6 @@
 //! Problems that a cluster's settings can cause without breaking a guarantee.
+//!
+//! A trial is a short simulated run of a user's cluster file with one everyday fault.
 
 use std::fmt;
 

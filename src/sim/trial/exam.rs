@@ -1,5 +1,9 @@
 //! Runs all trials on a cluster, searches for cures, and runs the same seeds again with the advised
 //! settings.
+//!
+//! A trial is a short simulated run of a user's cluster file with one everyday fault. A complaint
+//! is a problem that it reveals, such as a needless failover. A cure is a change of a setting that
+//! removes the complaint.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -1,4 +1,7 @@
 //! Builds the actions of one trial run, and derives its complaints.
+//!
+//! A trial is a short simulated run of a user's cluster file with one everyday fault. A complaint
+//! is a problem that it reveals, such as a needless failover.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -133,7 +136,8 @@ impl<'a> Run<'a> {
         home.and_then(|home| self.cluster.plane_index(home)).unwrap_or(0)
     }
 
-    /// Returns whether a safety rule keeps this group on a failed plane when the other one is full.
+    /// Returns whether a safety rule, which caps the number of groups on a plane, keeps this group
+    /// on a failed plane when the other one is full.
     fn yields(&self, group: &GroupName) -> bool {
         let Cluster { rules, planes, .. } = self.cluster;
         rules.values().any(|rule| planes.iter().any(|plane| rule.gives_way(group, &plane.name)))

@@ -1,5 +1,7 @@
 //! The settings that a trial may advise to change: their keys, their ranges, and how to apply a new
 //! value.
+//!
+//! A trial is a short simulated run of a user's cluster file with one everyday fault.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +20,7 @@ pub enum Setting {
     ElectionMin,
     /// Raise `timing.verify_timeout`.
     VerifyTimeout,
-    /// Raise `fall`.
+    /// Raise `fall`, the number of consecutive failures that make a check down.
     Fall(ServiceName),
     /// Raise `timeout`.
     Timeout(ServiceName),
@@ -149,7 +151,7 @@ impl Setting {
         )
     }
 
-    /// Returns whether the remedy lowers the value.
+    /// Returns whether this change lowers the value.
     pub const fn lowers(&self) -> bool {
         matches!(
             self,

@@ -1,4 +1,8 @@
 //! Tests of trials on the example cluster, and on variants of it.
+//!
+//! A trial is a short simulated run of a user's cluster file with one everyday fault. A complaint
+//! is a problem that it reveals, such as a needless failover. A group that yields stays on a failed
+//! plane if the other plane has no room for it.
 
 use biplane_config::parse_cluster;
 use biplane_kernel::domain::GroupName;

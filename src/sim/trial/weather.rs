@@ -1,5 +1,7 @@
 //! The ordinary conditions that every trial assumes, and how long users and operators wait. They
 //! are printed with every result.
+//!
+//! A trial is a short simulated run of a user's cluster file with one everyday fault.
 
 use biplane_config::limits::words;
 

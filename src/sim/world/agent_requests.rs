@@ -1,4 +1,7 @@
 //! Messages between lease holders and nodes: requests, responses and lease tables.
+//!
+//! A holder is an agent or a gateway. The lease table is a controller's list of all exclusive
+//! groups and the state of their leases.
 
 use std::sync::Arc;
 

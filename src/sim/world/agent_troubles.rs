@@ -120,7 +120,8 @@ impl Holders {
         env.queue.put(now + span, Event::Holder(HolderEvent::AgentBack { which, life }));
     }
 
-    /// Counts down a pending crash (`doom`) after an output, and kills the process when it is due.
+    /// Counts down a pending crash (`doom`) after each output of the agent's state machine, and
+    /// kills the process when it is due.
     pub(super) fn crash_if_due(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
         match &mut self.hosts[which].doom {
             None => {}
@@ -178,8 +179,9 @@ impl Holders {
         let host = &mut self.hosts[which];
         match trouble {
             AgentTrouble::SlowClock => host.slow_until = until,
-            // Under this mutant, the lease clock follows the wall clock. It never goes back, so it
-            // stops until the wall clock has caught up.
+            // Under this mutant (a deliberate bug that the simulator must find), the lease clock
+            // follows the wall clock. It never goes back, so it stops until the wall clock has
+            // caught up.
             _ if mutants::active(Mutant::M22LeaseOnWallClock) => host.stands_until = until,
             _ => return,
         }

@@ -107,8 +107,8 @@ impl Holders {
     pub(super) fn holder(&self, env: &Env, which: usize) -> Holder {
         let process = one_process(which).start;
         let run = Run(u128::from(self.hosts[which].life) << 8 | process as u128);
-        // With `twins`, the third agent has a copy of the first one's file. Both are on the same
-        // plane.
+        // With `twins`, the third agent has a copy of the first one's settings, and so the same
+        // name. Both are on the same plane.
         let named = if env.params.shape.twins && which == 2 { 0 } else { which };
         Holder { name: holder_name(named), run }
     }
@@ -149,7 +149,8 @@ impl Holders {
         self.poll_agent(env, gateways, which);
     }
 
-    /// Delivers an input to an agent, unless its process has restarted since `life`.
+    /// Delivers an input to an agent, unless its process has restarted since. `life` identifies the
+    /// process that the input is for.
     pub(super) fn tell_agent(
         &mut self,
         env: &mut Env,

@@ -146,7 +146,7 @@ impl Processes {
         env.queue.put(env.now + SECOND, Event::WallClock { node, life });
     }
 
-    /// Delivers a frame to an observer.
+    /// Delivers a message (frame) to an observer.
     pub(super) fn deliver_to_observer(
         &mut self,
         env: &mut Env,

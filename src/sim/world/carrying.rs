@@ -1,4 +1,6 @@
 //! Carries out a controller's outputs in the simulated world.
+//!
+//! A frame is a message between members or observers.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Builds what controllers report about certificates: their own files, those that their peers
-//! present, and those in the last request of each gateway and agent. This is all that `rotate-ca`
-//! knows.
+//! present, and those in the last request of each gateway and agent. This is all that `rotate-ca`,
+//! the command that replaces the CA, knows.
 
 use std::collections::BTreeSet;
 
@@ -67,7 +67,8 @@ pub(super) fn take(world: &World, client: &Files) -> Option<Census> {
     census
 }
 
-/// Returns the report of the controller at `node` about a party.
+/// Returns the report of the controller at `node` about a party: a controller, an observer, the
+/// gateways or the agents.
 fn report(world: &World, node: usize, party: usize) -> Party {
     let certificates = &world.certificates;
     let processes = &world.processes;

@@ -61,8 +61,8 @@ impl Certificates {
     }
 }
 
-/// Returns the party whose files the process at `place` uses. The spare machine has those of the
-/// controller whose disk it holds.
+/// Returns the party whose files the process at `place` uses. The spare machine, which takes the
+/// disk of a replaced controller, has that controller's files.
 pub(super) fn party_at(world: &World, place: usize) -> usize {
     let processes = &world.processes;
     let observer = processes.observer_number(place).map(|nth| processes.seats + nth);

@@ -1,4 +1,4 @@
-//! Runs the oracles, and collects their findings.
+//! Runs the oracles, and collects their findings: the violations of guarantees.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
 //! Cuts and restores links. Each cut has an id, and ends after its duration, by an action that
-//! opens its link, or by `heal`.
+//! opens its link, or by the scenario action `heal`.
 
 use super::drawing::draw_truth;
 use super::env::Env;

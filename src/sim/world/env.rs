@@ -53,7 +53,8 @@ pub(super) struct Env {
     pub(super) queue: Queue<Event>,
     pub(super) streams: Streams,
     pub(super) network: Network,
-    /// The links from outsiders to each node's API and DNS server.
+    /// The links from outsiders, such as gateways, clients and resolvers, to each node's API and
+    /// DNS server.
     pub(super) ways: OutsideLinks,
     pub(super) checker: Checker,
     pub(super) book: Book,
@@ -61,7 +62,8 @@ pub(super) struct Env {
     pub(super) counts: Counts,
     pub(super) trace: Trace,
     pub(super) picture: Option<Box<Recorder>>,
-    /// The index of the member whose old disk is in the spare machine. Both are at the same site.
+    /// The index of the member whose old disk is in the spare machine, where it goes when the
+    /// member is replaced. Both are at the same site.
     pub(super) spare_seat: usize,
     last_number: u64,
 }
@@ -123,7 +125,7 @@ impl Env {
         self.last_number
     }
 
-    /// Records a finding that ends the run.
+    /// Records a violation that ends the run.
     pub(super) fn report(&mut self, oracle: &'static str, what: String) {
         self.draw(|picture, at| picture.violated(at, oracle, &what));
         self.checker.abort(Violation { oracle, what, at: self.now });

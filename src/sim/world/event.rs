@@ -23,7 +23,7 @@ pub(super) enum Event {
         from: usize,
         to: usize,
         /// The member ids of the sender and the receiver at the time of sending. A machine that
-        /// gets a new disk has a new member id, and frames for the old id are dropped.
+        /// gets a new disk has a new member id, and messages for the old id are dropped.
         ids: (MemberId, MemberId),
         frame: Bytes,
     },
@@ -87,7 +87,7 @@ pub(super) enum Event {
         id: RequestId,
         asked: Box<Asked>,
     },
-    /// DNS servers whose nodes may lag poll the other nodes.
+    /// DNS servers whose nodes may have missed a switchover poll the other nodes.
     DnsServersPoll,
     /// The operator who replaces controllers checks the cluster.
     MembersLook,

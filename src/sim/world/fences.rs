@@ -1,4 +1,6 @@
 //! Tells the oracles how agents react to fences, and which leases they request and receive.
+//!
+//! A fence is the revocation of a plane's lease in the replicated log.
 
 use biplane_kernel::domain::{Epoch, GroupName, Moment};
 use biplane_kernel::lease::{Agent, AgentInput, Refusal, Renewal, RenewalReply};
@@ -16,7 +18,8 @@ pub(super) type SurvivingLease = (GroupName, Epoch, Epoch);
 pub(super) fn outlasting(agent: &Agent, moment: Moment, input: &AgentInput) -> Vec<SurvivingLease> {
     let outlasts = |group: &GroupName, fenced: Epoch, stop| {
         let right = agent.right(group, moment)?;
-        // `stop` is the time needed to stop the service, which a new lease table may increase.
+        // `stop` is the time needed to stop the service, which new settings from a controller may
+        // increase.
         let lasts = right.epoch > fenced && moment + stop < right.until;
         lasts.then(|| (group.clone(), right.epoch, fenced))
     };

@@ -111,7 +111,8 @@ impl DnsServers {
         self.servers[place].as_ref().map(|desk| &desk.served)
     }
 
-    /// Passes a node's new view to its server, which serves it unless it has newer data.
+    /// Passes a node's newly published state (view) to its server, which serves it unless it has
+    /// newer data.
     pub(super) fn published(
         &mut self,
         env: &mut Env,

@@ -1,5 +1,6 @@
-//! Detects, from the true state of the world, rare situations that a campaign must reach. Without
-//! those situations, some oracles would never be exercised.
+//! Detects, from the true state of the world, rare situations that a campaign (a series of runs
+//! with different seeds) must reach. Without those situations, some oracles would never be
+//! exercised.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +52,7 @@ pub(super) struct Goals {
     /// The switchover requests that were logged twice, as (first index, repeated index).
     again: BTreeSet<(u64, u64)>,
     /// The newest published configuration version, and the exclusive groups that were removed while
-    /// their fence was still in force.
+    /// a plane of theirs was still being fenced.
     gone: (u64, BTreeSet<GroupName>),
 }
 
@@ -119,7 +120,8 @@ impl Goals {
         }
     }
 
-    /// Counts the suppressed duplicate switchovers and the re-added groups in a published view.
+    /// Counts the suppressed duplicate switchovers and the re-added groups in the state (view) that
+    /// a node published.
     pub(super) fn published(&mut self, view: &View, counts: &mut Counts) {
         let (configured, gone) = &mut self.gone;
         if view.ledger.config_version() > *configured {

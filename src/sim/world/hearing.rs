@@ -6,8 +6,9 @@ use super::gateways::Gateways;
 use super::processes::Processes;
 use crate::action::Outsider;
 
-/// Updates `calm_since` and `heard_since` after an event that may block or unblock the gateways'
-/// reports.
+/// Updates two times after an event that may block or unblock the gateways' reports. Since
+/// `calm_since`, all members have run on a faultless network. Since `heard_since`, the gateways'
+/// reports have reached them too.
 pub(super) fn note_connectivity(env: &mut Env, processes: &Processes, gateways: &Gateways) {
     let nodes = || 0..processes.seats;
     let weather = env.network.weather;

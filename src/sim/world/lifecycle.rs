@@ -39,7 +39,7 @@ pub(super) struct Lifecycle {
     /// The number of requests made before the last restore. The log may have lost them.
     pub(super) requests_before: usize,
     /// Set if leases may be longer than the backup records. As the guide requires, the operator
-    /// then certifies nothing before this time.
+    /// then does not certify before this time that a plane has stopped.
     pub(super) longer_leases: Option<Micros>,
     /// When a controller last went back to the old version.
     downgraded: Option<Micros>,

@@ -268,7 +268,7 @@ impl World {
     }
 
     /// Ends the run with the replay check and the oracles' final checks. `rested` lists the members
-    /// that have come to rest, and the others may lag behind.
+    /// that have converged and finished all work in progress, and the others may lag behind.
     pub fn end(&mut self, rested: Option<&[usize]>) {
         self.idle.finish(&mut self.processes);
         for node in 0..self.processes.nodes.len() {
@@ -289,7 +289,7 @@ impl World {
         self.env.ask_oracles(|oracle, book| oracle.ended(book, &end));
     }
 
-    /// Returns the view that a node published last, if it is running.
+    /// Returns the state (view) that a node published last, if it is running.
     pub fn view(&self, node: usize) -> Option<&Arc<View>> {
         self.processes.nodes[node].view.as_ref()
     }

@@ -46,7 +46,7 @@ pub(super) struct Node {
     /// The cluster file that the process starts with.
     pub(super) file: Arc<Cluster>,
     /// The index of the member whose name it has. This is its own index, except on the spare
-    /// machine.
+    /// machine, which takes the old disk of a replaced controller.
     pub(super) seat: usize,
     /// The newest ruleset that its version supports.
     pub(super) ruleset: u32,
@@ -58,7 +58,7 @@ pub(super) struct Node {
     pub(super) life: u32,
     pub(super) clock: Clock,
     pub(super) disk: Disk,
-    /// The view that its process published last.
+    /// The state (view) that its process published last.
     pub(super) view: Option<Arc<View>>,
     /// When the process wants to be woken, and when the queued wake-up event is due.
     pub(super) wake: Micros,

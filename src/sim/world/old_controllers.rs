@@ -222,8 +222,8 @@ fn carry_out(
     }
 }
 
-/// Returns whether an old controller with this `view` serves this agent. See the module
-/// documentation.
+/// Returns whether an old controller with this published state (`view`) serves this agent. See the
+/// module documentation.
 fn serves(world: &World, view: &View, which: usize) -> bool {
     let restored = world.replacements.newest();
     let is_closed = |group| restored.tenure(group).is_some_and(GroupLease::awaits_certificate);

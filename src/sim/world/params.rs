@@ -46,15 +46,16 @@ pub struct Params {
     pub log_entries: usize,
     /// The number of gateways: one or two.
     pub gateways: usize,
-    /// An offset added to all wall clocks, so that the next scheduled minute comes sooner.
+    /// An offset added to all wall clocks, so that the next full minute, at which schedules fire,
+    /// comes sooner.
     pub ahead: Micros,
     /// Whether there is a spare machine for the old disk of a replaced controller.
     pub spare: bool,
     /// Whether the controllers start with the old version. The ruleset then rises only on an
     /// operator's request.
     pub old_version: bool,
-    /// Whether the first finding ends the run. Otherwise the run continues, so that every oracle
-    /// can report.
+    /// Whether the first violation that an oracle finds ends the run. Otherwise the run continues,
+    /// so that every oracle can report.
     pub first_only: bool,
 }
 

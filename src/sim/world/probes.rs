@@ -1,4 +1,4 @@
-//! Simulates the probes of members and observers, from the order to the result.
+//! Simulates the probes of members and observers, from the kernel's request to the result.
 
 use std::time::Duration;
 

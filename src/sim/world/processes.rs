@@ -15,7 +15,8 @@ use crate::queue::Micros;
 /// The members and observers of the cluster.
 #[derive(Debug, Default)]
 pub(super) struct Processes {
-    /// The members' machines, followed by the spare machine if there is one.
+    /// The members' machines, followed by the spare machine if there is one. That takes the old
+    /// disk of a replaced controller.
     pub(super) nodes: Vec<Node>,
     /// The number of members.
     pub(super) seats: usize,
@@ -150,8 +151,9 @@ impl Processes {
         (0..self.nodes.len()).filter_map(|place| leads(&place)).max().map(|(_, place)| place)
     }
 
-    /// Returns the views of the running members that have a two-way link to another running node.
-    /// `of` restricts them to the members that have come to rest.
+    /// Returns the published states (views) of the running members that have a two-way link to
+    /// another running node. `of` restricts them to the members that have converged at the end of
+    /// the run.
     pub(super) fn healthy(&self, env: &Env, of: Option<&[usize]>) -> Vec<Arc<View>> {
         let well = |node: usize| {
             let node = &self.nodes[node];

@@ -33,7 +33,8 @@ pub(super) struct Replacements {
     set_up: Option<MemberId>,
     /// Whether the disk in the spare machine is lost.
     lost: bool,
-    /// Whether that disk returned after its member was released, without knowing of the release.
+    /// Whether that disk returned after its member was released (allowed to stop after its
+    /// replacement), without knowing that.
     deaf: bool,
 }
 
@@ -240,7 +241,8 @@ impl World {
         self.processes.start(&mut self.env, &mut self.dns, place);
     }
 
-    /// Gives a machine an empty disk with this id, these founders and this cluster file.
+    /// Gives a machine an empty disk with this id, these founders (the cluster's initial voters)
+    /// and this cluster file.
     pub(super) fn new_disk(
         &mut self,
         place: usize,

@@ -1,5 +1,5 @@
-//! A cluster whose health checks and operators follow a script. No oracle checks it, because the
-//! script is not the planes' true state.
+//! A simulated cluster whose health checks and operators follow a script. No oracle checks it,
+//! because the script is not the planes' true state.
 
 use std::sync::Arc;
 

@@ -40,8 +40,9 @@ pub(super) fn distance_to(env: &Env, place: usize, target: Target) -> Micros {
     round_trip_to(env, place, site)
 }
 
-/// Returns whether a process reaches a site's reference addresses. That needs an open link to any
-/// process at the site, or to any other process if the site has none.
+/// Returns whether a process reaches a site's reference addresses, which observers probe to learn
+/// whether they are isolated. That needs an open link to any process at the site, or to any other
+/// process if the site has none.
 pub(super) fn reaches_site(env: &Env, place: usize, site: usize) -> bool {
     let Some(site) = env.cluster.references.keys().nth(site) else { return false };
     let count = env.cluster.members.len() + env.cluster.observers.len();

@@ -1,4 +1,7 @@
 //! Tests of the oracles: each is given a run that breaks its guarantee, and must report that.
+//!
+//! A view is the state that a controller publishes. Members are at rest when they have converged
+//! and finished all work in progress.
 
 mod arranged;
 mod in_force;

@@ -35,7 +35,8 @@ impl World {
         }
     }
 
-    /// Ends a pause. A held input is handled with the clock reading from before the pause.
+    /// Ends a pause. If the process had already read its clock for an input, it handles that input
+    /// with the reading from before the pause.
     pub(super) fn resume(&mut self, place: usize) {
         let node = &mut self.processes.nodes[place];
         if node.pause.as_ref().is_some_and(|pause| pause.until > self.env.now) {

@@ -113,7 +113,7 @@ impl Resolvers {
 }
 
 /// Reports to the oracles that no server answered. That is excused if resolvers cannot reach some
-/// server, since the others may defer to it.
+/// server, since the others may answer SERVFAIL because it has newer data.
 fn report_unanswered(
     env: &mut Env,
     processes: &Processes,

@@ -1,5 +1,5 @@
 //! Records the notable occurrences of a run ("marks"), for the expectations of scenarios and the
-//! counters of campaigns.
+//! counters of campaigns (series of runs with different seeds).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -60,7 +60,8 @@ pub enum Mark {
     AgentCrashed(usize),
     /// An exclusive group's service starts (`true`) or stops (`false`) writing on a plane.
     Acts(GroupName, PlaneName, bool),
-    /// A store refused a write whose epoch was older than the newest one it had accepted.
+    /// An application's data store refused a write whose epoch was older than the newest one it had
+    /// accepted.
     OldWrite(GroupName),
     /// A node installs a leader's snapshot.
     Snapshot(usize),
@@ -128,7 +129,7 @@ impl Mark {
     }
 }
 
-/// Formats one line of a run's story: the time in seconds, and the text.
+/// Formats one line of a run's chronological account: the time in seconds, and the text.
 pub fn line(at: Micros, told: &str) -> String {
     format!("{:>3}.{:03} {told}", at / SECOND, at % SECOND / MS)
 }

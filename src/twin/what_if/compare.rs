@@ -1,4 +1,7 @@
 //! Compares the recording with its simulated rerun, and lists the assumptions behind the result.
+//!
+//! A what-if replay feeds the health checks of a controller's journal (the recording) to a
+//! simulated cluster with another configuration (the policy).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -131,9 +134,9 @@ fn deviates(GroupComparison { recorded, baseline, .. }: &GroupComparison) -> boo
         || !recorded.moves.iter().map(|it| &it.to).eq(baseline.moves.iter().map(|it| &it.to))
 }
 
-/// Appends a group's outages, moves and holds during `stretch` to `course`. An outage is a time at
-/// which the group was routed to a plane that was `down`. The same `down` is used for every policy,
-/// so that their results are comparable.
+/// Appends a group's outages, moves and holds during `stretch`, a part of the journal without a
+/// long gap, to `course`. An outage is a time at which the group was routed to a plane that was
+/// `down`. The same `down` is used for every policy, so that their results are comparable.
 fn extend(course: &mut Course, track: &Track, stretch: &Stretch, down: &[(&PlaneName, Spans); 2]) {
     for (plane, down) in down {
         for (from, to) in track.time_on(plane, stretch.from, stretch.to).and(down).iter() {

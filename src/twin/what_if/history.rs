@@ -41,7 +41,7 @@ pub(super) struct Track {
     pub(super) start: PlaneName,
     pub(super) moves: Vec<Moved>,
     pub(super) holds: Vec<HoldPeriod>,
-    /// Whether a switchover got stuck after the group had moved.
+    /// Whether a switchover got stuck, and needed an operator, after the group had moved.
     pub(super) stuck: bool,
     /// The planes and times at which the group was fenced without its agents confirming their stop.
     pub(super) lost_agents: Vec<(PlaneName, u64)>,

@@ -1,5 +1,8 @@
 //! Extracts the operators' actions from the recording, as requests to repeat in the simulated
 //! cluster.
+//!
+//! A what-if replay feeds the health checks of a controller's journal (the recording) to a
+//! simulated cluster with another configuration (the policy).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -147,7 +150,7 @@ impl Operators {
 pub(super) const REASON: &str = "as recorded";
 
 /// Builds a manual switchover request. If `overriding` is given, the request overrides every safety
-/// rule in that configuration.
+/// rule in that configuration. Such rules constrain where groups may be and how they move.
 pub(super) fn switch(
     group: &GroupName,
     to: &PlaneName,

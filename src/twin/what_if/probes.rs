@@ -1,4 +1,7 @@
 //! The results of the recording controller's own probes.
+//!
+//! A what-if replay simulates the events of a controller's journal (the recording) again. The
+//! recording controller is the one that wrote the journal.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

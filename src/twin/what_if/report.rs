@@ -1,4 +1,7 @@
 //! The result of a what-if replay.
+//!
+//! A what-if replay feeds the health checks of a controller's journal (the recording) to a
+//! simulated cluster with another configuration (the policy).
 
 use std::fmt;
 

@@ -1,4 +1,6 @@
 //! Extracts each observer's health reports from the recorded ledger.
+//!
+//! A what-if replay simulates the events of a controller's journal (the recording) again.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,8 @@
 //! Runs one stretch of the recording (a part without a long gap) in the simulator, under a given
 //! policy.
+//!
+//! A what-if replay feeds the health checks of a controller's journal (the recording) to a
+//! simulated cluster with another configuration (the policy).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +26,8 @@ use super::report::Error;
 use super::sight::{Dissent, Sight, time_to_report};
 use super::spans::Spans;
 
-/// Maximum number of manual switchovers per second while a what-if replay warms up.
+/// Maximum number of manual switchovers per second while a what-if replay warms up, that is, brings
+/// the simulated cluster to the recorded state.
 const SWITCHES_AT_ONCE: usize = 100;
 /// Time for agents and gateways to register after the warm-up.
 const SETTLE: Micros = 3 * SECOND;

@@ -1,9 +1,9 @@
 //! Infers what each observer saw, and when a plane was down.
 //!
-//! A journal has the individual probe results of the controller that wrote it. Of the other
-//! observers it has only the health reports in the replicated log. So every simulated observer gets
-//! the recorded probe results, except at times when that observer's recorded reports contradict
-//! them.
+//! A journal has the individual probe results of the controller that wrote it (the recording
+//! controller). Of the other observers it has only the health reports in the replicated log. So
+//! every simulated observer gets the recorded probe results, except at times when that observer's
+//! recorded reports contradict them.
 
 use std::collections::BTreeMap;
 
@@ -43,8 +43,8 @@ impl Dissent {
         let up: Spans = own.iter().filter(|(from, to)| !confirmed.covers(*from, *to)).collect();
         let up = up.widened(margin);
         let agreed = failing.widened(margin).without(&up);
-        // An observer changes its report only after `fall` or `rise` probes. Move the reported
-        // times back by that delay, to estimate when its probe results changed.
+        // An observer changes its report only after `fall` failed or `rise` passed probes in a row.
+        // Move the reported times back by that delay, to estimate when its probe results changed.
         let lag = |count: fn(&Check) -> u32| {
             let lags = checks().map(|check| check.fast_interval * count(check).saturating_sub(1));
             lags.min().map_or(0, whole_ms)
@@ -71,7 +71,8 @@ pub(super) fn time_to_report(check: &Check, count: u32) -> u64 {
     whole_ms(check.interval + check.fast_interval.max(timeout) * count)
 }
 
-/// The health of the services during one stretch of the recording, inferred from all observers.
+/// The health of the services during one stretch of the journal (a part without a long gap),
+/// inferred from all observers.
 #[derive(Debug, Default)]
 pub(super) struct Sight {
     /// The observers that disagreed with the recording controller, by service and plane.

@@ -1,5 +1,9 @@
 //! Tests of what-if replays with synthetic recordings. `tests/it/cluster/what_if.rs` uses a
 //! recording of real processes.
+//!
+//! A what-if replay feeds the health checks of a controller's journal (the recording) to a
+//! simulated cluster with another configuration (the policy). The recording controller is the one
+//! that wrote the journal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -153,8 +153,8 @@ fn last_is(world: &World, state: &str) {
 }
 
 /// Triggers the alerts about switchovers. With the gateway paused, no switchover can be verified: a
-/// manual one is undone, and the failover after east is killed gets stuck. The same outage causes
-/// an approval request. Later, east fails again when the budget is used up.
+/// manual one is undone, and the failover after east is killed gets stuck (waits for an operator).
+/// The same outage causes an approval request. Later, east fails again when the budget is used up.
 fn trigger_switchover_alerts(world: &mut World, prometheus: &mut Prometheus) {
     world.gateway_process().signal(Signal::STOP);
     until(LIMIT, || world.api().switch(WEST, "undone"));

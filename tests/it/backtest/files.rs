@@ -1,4 +1,7 @@
 //! Backtests on synthetic history files.
+//!
+//! A backtest runs the detection of unusual values and the plane comparison on past measurements.
+//! Culprits are the services that most likely cause a problem.
 
 use std::fs;
 use std::ops::Range;

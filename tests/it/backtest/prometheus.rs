@@ -1,4 +1,7 @@
 //! Backtests on histories read from a real Prometheus.
+//!
+//! A backtest runs the detection of unusual values and the plane comparison on past measurements.
+//! Culprits are the services that most likely cause a problem.
 
 use std::fmt::Write as _;
 use std::fs;

@@ -1,5 +1,7 @@
 //! Tests the detection rules on recorded data in `../shared/insight`. The data is not part of the
 //! repository, so the tests are ignored by default.
+//!
+//! Culprits are the services that most likely cause a problem.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -70,8 +72,8 @@ fn comparison_blames_only_the_slowed_plane() {
         .lines()
         .filter_map(|line| Some((line.split(',').next()?.parse().ok()?, line.rsplit(',').next()?)));
     let rows: Vec<(i64, &str)> = rows.collect();
-    // Returns the injected slowdowns in each window of a finding. It includes those of the
-    // preceding window, whose effect carries over.
+    // Returns the injected slowdowns in each row (a time window) that a reported problem spans. It
+    // includes those of the preceding row, whose effect carries over.
     let during = |finding: &Value| -> Vec<String> {
         let seconds = finding["second"].as_i64().unwrap()..=finding["until"].as_i64().unwrap();
         let pairs = rows.windows(2).filter(|pair| seconds.contains(&pair[1].0));

@@ -1,4 +1,5 @@
-//! Tests `biplane simulate --compare` on a few seeds. `tests/campaign comparison` runs more.
+//! Tests `biplane simulate --compare` on a few seeds. It runs the plane comparison on simulated
+//! faults. `tests/campaign comparison` runs more.
 
 use std::process::Command;
 

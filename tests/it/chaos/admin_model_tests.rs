@@ -1,4 +1,5 @@
-//! Tests the model of the admin API on valid and invalid histories.
+//! Tests the sequential model of the admin API, by which the chaos suite checks linearizability, on
+//! valid and invalid histories of requests.
 
 use super::admin_model::*;
 use super::linear::Timed;

@@ -55,7 +55,8 @@ impl Pager {
         Self { address, messages, turned_away }
     }
 
-    /// Waits for a message with this phase and kind. An empty `kind` matches any.
+    /// Waits for a message with this phase, such as `raised`, and this kind of alarm. An empty
+    /// `kind` matches any.
     fn wait_for_message(&self, phase: &str, kind: &str) -> Value {
         let began = Instant::now();
         let mut others = Vec::new();
@@ -93,7 +94,7 @@ fn field(head: &str, name: &str) -> String {
     line.and_then(|line| Some(line.split_once(": ")?.1.to_owned())).expect("the field")
 }
 
-/// Asserts that the signature matches the body, and returns the notice's id.
+/// Asserts that the signature matches the body, and returns the notification's id.
 fn checked(head: &str, body: &str) -> String {
     let given = field(head, "biplane-signature");
     let seconds = given[2..].split_once(',').expect("t=…,v1=…").0.parse().expect("seconds");

@@ -16,7 +16,8 @@ use super::alone;
 
 const PLANES: [&str; 2] = ["east", "west"];
 
-/// The chunks that the stores received, in order: the plane and the number of bytes.
+/// The chunks that the stores (one TCP sink on each plane) received, in order: the plane and the
+/// number of bytes.
 type Arrived = Arc<Mutex<Vec<(usize, usize)>>>;
 
 /// A TCP sink on each plane, which records incoming data and never responds.

@@ -1,4 +1,6 @@
 //! Tests replaying the journals of real nodes: while they run, after a kill, and after corruption.
+//!
+//! A segment is one file of the journal.
 
 use std::fmt::Write as _;
 use std::path::Path;

@@ -1,5 +1,7 @@
 //! Tests evacuation, failback, safety rules, two-person approval and incident reports in a running
 //! cluster.
+//!
+//! A safety rule limits which groups may be on a plane, or the order in which they move.
 
 use super::access::{Client, admin};
 use super::alone;

@@ -1,5 +1,8 @@
 //! Records an incident with real processes, and replays it under its own policy and under others.
 //! Also checks its downtime in the monthly report.
+//!
+//! A policy is a whole cluster configuration here. The replay simulates the health checks in a
+//! controller's journal again.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Finds every key that the configuration reader knows, from the reader's own errors.
+//! Finds every key that the configuration reader (the parser of the TOML files) knows, from the
+//! reader's own errors.
 //!
 //! For an unknown key, the reader lists the keys that it has looked up in that table. The search
 //! puts an unknown key into the top table of each file, and then into a table below each listed

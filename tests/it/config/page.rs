@@ -88,7 +88,7 @@ fn limit(name: &str, part: &str) -> Option<String> {
     }
 }
 
-/// Looks up a limit that is defined outside the configuration reader.
+/// Looks up a limit that is defined outside the parser of the configuration files.
 fn fixed(name: &str) -> Option<u64> {
     let api = Limits::default();
     let limit = match name {

@@ -1,5 +1,5 @@
-//! Checks that the configuration reference matches the reader in its keys, allowed values, defaults
-//! and required keys.
+//! Checks that the configuration reference matches the reader (the parser of the TOML files) in its
+//! keys, allowed values, defaults and required keys.
 
 use std::sync::LazyLock;
 

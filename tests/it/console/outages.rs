@@ -18,7 +18,7 @@ fn stale_page_disables_actions_and_session_works_on_other_controllers() {
     page.visit(link);
     page.shows("All 3 groups are healthy");
     assert_eq!(page.0.value("location.hash"), "#/", "the code does not stay in the address");
-    // Opening the link a second time must not end the session that it created.
+    // Opening the one-time login link a second time must not end the session that it created.
     page.visit("about:blank");
     page.wait_until("location.href === 'about:blank'");
     page.visit(link);

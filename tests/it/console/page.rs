@@ -45,7 +45,7 @@ impl Page {
         self.shows("Logged in as");
     }
 
-    /// Navigates to a view, and waits until it has loaded and shows `text`.
+    /// Navigates to a page (view) of the console, and waits until it has loaded and shows `text`.
     pub(crate) fn view(&mut self, address: &str, text: &str) {
         self.0.value(&format!("location.hash = {}", json!(format!("#/{address}"))));
         self.wait_until(&format!(

@@ -1,5 +1,5 @@
-//! Tests every view at desktop and phone size, with HTML markup in every text that operators or
-//! checked services can supply.
+//! Tests every page (view) of the web console at desktop and phone size, with HTML markup in every
+//! text that operators or checked services can supply.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;

@@ -25,7 +25,8 @@ pub(super) trait Server {
     fn targets(&self) -> Vec<String>;
     /// Returns the plane that the server's clients reach.
     fn serves(&self) -> Result<usize, String>;
-    /// Sends clients to `plane` without the driver, and leaves the stored epoch unchanged.
+    /// Sends clients to `plane` without the driver, and leaves the epoch that the driver stored in
+    /// the server unchanged.
     fn change(&self, plane: usize);
     /// Gives the driver valid or invalid credentials.
     fn authorize(&self, allowed: bool);
@@ -54,7 +55,8 @@ pub(super) trait Server {
     fn share(&self) -> Option<Result<u64, String>> {
         None
     }
-    /// Returns whether east's announcement is withdrawn, or `None` if the server announces nothing.
+    /// Returns whether east's BGP or VRRP announcement is withdrawn, or `None` if the server
+    /// announces nothing.
     fn withdrawn(&self) -> Option<bool> {
         None
     }

@@ -84,8 +84,9 @@ fn check_drift_is_repaired(rig: &Rig) {
     rig.server.change(WEST);
     rig.serves(WEST);
     driver.signal(Signal::CONT);
-    // Wait for the drift counter first, because an old nginx worker may respond from east before
-    // the driver has noticed the change.
+    // The drift counter rises when the driver finds that the target has lost the route. Wait for it
+    // first, because an old nginx worker may respond from east before the driver has noticed the
+    // change.
     let metrics = until(LIMIT, || {
         let metrics = http(rig.port, "GET", "/metrics", "")?;
         let name = "biplane_driver_drift_total{target=\"t0\"} ";

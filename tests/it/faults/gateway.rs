@@ -1,5 +1,5 @@
 //! Tests gateways that are replaced, reconfigured or started without controllers while users keep
-//! sending requests.
+//! sending requests. In a takeover, a new gateway process inherits the sockets of the old one.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};

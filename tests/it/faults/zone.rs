@@ -139,8 +139,8 @@ fn names_switch_between_cname_and_address_while_static_records_stay() {
         stay();
         assert_eq!(ask("www.shop.test", Rtype::A).unwrap(), ["3600 shop.test", "5 192.0.2.20"]);
         assert_eq!(ask("tenant.apps.shop.test", Rtype::A).unwrap(), ["5 lb-1.cloud.example"]);
-        // The switchover is verified from outside through the names' epoch records, including that
-        // of the wildcard.
+        // The switchover is verified from outside through the TXT records that hold each name's
+        // epoch, including that of the wildcard.
         until(STEP_TIMEOUT, || site.biplane(&["switch", "shop", "--to", "west"]));
         assert_eq!(ask("tenant.apps.shop.test", Rtype::A).unwrap(), ["5 198.51.100.20"]);
         assert_eq!(ask("www.shop.test", Rtype::A).unwrap(), ["3600 shop.test", "5 198.51.100.20"]);

@@ -1,4 +1,5 @@
-//! Tests the member port with hostile input before TLS, after TLS, and after a valid hello.
+//! Tests the port on which controllers talk to each other with hostile input before TLS, after TLS,
+//! and after a valid hello, the first message of a connection.
 
 use std::io::Write as _;
 use std::net::SocketAddr;
@@ -69,7 +70,8 @@ fn hellos() -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-/// Returns invalid frames to send after a valid hello on either lane.
+/// Returns invalid frames to send after a valid hello on either kind of connection (lane): the
+/// normal one, or that for snapshots.
 fn frames() -> Vec<Vec<u8>> {
     let mut frames: Vec<Vec<u8>> = (0..60).map(|seed| frame(&noise(seed, 200))).collect();
     frames.push(frame(&[]));

@@ -1,5 +1,7 @@
 //! Checks that every code block in the manual is tested, or listed here with a reason.
 //! `--nocapture` prints how each block is tested.
+//!
+//! A tour is a list of steps that runs code blocks of the manual in a shell.
 
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};

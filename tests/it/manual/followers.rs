@@ -80,7 +80,8 @@ const SWITCH: &[Step] = &[
     Until("got_differences"),
     Do("metric a 'biplane_dns_notifies_total{secondary=\"company\",result=\"confirmed\"}'"),
     Until("envoy_gets 200 web:1.1:1"),
-    // Envoy presents a newer generation, as after a restore that these controllers missed.
+    // Envoy asks with a version from a newer generation, as after a restore that these controllers
+    // missed.
     Do("envoy_gets 503 web:2.1:1"),
     Do("metric a 'biplane_pull_requests_total{interface=\"agent-check\",result=\"answered\"}'"),
 ];
@@ -141,7 +142,7 @@ fn proxies_and_secondaries_follow_the_cluster_through_faults() {
     in_own_namespaces(|| {
         crate::process::require_programs(&["traefik", "envoy"]);
         // The number of seconds for which the servers are stopped. It is passed in a file, because
-        // the tour's shell does not inherit the test's environment.
+        // the shell that runs the guides' commands does not inherit the test's environment.
         let away = std::env::var("BIPLANE_AWAY").unwrap_or_else(|_| "1".to_owned());
         std::fs::write(std::env::temp_dir().join("away"), away).unwrap();
         run_tour(

@@ -1,5 +1,6 @@
 //! Runs the commands of the guides against one cluster, which has the addresses and groups of their
-//! examples. `shop.toml` has its settings, and `shop.sh` has the shell functions of this tour.
+//! examples. `shop.toml` has its settings, and `shop.sh` has the shell functions that this test
+//! calls.
 
 use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
@@ -166,7 +167,7 @@ const TWO_PEOPLE: &[Step] = &[
     Replace("$ biplane approve p310-0", "$ biplane approve $(request)"),
     Run("--with-approval"),
     Until("is_on ledger west"),
-    // With `ledger` on west, the rule `small-west` keeps `shop` on east.
+    // With the group `ledger` on west, the safety rule `small-west` keeps `shop` on east.
     Do("! biplane switch shop"),
     Page("failover-drills"),
     Replace("--override", "--stay 1s --override"),

@@ -1,8 +1,8 @@
 //! Tests the README, the tutorial and the guides from their own text.
 //!
 //! `commands` and `settings` pass commands and snippets to the real parsers. The modules that
-//! define a tour (see `tour`) run code blocks with real programs, in private namespaces. `coverage`
-//! fails for a block that none of them checks. Links are checked in `tidy`.
+//! define a tour, a list of steps for a shell, run code blocks with real programs, in private
+//! namespaces. `coverage` fails for a block that none of them checks. Links are checked in `tidy`.
 
 mod certificates;
 mod commands;

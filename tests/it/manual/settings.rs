@@ -1,5 +1,5 @@
-//! Checks that the configuration reader accepts every TOML snippet in the manual, and knows every
-//! key in its tables.
+//! Checks that the configuration reader (the parser of the TOML files) accepts every TOML snippet
+//! in the manual, and knows every key in its tables.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -74,7 +74,7 @@ const TABLES: &[(&str, &str, &[&str])] = &[
 ];
 
 /// Tables to add to the base file, because the reader accepts `days` only in a `tls` check, and
-/// `yields` only in a rule with `at_most`.
+/// `yields` only in a `[rules.NAME]` table with `at_most`.
 const TABLES_WITH_MORE_KEYS: &str = "services.web.checks.certificate.kind = 'tls'
     rules.limit = { at_most = 1, of = ['web', 'job'], on = 'west', yields = ['job'] }";
 
@@ -163,7 +163,8 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
 /// Returns the snippets of a block with their places, or `None` if it is not TOML. The comment
 /// `# node.toml` starts a second snippet.
 fn snippets(block: &Excerpt) -> Option<Vec<(&'static str, Table)>> {
-    // This block quotes the output of `biplane init`, and the tutorial's tour compares the two.
+    // This block quotes the output of `biplane init`, and the test that runs the tutorial compares
+    // the two.
     if block.is("getting-started", "[services.web]") {
         return None;
     }

@@ -1,4 +1,4 @@
-//! Runs `docs/getting-started.md` as written. The tour adds only waits and checks.
+//! Runs `docs/getting-started.md` as written. The test adds only waits and checks.
 
 use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;

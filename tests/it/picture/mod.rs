@@ -1,5 +1,5 @@
 //! Tests the page from `biplane simulate --trace FILE.html` in a browser: its rendering, controls,
-//! search and zoom.
+//! search and zoom. The page is a timeline, with a row (lane) for each member, plane and so on.
 
 mod reports;
 

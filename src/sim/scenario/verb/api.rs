@@ -1,5 +1,5 @@
-//! The verbs `shut`, `open`, `roughen` and `smooth`: faults on the links between a node and
-//! outsiders, through its API, its DNS server or the public endpoint.
+//! The verbs `shut`, `open`, `roughen` and `smooth`: faults on the links between a node and outside
+//! parties such as gateways and clients, through its API, its DNS server or the public endpoint.
 
 use super::Verb;
 use crate::action::{Action, LinkQuality, Outsider};

@@ -1,5 +1,5 @@
 //! The verb `calm`: ends the faults that `Action::Calm` lists, such as lossy links and slow disks,
-//! and cancels pending crashes (`doom`).
+//! and cancels the crashes that the verb `doom` has set up for a later step.
 
 use super::Verb;
 use crate::action::Action;

@@ -1,4 +1,4 @@
-//! The verb `room`: sets how much traffic a plane can carry.
+//! The verb `room`: sets how many groups a plane can serve before it is overloaded.
 
 use super::Verb;
 use crate::action::Action;

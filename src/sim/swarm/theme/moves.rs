@@ -1,5 +1,8 @@
 //! Themes about switchovers and what interferes with them: operators' changes, duplicate requests,
 //! unreachable public endpoints, safety rules and shared dependencies.
+//!
+//! A theme is a situation that a generated run focuses on and repeats. A safety rule limits which
+//! groups may be on a plane, or the order in which they move.
 
 use std::time::Duration;
 

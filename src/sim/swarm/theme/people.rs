@@ -1,5 +1,8 @@
 //! Themes about operators: drills, gradual shifts, the two-person rule, schedules, and
 //! interventions in a switchover.
+//!
+//! A theme is a situation that a generated run focuses on and repeats. Under the two-person rule, a
+//! second operator must approve a manual switchover.
 
 use std::time::Duration;
 

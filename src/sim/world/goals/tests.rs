@@ -1,4 +1,5 @@
-//! Tests that each coverage goal is counted exactly when it is reached.
+//! Tests that each coverage goal, a rare situation that simulated runs must reach, is counted
+//! exactly when it is reached.
 
 use std::sync::Arc;
 

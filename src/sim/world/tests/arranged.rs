@@ -1,4 +1,7 @@
 //! Tests of the oracles for operators' features, such as hooks, drills, shifts and notifications.
+//!
+//! A view is the state that a controller publishes. An effect is an external action of a
+//! controller, such as running a hook.
 
 use biplane_kernel::controller::{Effect, HookOrder};
 use biplane_kernel::domain::EventId;
@@ -114,7 +117,7 @@ fn detects_switchover_without_second_operator() {
     let view = view_of(&world, 0);
     assert_eq!(view.routes[&group("shop")].plane, plane("west"));
     assert_eq!(show(plain("two_persons").as_mut(), &world, &view), Ok(()));
-    // Rewrite the log so that the proposer also approves.
+    // Rewrite the log so that the operator who requested the switchover also approves it.
     let mut oracle = plain("two_persons");
     for entry in &world.env.book.chain {
         let mut entry = entry.clone();

@@ -1,5 +1,8 @@
 //! Tests of the oracles that depend on the configuration in force, on Raft votes, or on published
 //! routes and external effects.
+//!
+//! A view is the state that a controller publishes. An effect is an external action of a
+//! controller, such as running a hook. In a turn, a controller handles one input.
 
 use biplane_kernel::controller::Effect;
 use biplane_kernel::domain::{EventId, MemberId, PlaneName, Route, SwitchoverId};

@@ -17,8 +17,8 @@ use super::{Storage, agent_file, exclusive, start};
 /// file `fails` exists.
 fn cluster_with_lag(lag: &str) -> (World, Storage, [Running; 2]) {
     let edit = |text: String| {
-        // Short enough for a switchover to get stuck soon, but long enough for a hook that
-        // succeeds.
+        // Short enough for a switchover to get stuck (wait for an operator) soon, but long enough
+        // for a hook that succeeds.
         let text = exclusive(text).replacen("start = \"5s\"", "start = \"3s\"", 1);
         let replication = "[groups.shop.replication]\nprogram = [\"/HOOKS/lag.sh\"]\nmax_lag = \"1s\"\nwithin = \"1s\"\n\n";
         text.replacen("[groups.shop]\n", &format!("{replication}[groups.shop]\n"), 1)

@@ -1,4 +1,5 @@
-//! Tests the what-if replay of an exclusive group whose agent died together with its plane.
+//! Tests the what-if replay, which simulates the incident in a controller's journal again, for an
+//! exclusive group whose agent died together with its plane.
 
 use super::super::super::world::{EAST, WEST};
 use super::super::alone;

@@ -1,5 +1,8 @@
 //! Calls every mutating API route as a viewer and as a proposer, and checks in the audit log that
 //! only the proposal took effect.
+//!
+//! Both are API roles. A viewer may only read, and a proposer may also request approval of a
+//! planned switchover.
 
 use biplane::edge::api::ROUTES;
 use biplane::edge::identity::api_client_tls;

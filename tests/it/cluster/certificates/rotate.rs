@@ -1,4 +1,5 @@
-//! Tests `biplane certificate rotate-ca`. The CA's files are in a separate directory, `safe`.
+//! Tests `biplane certificate rotate-ca`, which replaces the CA in steps. A party is a process or
+//! client that uses its certificates. The CA's files are in a separate directory, `safe`.
 
 use std::io::{Read as _, Write as _};
 use std::sync::atomic::AtomicBool;
