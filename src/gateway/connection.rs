@@ -27,7 +27,8 @@ struct Opened {
     lane: Arc<Lane>,
     /// The epoch of the route that chose this plane.
     epoch: Epoch,
-    /// Measures the connection for the traffic counts. Taken when the plane first responds.
+    /// Measures the connection for the group's counts that controllers get. Taken when the plane
+    /// first responds.
     counter: Option<Counter>,
 }
 
@@ -76,9 +77,9 @@ pub(super) async fn carry(
         upstream::abort(stream);
         upstream::abort(client.stream);
     }
-    // Drop the permission only after both connections are closed, because `Gateway::shut`, which
-    // fences an exclusive group, waits for this drop. Its caller then reports the traffic as
-    // stopped.
+    // Drop `right`, the permission to proxy, only after both connections are closed, because
+    // `Gateway::shut`, which fences an exclusive group, waits for this drop. Its caller then
+    // reports the traffic as stopped.
     drop(right);
 }
 

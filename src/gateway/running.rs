@@ -223,8 +223,8 @@ impl Gateway {
         let _ = self.shared.kernel_gate.set(Box::new(shown));
     }
 
-    /// Lets a group's connections pass to a plane until `until` on the lease clock. Extends the
-    /// time if they already pass.
+    /// Lets a group's connections pass to a plane until `until`, on the clock that measures leases.
+    /// Extends the time if they already pass.
     pub fn open(&self, group: &GroupName, plane: &PlaneName, until: Moment) {
         self.shared.gates.of(group, plane).open(until);
     }

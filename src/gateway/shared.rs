@@ -28,7 +28,8 @@ pub(super) struct GatewayState {
     pub(super) routes: watch::Sender<Arc<Routes>>,
     pub(super) hints: Hints,
     pub(super) names: Names,
-    /// The lease gates of exclusive groups.
+    /// The gates that let an exclusive group's traffic pass only while this gateway holds its
+    /// lease.
     pub(super) gates: Gates,
     /// Reads the clock on which leases are measured.
     pub(super) clock: Clock,
@@ -54,7 +55,7 @@ pub(super) struct GatewayState {
     pub(super) failed: AtomicU64,
     /// The number of failed connections, by group. `failed` holds the total.
     pub(super) lost: Mutex<BTreeMap<GroupName, u64>>,
-    /// The traffic counts of each group.
+    /// The outcomes of each group's connections, counted for the controllers.
     pub(super) counts: Arc<Counts>,
     pub(super) source: Mutex<RoutesFrom>,
 }

@@ -25,8 +25,8 @@ impl Ledger {
     #[doc(hidden)]
     #[deprecated(note = "use `against_shift`")]
     pub fn shift_obstacles(&self, group: &GroupName) -> Vec<String> {
-        // `[50]` is a valid list of shift steps, so only obstacles that concern the group are
-        // reported.
+        // `[50]` is a valid list of steps for a gradual shift, so only reasons against a shift that
+        // concern the group are reported.
         self.against_shift(group, &[50]).iter().map(ToString::to_string).collect()
     }
 }

@@ -1,4 +1,5 @@
-//! The framing of journal blocks: a length, a kind, checksums and a compressed body.
+//! The framing of the blocks in a replay journal: a length, a kind, checksums and a compressed
+//! body.
 
 use std::io::{self, Read};
 

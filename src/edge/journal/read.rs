@@ -1,8 +1,8 @@
 //! Lists and reads the segments (files) of a replay journal. The controller may be writing at the
 //! same time.
 //!
-//! A segment holds a header, the kernel's state, and then *turns*. A turn is one input of the
-//! kernel with a fingerprint of its outputs.
+//! A segment holds a header, the kernel's state (its *beginning*), and then *turns*. A turn is one
+//! input of the kernel with a fingerprint of its outputs.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader};

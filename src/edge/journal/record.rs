@@ -1,4 +1,4 @@
-//! The records in a journal segment.
+//! The records in a segment, which is one file of the replay journal.
 
 use biplane_kernel::controller::{Boot, Controller, Input, OutputDigest, OutputKind};
 use biplane_kernel::domain::{Incarnation, JsonError, MemberId, Moment, WallTime, read_json};

@@ -49,7 +49,7 @@ struct OpenSegment {
     path: PathBuf,
     file: File,
     bytes: u64,
-    /// The size of the header and the beginning, which precede the first turn.
+    /// The size of the header and the kernel's state, which precede the first turn.
     kernel: u64,
 }
 

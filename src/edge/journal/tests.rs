@@ -1,5 +1,5 @@
-//! Tests of the limit on the number of segments, and of unreadable checkpoints (the snapshots of a
-//! running kernel with which segments begin).
+//! Tests of the limit on the number of segments (files) of a replay journal, and of unreadable
+//! checkpoints (the snapshots of a running kernel with which segments begin).
 
 use std::fs;
 use std::path::Path;

@@ -5,8 +5,9 @@ use std::time::Duration;
 /// Maximum number of passes (ports under the packet-filter fence) of one process. A further one is
 /// refused. The limit keeps the commands of a lease renewal short.
 pub const PASSES: usize = 64;
-/// Number of slots that the packet-filter fence has for each group on a plane. One is open, and the
-/// others are for renewals whose responses may still arrive.
+/// Number of slots that the packet-filter fence has for each group on a plane. A slot tracks one
+/// lease renewal. One lets the packets of the current lease pass, and the others are for renewals
+/// whose responses may still arrive.
 pub const SLOTS: usize = 4;
 /// Time by which an nftables set element expires before the lease. The Linux kernel counts in
 /// jiffies of at most 10 ms. If the processor that counts them stops, another one takes over after

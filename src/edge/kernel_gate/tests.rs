@@ -1,5 +1,9 @@
-//! Tests of the commands that the fence sends, and of their order. A script replaces `nft`: it
-//! records its input, and fails on request. Real packets are counted in `tests/fence`.
+//! Tests of the commands that the packet-filter fence sends, and of their order. A script replaces
+//! `nft`: it records its input, and fails on request. Real packets are counted in `tests/fence`.
+//!
+//! A *slot* is a pair of nftables sets that tracks one request to renew a lease. It is *armed*
+//! before the request is sent, with an element that expires just before the lease would. Packets
+//! pass while a slot is both armed and granted. A *way* is one group on one plane.
 
 use std::num::NonZeroU16;
 use std::os::unix::fs::PermissionsExt as _;

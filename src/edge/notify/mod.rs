@@ -1,4 +1,5 @@
 //! Delivers notices about alarms, by a signed POST to a webhook or through a program on this node.
+//! A *notice* records that an alarm was raised, acknowledged or cleared.
 //!
 //! The message is JSON from the kernel. A webhook's body is signed with a secret that only its
 //! receiver and the members know: `Biplane-Signature: t=SECONDS,v1=HEX`, where HEX is HMAC-SHA-256

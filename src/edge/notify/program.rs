@@ -1,5 +1,5 @@
-//! Notifies a program. It gets the message on standard input, and the receiver's name and the
-//! notice's id in its environment.
+//! Notifies a program. It gets the message on standard input, and the receiver's name and the id of
+//! the alarm's change in its environment.
 
 use std::process::Stdio;
 

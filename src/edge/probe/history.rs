@@ -23,7 +23,7 @@ use crate::headers::{RequestHeaders, escaped};
 use crate::names::{Names, Unconnected};
 use crate::stream::{Stream, request_once};
 
-/// Maximum size of Prometheus' response for one page of a backtest, in bytes.
+/// Maximum size of Prometheus' response to one range query, in bytes.
 const PAGE_BYTES: usize = 64 << 20;
 const CONNECT: Duration = Duration::from_secs(10);
 /// Timeout for one range query. It is slightly longer than Prometheus' own default query timeout.

@@ -150,7 +150,7 @@ impl ProbeRunner {
         let began = (self.world.senses.now)();
         let result = immediate_result(order.id, began, Err(ProbeFault::NotProbed(why.to_owned())));
         count(&order.target, &result);
-        // If the channel is full, the result is lost, and the kernel's prober times the probe out.
+        // If the channel is full, the result is lost, and the kernel times the probe out.
         let _ = self.world.results.try_send(result);
     }
 }
@@ -177,7 +177,7 @@ pub enum FrontDoorError {
 }
 
 impl Checks {
-    /// Runs a check. Completes within the target's timeout plus the travel allowance.
+    /// Runs a check. Completes within the target's timeout plus the allowance for network latency.
     ///
     /// # Errors
     /// Returns the reason why the check failed.
@@ -186,7 +186,7 @@ impl Checks {
     }
 
     /// Runs a Prometheus query and returns its samples, each with the values of the two given
-    /// labels. Completes within the target's timeout plus the travel allowance.
+    /// labels. Completes within the target's timeout plus the allowance for network latency.
     ///
     /// # Errors
     /// Returns the reason why the query failed.

@@ -6,8 +6,8 @@ use hyper::header::HeaderValue;
 use super::http::{PullResponse, Refusal, text};
 use super::server::ServedRoutes;
 
-/// Returns the response for `GROUP/PLANE`. A stale table is served too, because a refusal would
-/// mark both planes as down.
+/// Returns the response for `GROUP/PLANE`. Routes that may be outdated are served too, because a
+/// refusal would mark both planes as down.
 pub(super) fn answer(known: &ServedRoutes, path: &str) -> Result<PullResponse, Refusal> {
     let (name, group, plane) = known.table.find(path).map_err(Refusal::unknown)?;
     // If the lease may have expired, the other plane may hold it, so do not report the old plane as

@@ -131,7 +131,7 @@ async fn endpoints(
     Ok((Outcome::of(&known), json(answer.to_string().into())))
 }
 
-/// A response body that holds its large-message permit until it is sent.
+/// A response body that counts towards the limit on large messages in memory until it is sent.
 struct LargeBody {
     json: String,
     _room: OwnedSemaphorePermit,

@@ -8,8 +8,9 @@ use super::names::{
 };
 use super::status::number;
 
-/// Maximum number of measurement rows that get their own gauges. Further rows are visible only
-/// through the API.
+/// Maximum number of rows of the plane comparison that get their own gauges. A row is one service
+/// as one source (checks, queries or gateways) measures it. Further rows are visible only through
+/// the API.
 pub const LABELLED_SERVICES: usize = 200;
 
 /// Sets the comparison gauges for these groups.

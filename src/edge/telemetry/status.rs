@@ -135,8 +135,8 @@ fn record_group(written: &mut Written, status: &Status, group: &GroupStatus) {
         written.set(GROUP_UNPROVEN, &own, number(readiness.unproven as u64));
     }
     if let Some(tried) = &group.tried {
-        // Zero the other series. Otherwise an earlier trial with the opposite result would remain
-        // visible.
+        // Zero the other series. Otherwise an earlier gradual shift with the opposite result would
+        // remain visible.
         for well in [true, false] {
             let labels = [("group", name.to_owned()), ("well", well.to_string())];
             let at = if tried.well == well { number(tried.at.0) / 1_000.0 } else { 0.0 };

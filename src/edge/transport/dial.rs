@@ -1,4 +1,8 @@
-//! Opens a connection to a peer: TCP, TLS, then the exchange of hellos.
+//! Opens a connection to a peer: TCP, TLS, then the exchange of hellos, the first frames, in which
+//! each side says who it is.
+//!
+//! A connection's *lane* is its purpose: ordinary messages, snapshots, or the traffic of a
+//! standalone observer.
 
 use std::io;
 
@@ -121,7 +125,8 @@ async fn greet(
     Ok(connection)
 }
 
-/// Builds this member's greeting. Returns `None` on an observer, which sends none.
+/// Builds the `Greeting`, the part of the hello with this member's name and address, and the id
+/// that it wants to reach. Returns `None` on an observer, which sends none.
 fn greeting(to: MemberId, shared: &TransportState) -> Option<Greeting> {
     let me = shared.settings.me;
     let logged = shared.links.roster().borrow().peers.get(&me).cloned();

@@ -30,8 +30,9 @@ struct AdmissionState {
     next: u64,
 }
 
-/// Identifies the process that has opened a connection. Its `Run` alone is not enough: the copy of
-/// a running virtual machine has the same one, and differs only in its address.
+/// Identifies the process that has opened a connection. Its `Run` (a random number drawn at each
+/// start) alone is not enough: the copy of a running virtual machine has the same one, and differs
+/// only in its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Origin {
     pub(super) address: IpAddr,

@@ -62,8 +62,8 @@ pub(super) struct Postscript {
     pub renews: bool,
 }
 
-/// An extension that follows a member's postscript and lineage. Older versions neither send nor
-/// read it.
+/// An extension that follows a member's `Postscript` and its lineage, the id of the log's history,
+/// which changes with each restore. Older versions neither send nor read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Greeting {
     /// The member that the sender wants to reach. A new member may have the name and address of the

@@ -1,4 +1,8 @@
 //! Limits and timeouts of the transport.
+//!
+//! *Bulk* frames carry Raft snapshots, on a connection of their own. All other messages are
+//! *normal* frames. A *hello* is the first frame of a connection, in which the sender says who it
+//! is.
 
 use std::time::Duration;
 

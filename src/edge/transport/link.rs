@@ -1,4 +1,7 @@
 //! The link to one peer: its send queues, its counters and the task that keeps it connected.
+//!
+//! *Bulk* frames carry Raft snapshots, on a connection of their own. All other messages are
+//! *normal* frames.
 
 use std::collections::VecDeque;
 use std::io;

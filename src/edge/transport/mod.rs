@@ -141,7 +141,8 @@ struct TransportState {
     replaced: CancellationToken,
     /// Resolves the host names of members.
     names: Names,
-    /// The lane of the long-lived connections that this transport opens.
+    /// The purpose that this transport's long-lived connections announce: a member's normal
+    /// traffic, or an observer's.
     lane: Lane,
     outlets: Outlets,
     guests: ConnectedPeers,

@@ -1,4 +1,4 @@
-//! The bounded queue of normal frames for one peer.
+//! The bounded queue of normal frames (all messages except Raft snapshots) for one peer.
 
 use std::collections::VecDeque;
 

@@ -100,8 +100,9 @@ impl Roster {
         }
     }
 
-    /// Returns the peer that a greeting describes. Its name must be a controller's name and must
-    /// not be retired, because a retired name's key may be in other hands.
+    /// Returns the peer that a `Greeting`, which it sent on connecting, describes. Its name must be
+    /// a controller's name and must not belong only to a member that has left, because that
+    /// member's key may be in other hands.
     fn newer(&self, greeting: &Greeting, cluster: &str) -> Option<Peer> {
         let name = MemberName::new(greeting.server_name.split('.').next()?).ok()?;
         let server_name = member_server_name(name.as_str(), cluster);

@@ -1,4 +1,7 @@
 //! Transport tests with real loopback sockets and generated certificates.
+//!
+//! *Bulk* frames carry Raft snapshots, on a connection of their own. All other messages are
+//! *normal* frames. A *lineage* identifies one history of the log, and changes with each restore.
 
 mod bounds;
 mod roster;

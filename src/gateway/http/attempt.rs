@@ -1,4 +1,7 @@
 //! Sends one request to one plane, and counts its outcome.
+//!
+//! A *login* is NTLM or Negotiate authentication, which applies to a whole connection to a plane. A
+//! *hedge* sends a slow request to the other plane too.
 
 use std::error::Error as _;
 use std::pin::pin;

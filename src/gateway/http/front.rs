@@ -1,4 +1,5 @@
-//! A running `http` listener: its rules, and a backend for each of its routes.
+//! A running `http` listener: its rules, which select a route by host and path, and a backend for
+//! each of its routes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

@@ -26,7 +26,7 @@ fn lists(headers: &HeaderMap, name: HeaderName, item: &str) -> bool {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Hop {
     /// The message requests or accepts a WebSocket. Other upgrades are dropped, because after `h2c`
-    /// a client could bypass the rules.
+    /// a client could bypass the routing by host and path.
     pub(super) websocket: bool,
     /// The sender accepts trailers, which gRPC requires.
     pub(super) trailers: bool,

@@ -152,7 +152,7 @@ impl AsyncWrite for Socket {
     }
 }
 
-/// Connects to the plane of `lane`.
+/// Connects to a plane. `lane` names it, and holds the statistics of the route to it.
 pub(super) async fn connect(
     (session, backend): (&Session, &Backend),
     (entry, lane): (&Arc<RouteEntry>, &Arc<Lane>),

@@ -1,4 +1,5 @@
-//! Tests the routes of exclusive groups, which are served only while their gate is open.
+//! Tests the routes of exclusive groups, which are served only while their gate is open. A gateway
+//! has one gate for each group and plane, and opens it while it holds that lease.
 
 use super::super::limits::GATE;
 use super::*;

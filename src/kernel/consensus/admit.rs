@@ -86,8 +86,8 @@ fn whole_snapshot(message: &pb::Message) -> Result<(), WireError> {
 /// Checks that the message is consistent with this member's state.
 pub(super) fn consistent(message: &pb::Message, raft: &Raft<MemoryLog>) -> Result<(), WireError> {
     // Messages from unknown senders must be accepted: a member that missed a membership change
-    // needs the votes of the new members, and they need its vote. Only the deliberate bug below
-    // refuses them.
+    // needs the votes of the new members, and they need its vote. Only the deliberate bug below,
+    // for mutation testing, refuses them.
     if mutants::active(Mutant::M91UnknownNotHeard)
         && raft.promotable()
         && raft.prs().get(message.from).is_none()

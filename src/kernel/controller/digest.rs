@@ -47,8 +47,8 @@ impl OutputDigest {
         self.word(other.0);
     }
 
-    /// Returns the hash of one output, in time proportional to its size. A published view is as
-    /// large as the state, so only the fields that identify it are hashed.
+    /// Returns the hash of one output, in time proportional to its size. A published snapshot
+    /// (`View`) is as large as the state, so only the fields that identify it are hashed.
     pub fn of(output: &Output) -> Self {
         let mut digest = Self::default();
         digest.word(u64::from(output.kind() as u8));

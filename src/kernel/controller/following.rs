@@ -62,7 +62,7 @@ pub enum Offer {
     Known,
 }
 
-/// The relevant parts of the kernel's last published view.
+/// The relevant parts of the state that the kernel last published (its `View`).
 #[derive(Clone, Debug, Default)]
 struct OwnState {
     in_quorum: bool,
@@ -90,7 +90,7 @@ pub struct Following {
     /// The newest routes received from others.
     learned: Option<NameTable>,
     /// The zones rendered from `learned`, where they are newer than the own ones. `made_of` records
-    /// the revision and own zones from which they were rendered.
+    /// the routes' revision (version number) and the own zones from which they were rendered.
     followed: Zones,
     made_of: Option<(u64, Zones)>,
     /// The newest serial that another server responded with, by zone.

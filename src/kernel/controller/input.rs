@@ -1,4 +1,8 @@
 //! The inputs of a controller.
+//!
+//! An *effect* is I/O that the kernel asks the runtime for, such as a query or a hook. Its
+//! *receipt* reports the outcome. A *fence* is the log entry that ends a plane's right to run an
+//! exclusive group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -137,12 +141,13 @@ impl ClientRequest {
 /// The operation that a client requests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// A linearizable read: the reply's view includes everything acknowledged before the request
-    /// arrived.
+    /// A linearizable read: the state in the reply includes everything acknowledged before the
+    /// request arrived.
     Read,
     /// A local read. It needs no quorum, and may be stale.
     Look,
-    /// Like `Read`, but also gathers every observer's samples of this group's services.
+    /// Like `Read`, but also gathers every observer's recent check results for this group's
+    /// services.
     Explain(GroupName),
     /// Move a group to the other plane.
     Switch(SwitchRequest),
@@ -307,13 +312,14 @@ pub struct SwitchRequest {
     /// For a forced switchover: how much of the source's data may be lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
-    /// The safety rules to override.
+    /// The safety rules to override. They limit where and in which order groups may move.
     #[serde(default)]
     pub overrides: Arc<BTreeSet<RuleName>>,
     /// Whether the switchover begins only after another operator approves it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposed: bool,
-    /// Whether the client has the role `proposer`. Only with `proposed`.
+    /// Whether the client has the API role `proposer`, which may request a switchover but not start
+    /// one. Only with `proposed`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposer: bool,
 }
@@ -327,7 +333,7 @@ pub struct DrillRequest {
     pub goal_ms: Option<u64>,
     /// The time for which the group stays on the other plane, in milliseconds.
     pub stay_ms: u64,
-    /// The safety rules to override.
+    /// The safety rules to override. They limit where and in which order groups may move.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub overrides: BTreeSet<RuleName>,
     pub reason: String,

@@ -29,7 +29,7 @@ impl Controller {
         }
     }
 
-    /// Runs the leader's part of a turn.
+    /// Runs the leader's part of a turn, the work that follows each input.
     pub(super) fn leader_turn(&mut self) {
         self.update_leader_role();
         if !self.leader.leads() {

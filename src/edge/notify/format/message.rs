@@ -7,7 +7,7 @@ use serde::Deserialize;
 /// A change of an alarm, or a reminder that it is still open.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct Message {
-    /// The notice's id. `None` for a reminder.
+    /// The id of the alarm's change, by which receivers detect duplicates. `None` for a reminder.
     #[serde(default)]
     pub(super) id: Option<String>,
     pub(super) cluster: String,

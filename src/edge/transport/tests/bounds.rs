@@ -1,4 +1,6 @@
 //! Tests the frame size limits and the bulk queue limit, each at its value and one beyond.
+//!
+//! *Bulk* frames carry Raft snapshots, on a connection of their own.
 
 use super::super::link::{BulkWork, Link};
 use super::*;

@@ -41,7 +41,7 @@ async fn unknown_newer_member_is_reached_at_its_announced_address() {
 }
 
 #[tokio::test]
-async fn departed_member_may_connect_until_released_then_must_stop() {
+async fn departed_member_may_connect_until_it_is_ordered_to_stop() {
     let ca = Ca::new();
     let (stays, address) = start(&ca, (1, "a"), &[]).await;
     stays.transport.rosters().set(without(&address, 3, "c", false));
@@ -53,7 +53,7 @@ async fn departed_member_may_connect_until_released_then_must_stop() {
 }
 
 #[tokio::test]
-async fn new_member_needs_higher_id_and_unretired_controller_name() {
+async fn new_member_needs_higher_id_and_controller_name_of_no_departed_member() {
     let ca = Ca::new();
     let (node, address) = start(&ca, (1, "a"), &[]).await;
     node.transport.rosters().set(without(&address, 3, "c", true));

@@ -1,4 +1,5 @@
-//! Tests each limit of consensus at its value and one beyond.
+//! Tests each limit of consensus at its value and one beyond. A *ready* is one batch of the `raft`
+//! crate's output.
 
 use protobuf::Message as _;
 use raft::eraftpb as pb;

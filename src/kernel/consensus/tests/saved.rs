@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// Asserts that `consensus` survives a round trip, and returns its `under_way` counts. Returns
-/// `None` unless `is_quiet` is true.
+/// Asserts that `consensus` survives a round trip, and returns its counts of work in progress
+/// (`under_way`). Returns `None` if anything waits for the disk or to be handed out.
 fn assert_round_trip(consensus: &Consensus) -> Option<[usize; 5]> {
     let parts = consensus.under_way()?;
     let written = serde_json::to_string(consensus).expect("it is quiet");

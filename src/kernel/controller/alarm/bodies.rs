@@ -1,4 +1,6 @@
 //! JSON bodies of alarm notifications. The field names are a public contract.
+//!
+//! A *notice* records that an alarm was raised, acknowledged or cleared.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The set of alarm conditions that the leader finds in one check.
+//! The set of alarm conditions that the leader finds in one check. Each is a present problem, which
+//! raises an alarm if it lasts.
 
 use std::collections::BTreeMap;
 

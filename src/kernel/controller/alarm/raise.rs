@@ -1,4 +1,5 @@
-//! Decides when a condition becomes an alarm, and when the alarm is cleared.
+//! Decides when a condition (a problem that the leader finds) becomes an alarm, and when the alarm
+//! is cleared.
 //!
 //! Each kind of alarm has its own quota, so that none crowds out another. One alarm of the kind
 //! `more` counts the overflow.

@@ -1,5 +1,6 @@
-//! Delivery state of one alarm receiver: the message in flight, failures and retry times.
-//! A *notice* records that an alarm was raised, acknowledged or cleared.
+//! Delivery state of one alarm receiver: the message in flight, failures and retry times. A
+//! *notice* records that an alarm was raised, acknowledged or cleared. The runtime sends each
+//! message as an I/O request (an *effect*), and reports the outcome in a *receipt*.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,4 +1,5 @@
-//! Collects the conditions for alarms. The leader does this once a second.
+//! Collects the conditions for alarms: the problems that exist at present. The leader does this
+//! once a second.
 
 use std::collections::BTreeSet;
 
@@ -79,8 +80,8 @@ impl AlarmSources<'_> {
     fn conditions_of_groups(&self, all: &mut Conditions) {
         for ask in self.cx.ledger.asks().values().filter(|ask| ask.state == AskState::Open {}) {
             let group = &ask.group;
-            // A certification or an operator's proposal can only be approved by its id, not by
-            // group name.
+            // An operator's statement that a fenced plane has stopped, or a proposed switchover,
+            // can only be approved by its id, not by group name.
             let by_name = ask.certifies.is_some() || ask.proposes.is_some();
             let which = if by_name { ask.id.to_string() } else { group.to_string() };
             let advice = advice::for_request(&self.cx.ledger, self.soft.comparing.learned(), ask);
@@ -88,7 +89,7 @@ impl AlarmSources<'_> {
             // A drill's request gets its own subject, so that acknowledging it does not hide a real
             // outage.
             let drill = self.cx.ledger.rehearsed(group).map(|drill| format!("{group} for {drill}"));
-            // The same goes for an operator's proposal.
+            // The same goes for a proposed switchover.
             let own = ask.proposes.is_some().then(|| ask.id.to_string());
             let subject = own.or(drill).unwrap_or_else(|| group.to_string());
             all.add(AlarmKind::Ask, &subject, text).group = Some(group.clone());

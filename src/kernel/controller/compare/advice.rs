@@ -65,8 +65,9 @@ pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Opti
     Some(SwitchAdvice::new(helps, to, &why))
 }
 
-/// Returns the advice when both planes are healthy and nothing is unusual. Large gaps still count,
-/// because the baseline may have been learned while a plane was degraded.
+/// Returns the advice when both planes are healthy and nothing is unusual. Large differences
+/// between the planes still count, because their usual difference may have been learned while a
+/// plane was degraded.
 fn without_finding(
     config: &Cluster,
     compared: &GroupComparisonState,

@@ -1,5 +1,7 @@
 //! Collects the plane comparison's measurements for one period (a window), and hands them to the
 //! groups when it ends.
+//!
+//! The runtime runs each Prometheus query, and reports the outcome in a *receipt*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -96,7 +98,7 @@ impl Comparing {
     }
 
     /// Runs the queries, closes the window when due and evaluates some groups. Needs no timer,
-    /// because Raft ticks cause turns often enough.
+    /// because it is called after each input, and Raft ticks often enough.
     pub(crate) fn turn(&mut self, cx: &Context, out: &mut Sink, prober: &Prober) {
         let Some(config) = cx.ledger.config() else { return };
         let window = config.comparison.window;

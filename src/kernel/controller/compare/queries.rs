@@ -1,5 +1,7 @@
 //! Runs the queries of `[comparison.prometheus]` once in each period of measurement (window), and
 //! sorts their samples by service and plane.
+//!
+//! The runtime runs each query, and reports the outcome in a *receipt*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

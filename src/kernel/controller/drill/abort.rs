@@ -126,7 +126,8 @@ impl DrillAborts {
         }
     }
 
-    /// Handles the receipt of an abort check. Returns false for any other receipt.
+    /// Handles the runtime's report (receipt) on the abort rule's health check. Returns false for
+    /// any other receipt.
     pub(crate) fn on_receipt(&mut self, receipt: &Receipt) -> bool {
         let Some(watched) = self.0.values_mut().find(|watched| watched.retry.awaits(receipt))
         else {

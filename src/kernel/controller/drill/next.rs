@@ -1,4 +1,4 @@
-//! Computes the next scheduled drill and freeze window.
+//! Computes the next scheduled drill and freeze window (a scheduled freeze).
 
 use serde::{Deserialize, Serialize};
 
@@ -6,8 +6,8 @@ use crate::domain::{FreezeName, GroupName, WallTime};
 use crate::ledger::Ledger;
 use crate::schedule::{Schedule, ScheduleSpec};
 
-/// Maximum number of consecutive scheduled times excluded by the calendar that are skipped when
-/// searching for the next allowed one.
+/// Maximum number of consecutive scheduled times that are skipped when searching for one that the
+/// schedule's `only` and `except` allow.
 pub(crate) const EXCLUDED_TIMES_MAX: usize = 1_000;
 
 /// The time of a group's next scheduled drill.
@@ -36,7 +36,7 @@ pub(crate) fn next_freeze(ledger: &Ledger, group: &GroupName) -> Option<(FreezeN
     next.min_by_key(|(_, next)| next.at)
 }
 
-/// Returns the first scheduled time after `after` that the calendar does not exclude.
+/// Returns the first scheduled time after `after` that the schedule's `only` and `except` allow.
 pub(crate) fn next_allowed(when: &ScheduleSpec, after: WallTime) -> Option<NextDrill> {
     let schedule = Schedule::read(when).ok()?;
     let mut at = schedule.next(after)?;

@@ -63,8 +63,8 @@ pub struct DrillReport {
     pub instead: Option<SwitchoverRecord>,
 }
 
-/// Returns an alarm text for each group whose drill requirement (licence) has expired, whose drill
-/// goal is missed, or whose last scheduled drill failed.
+/// Returns an alarm text for each group whose drill requirement (licence) has expired, that had no
+/// successful drill within `goals.drill`, or whose last scheduled drill failed.
 pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, Reason)> {
     let Some(config) = cx.ledger.config() else { return Vec::new() };
     let wall = cx.wall_now();

@@ -1,5 +1,5 @@
-//! Starts scheduled drills and freeze windows. The leader proposes each one when it is due. The log
-//! records it, so that a later leader does not start it again.
+//! Starts scheduled drills and freeze windows (scheduled freezes). The leader proposes each one
+//! when it is due. The log records it, so that a later leader does not start it again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -60,7 +60,7 @@ impl Schedules {
                 begun.into_iter().for_each(|command| out.propose(command));
             }
         }
-        // A drill moves users, so unlike a freeze it waits while the time is in doubt.
+        // A drill moves users, so unlike a freeze it waits while the controllers' clocks disagree.
         if cx.ledger.ruleset() < DRILLS_SINCE || !cx.clocks_agree_within(limits::SCHEDULE_CLOCKS_MS)
         {
             return;

@@ -57,7 +57,7 @@ pub(crate) struct Gateways {
     /// Shared names under which one process has signed off while their `duplicate` alarm is open.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     twin_farewells: BTreeSet<GatewayName>,
-    /// The summary for views, cached until a gateway reports.
+    /// The summary for the controller's published state, cached until a gateway reports.
     #[serde(skip)]
     shown: Option<Arc<GatewaysShown>>,
 }
@@ -93,7 +93,8 @@ impl Gateways {
         let mut twins = Twins::default();
         if let Some(known) = known {
             // Incarnations come from a wall clock, which may have stepped back, so the older one
-            // is a twin only while the newer one still reports.
+            // counts as a second process of this name (a twin) only while the newer one still
+            // reports.
             if known.report.incarnation > report.incarnation
                 && now.since(known.at) < limits::GATEWAY_SILENCE
             {

@@ -1,4 +1,4 @@
-//! The summary of gateways that views contain.
+//! The summary of gateways in the state that a controller publishes.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,9 @@
 //! The leader's components and the order in which they run. Their state may be lost at any time,
 //! because everything essential is in the ledger.
+//!
+//! A *turn* is the work that the controller does after each input. An *effect* is I/O that the
+//! kernel asks the runtime for, such as a query or a hook. Its *receipt* reports the outcome. A
+//! *holder* is an agent or gateway process that is registered for the lease of an exclusive group.
 
 mod bootstrap;
 mod office;
@@ -103,8 +107,9 @@ impl Leader {
         self.resume(cx);
     }
 
-    /// Resets all components when leadership ends. Only the ledger-time base, the observers'
-    /// liveness and the timer for freeing the registrations of removed holders carry over.
+    /// Resets all components when leadership ends. Only the starting point of ledger time, the
+    /// observers' liveness and the timer for freeing the registrations of removed holders carry
+    /// over.
     pub(crate) fn leave_office(&mut self, out: &mut Sink, soft: &mut SoftState) {
         let Self { office, liveness, seats, .. } = std::mem::take(self);
         (self.office, self.liveness, self.seats) = (office.vacated(), liveness, seats.vacated());

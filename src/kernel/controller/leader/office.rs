@@ -1,5 +1,5 @@
-//! The leader's access to the log. It stamps entries with ledger time, and proposes ticks to
-//! advance that time while a timer depends on it.
+//! The leader's access to the log. It stamps entries with ledger time, and proposes ticks (entries
+//! that do nothing else) to advance that time while a timer depends on it.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,8 +15,8 @@ pub(super) struct Office {
     /// When this node became leader, and the ledger time at that moment. `None` while it does not
     /// lead.
     base: Option<(Moment, LedgerTime)>,
-    /// The term and base of the last leadership. A leader that resumes in the same term reuses the
-    /// base, so that no ledger time is lost.
+    /// The term of the last leadership, and its base: when it began, and the ledger time then. A
+    /// leader that resumes in the same term reuses the base, so that no ledger time is lost.
     last: Option<(u64, (Moment, LedgerTime))>,
     last_proposal: Moment,
     /// The last log index at which no cooldown (dwell) was running.

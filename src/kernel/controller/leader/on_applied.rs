@@ -150,7 +150,8 @@ impl Leader {
         let Some(switchover) = cx.ledger.switchovers().get(&id).cloned() else { return };
         self.steps.on_step(id);
         self.fencing.on_step(id, switchover.state);
-        // A step may adopt an existing fence, which causes no lease event of its own.
+        // A step may adopt an existing fence (the revocation of a plane's lease), which causes no
+        // lease event of its own.
         self.devices.wake(cx);
         if switchover.state != State::Prechecking {
             // A switchover that returns to this state repeats its precheck.

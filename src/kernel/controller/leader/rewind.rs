@@ -1,5 +1,5 @@
-//! Notices that the log's wall time is ahead of the clocks of a majority, and proposes to set it
-//! back (a rewind).
+//! Notices that the log's wall time (the date and time that its entries carry) is ahead of the
+//! clocks of a majority, and proposes to set it back (a rewind).
 
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,9 @@
 //! Fencing devices. The leader has them cut off the hosts of holders that have not returned their
 //! lease. Each request is logged before it is sent, and its result afterwards. A response that is
 //! late or belongs to an earlier request is not accepted.
+//!
+//! A *holder* is an agent or gateway process that is registered for the lease of an exclusive
+//! group. The runtime sends each request to its device, and reports the outcome in a *receipt*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -268,8 +271,8 @@ fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (BTreeMap<Key, Fences>, M
         }
         let state = cx.ledger.groups().get(group).and_then(|state| state.switchover);
         let switchover = state.and_then(|id| cx.ledger.switchovers().get(&id));
-        // While undoing, the host may be needed, so it is cut off only if the lease would never
-        // expire.
+        // While the switchover is being undone, the host may be needed, so it is cut off only if
+        // the lease would never expire.
         let asks = |s: &&Arc<Switchover>| match s.state {
             State::Fencing => true,
             State::Undoing => tenure.keeps(),

@@ -1,5 +1,8 @@
 //! The leader's timers for exclusive groups: switchovers that wait for holders, and holder
 //! registrations (seats) that wait to be freed.
+//!
+//! A *holder* is an agent or gateway process that is registered for the lease of an exclusive
+//! group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -126,8 +129,8 @@ impl SeatRelease {
             }
             let wait = tenure.wait();
             let waited = |since| waits.waited(group, since, cx.now, wait);
-            // With `keep`, a lease never expires, so only a holder on the standby plane, which has
-            // no lease, can be freed by waiting.
+            // With `on_loss = "keep"`, a lease never expires, so only a holder on the standby
+            // plane, which has no lease, can be freed by waiting.
             let stands_by =
                 |seat: &RegisteredHolder| tenure.active().is_some_and(|(at, _)| *at != seat.plane);
             let freed = mutants::active(Mutant::M60RemovedSeatFreed);

@@ -1,5 +1,8 @@
-//! Tracks when each agent was last in contact, and decides whether it is silent. Published views
-//! include this.
+//! Tracks when each agent was last in contact, and decides whether it is silent. The state that the
+//! controller publishes includes this.
+//!
+//! A *holder* is an agent or gateway process that is registered for the lease of an exclusive
+//! group.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

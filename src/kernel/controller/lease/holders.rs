@@ -1,5 +1,8 @@
 //! Tracks the last contact of any member with each agent, for display and to keep a running agent's
 //! name from being taken. Also builds the responses to lease renewals.
+//!
+//! A *holder* is an agent or gateway process that is registered for the lease of an exclusive
+//! group.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,5 +1,7 @@
 //! Polls the replication lag of exclusive groups while no switchover is running. Once the source
 //! has failed, the lag may be impossible to measure, and operators can only go by the last value.
+//!
+//! The runtime runs each poll, and reports the outcome in a *receipt*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +33,8 @@ pub(crate) struct Lags {
 
 impl Lags {
     pub(crate) fn next_due(&self) -> Moment {
-        // With no group to poll, no timer is needed. Any later turn notices a change.
+        // With no group to poll, no timer is needed. This runs again after each input, and then
+        // notices a change.
         if self.by_group.is_empty() { Moment::NEVER } else { self.look_at }
     }
 

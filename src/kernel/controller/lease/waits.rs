@@ -117,7 +117,7 @@ impl LeaseWaits {
         self.0.waited(group, since, now, wait)
     }
 
-    /// Returns an alarm text for each removed group that a holder may still be running
+    /// Returns an alarm text for each removed group that an agent or gateway may still be running
     /// indefinitely, so that its name cannot be reused.
     pub(crate) fn names_not_free<'a>(
         &self,

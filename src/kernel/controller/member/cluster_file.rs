@@ -27,7 +27,7 @@ impl ClusterFile {
         &self.text
     }
 
-    /// Returns the result of the last comparison. Comparing in every turn would cost too much.
+    /// Returns the result of the last comparison. Comparing after every input would cost too much.
     pub(crate) const fn differs(&self) -> bool {
         self.differs
     }

@@ -15,7 +15,8 @@ pub(super) const ECHO: u64 = 1 << 63;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Distances {
     pub(super) own: BTreeMap<MemberId, RoundTrip>,
-    /// Settled estimates in whole milliseconds, this controller's included.
+    /// The estimates that rest on enough measurements, in whole milliseconds, this controller's
+    /// included.
     table: RoundTrips,
     pub(super) due: Moment,
 }

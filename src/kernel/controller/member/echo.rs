@@ -14,8 +14,8 @@ use crate::ledger::EVIDENCE_SINCE;
 /// The group name used in measurements. If such a group exists, the response is merely larger.
 const ECHO_GROUP: &str = "round-trip";
 
-/// Called with each heartbeat. Measures on every call until an estimate has settled, and then every
-/// [`limits::CARD`].
+/// Called with each heartbeat. Measures on every call until there are enough measurements for an
+/// estimate, and then every [`limits::CARD`].
 pub(crate) fn measure(cx: &mut Context, out: &mut Sink, peers: &Peers) {
     let due = cx.now >= cx.distances.due;
     if due {

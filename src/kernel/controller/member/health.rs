@@ -2,6 +2,8 @@
 //! are shown to operators, raise alarms, and are consulted by the replacement of a controller.
 //! Clock offsets are relative to the cluster time, so if this member's own clock is wrong, the
 //! alarm names this member and not the others.
+//!
+//! A *view* is the snapshot of its state that the controller publishes for the API and metrics.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

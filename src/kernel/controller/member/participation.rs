@@ -1,4 +1,4 @@
-//! Tracks whether this member can take part in consensus, and whether its view is current.
+//! Tracks whether this member can take part in consensus, and whether its state is current.
 //!
 //! A write that takes longer than an election timeout makes the node report that it has no quorum,
 //! and makes a leader hand over. After [`STUCK_ELECTIONS`] times as long, the node takes no part in
@@ -72,7 +72,7 @@ impl Participation {
         left.or_else(|| self.disk_stuck.then(|| "this node's disk does not answer".to_owned()))
     }
 
-    /// Returns whether a write has taken longer than an election timeout, so that this node's view
+    /// Returns whether a write has taken longer than an election timeout, so that this node's state
     /// may be stale.
     pub(crate) fn waits_for_disk(&self, cx: &Context) -> bool {
         self.writes_for_longer_than(cx, cx.timing().election_max)

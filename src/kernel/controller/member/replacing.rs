@@ -141,7 +141,7 @@ pub(crate) struct Replacing {
     steady: Option<LearnerProgress>,
     /// When this leader began trying to hand over.
     leaving: Option<Moment>,
-    /// When the release of a replaced controller may be proposed again.
+    /// When the order for a replaced controller to stop may be proposed again.
     release_at: Moment,
 }
 

@@ -23,7 +23,7 @@ const fn size(of: &'static str, is: usize, at_most: usize) -> Size {
 }
 
 impl Controller {
-    /// Returns the sizes of all bounded tables. Call it between turns.
+    /// Returns the sizes of all bounded tables. Call it between inputs.
     pub fn sizes(&self) -> Vec<Size> {
         let mut sizes = Vec::new();
         self.own_sizes(|size| sizes.push(size));
@@ -31,7 +31,7 @@ impl Controller {
         sizes
     }
 
-    /// Calls `tell` with the size of each table that can grow in any turn. The callback lets a
+    /// Calls `tell` with the size of each table that can grow with any input. The callback lets a
     /// caller check limits without allocating a list.
     pub fn own_sizes(&self, mut tell: impl FnMut(Size)) {
         let groups = self.cx.ledger.groups().len();
@@ -42,8 +42,8 @@ impl Controller {
         let groups_waited = seats + state.tenures().len();
         let (requests, keys) = self.requests.sizes();
         let (readies, messages) = self.consensus.waiting();
-        // Each receipt may start a compaction, and at most `PERSISTS` receipts arrive before the
-        // oldest compaction ends.
+        // Each confirmed write may start a compaction, and at most `PERSISTS` writes are confirmed
+        // before the oldest compaction ends.
         let writes = 2 * consensus::PERSISTS + 1;
         let (lost, counted) = self.soft.losses.sizes();
         let counts = 2 + (limits::LOSSES_BEFORE.as_secs() / limits::LOSSES_STEP.as_secs()) as usize;
