@@ -23,7 +23,7 @@ const MAX_ELECTION_TIME: Micros = 4 * SECOND;
 pub(super) struct Calendar {
     begun: BTreeMap<(GroupName, WallTime), DrillId>,
     shown: u64,
-    /// The index of the last entry that set the time back.
+    /// The index of the last entry that set the cluster time back.
     rewound_at: u64,
 }
 

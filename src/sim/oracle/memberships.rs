@@ -26,8 +26,8 @@ impl Memberships {
         Self { since: vec![(0, Membership { voters, ..Membership::default() })], ..Self::default() }
     }
 
-    /// Applies the next command of the log. If it ends a replacement, returns the configuration
-    /// that it activates.
+    /// Applies the next command of the log. If it completes the replacement of a member, returns
+    /// the cluster file that it activates.
     pub(super) fn take(&mut self, index: u64, command: &Command) -> Option<NewFile> {
         match command {
             Command::Members(MemberCommand::Request { request, wish, .. }) => {

@@ -100,7 +100,7 @@ pub struct End<'a> {
     pub history: &'a [Op],
     /// The last view of each running node that can reach a quorum. Empty if none can.
     pub healthy: Vec<Arc<View>>,
-    /// Whether the faults of a quorum ended so long ago that the cluster must be at rest.
+    /// Whether a quorum has been free of faults for so long that the cluster must be at rest.
     pub rested: bool,
     /// True time.
     pub at: Micros,
@@ -235,13 +235,13 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
-    /// The store that refuses older epochs accepted the first write of an exclusive group with this
-    /// epoch and plane.
+    /// An exclusive group's data store, which refuses writes with older epochs, accepted the first
+    /// write with this epoch and plane.
     fn took(&mut self, _group: &GroupName, _plane: usize, _epoch: Epoch) -> Finding {
         Ok(())
     }
 
-    /// An agent requests a renewal for `epoch`, and its disk records `kept` as fenced.
+    /// An agent asks to renew its lease for `epoch`. Its disk records the epoch `kept` as fenced.
     fn renews(
         &mut self,
         _agent: usize,

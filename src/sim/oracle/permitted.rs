@@ -81,7 +81,8 @@ fn drilled(book: &Book, view: &View, s: &Switchover, license: Duration) -> bool 
 }
 
 /// Returns the least time that has passed from `earlier` to `later`. If the wall time was set back
-/// in between, ledger time tells it, less the time for which the log may stay ahead of the clocks.
+/// in between, this is the difference in ledger time minus `TIME_AHEAD`: the lead that the log's
+/// wall time may have over the controllers' clocks.
 fn age_ms(earlier: Stamp, later: Stamp) -> u64 {
     later.wall.0.checked_sub(earlier.wall.0).unwrap_or_else(|| {
         later.at.0.saturating_sub(earlier.at.0).saturating_sub(whole_ms(limits::TIME_AHEAD))

@@ -55,7 +55,8 @@ impl Settings {
         }
     }
 
-    /// Records the cluster file that the entry at `index` activates by ending a replacement.
+    /// Records the cluster file that names a new controller in place of an old one. The entry at
+    /// `index` completes that replacement, and so activates the file.
     pub(super) fn offer_file(&mut self, index: u64, NewFile { base, text, cluster }: NewFile) {
         self.offered.push(Offered { index, base, text, cluster: Arc::from(cluster) });
     }
