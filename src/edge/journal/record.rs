@@ -1,4 +1,4 @@
-//! The records in a journal segment.
+//! The records in a segment, which is one file of the replay journal.
 
 use biplane_kernel::controller::{Boot, Controller, Input, OutputDigest, OutputKind};
 use biplane_kernel::domain::{Incarnation, JsonError, MemberId, Moment, WallTime, read_json};
@@ -152,7 +152,8 @@ pub fn read_kernel(bytes: &[u8]) -> Result<Beginning, BeginningError> {
 pub enum BeginningError {
     #[error(transparent)]
     Damaged(#[from] JsonError),
-    /// The layout of a checkpoint is specific to a build.
+    /// The snapshot of a running kernel (a checkpoint) cannot be parsed. Its layout is specific to
+    /// a build.
     #[error("this build cannot read the checkpoint ({0}): replay it with the build that wrote it")]
     OtherBuild(JsonError),
 }

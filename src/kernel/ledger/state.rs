@@ -1,5 +1,5 @@
-//! The replicated state, with one store for each capability. It is cheap to clone, because the
-//! large parts are shared until they change.
+//! The replicated state, with one store for each capability (a feature such as drills or leases).
+//! It is cheap to clone, because the large parts are shared until they change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -139,8 +139,9 @@ impl Ledger {
         self.ruleset.max(1)
     }
 
-    /// Returns the form in which this ruleset stores reasons. Every reason must be converted to it
-    /// before it enters the state or the log.
+    /// Returns the form in which this ruleset stores the reasons for events and refusals: plain
+    /// text or structured data. Every reason must be converted to it before it enters the state or
+    /// the log.
     pub const fn form(&self) -> Form {
         if self.ruleset >= REASONS_SINCE { Form::Structured } else { Form::Legacy }
     }

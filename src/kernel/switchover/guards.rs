@@ -1,5 +1,9 @@
 //! A snapshot of a group's failover conditions (guards), stored in a switchover's record when it is
 //! decided.
+//!
+//! A plane beyond the flap limit has gone down too often recently to be a target. Safety rules are
+//! the cluster file's limits on how many groups may or must be on a plane, and on the order in
+//! which they move.
 
 use serde::{Deserialize, Serialize};
 
@@ -64,7 +68,7 @@ pub struct Guards {
 }
 
 impl Guards {
-    /// Converts all reasons to `form`.
+    /// Converts all reasons to `form`, the way in which a ruleset stores them.
     pub(crate) fn in_form(mut self, form: Form) -> Self {
         let Self { source, target, drained, frozen, forbidden, .. } = &mut self;
         let optional = forbidden.iter_mut().chain(drained).chain(frozen);

@@ -1,9 +1,10 @@
-//! The load of the group: a daily wave with bursts, spread evenly or unevenly over the planes.
+//! The load of the group in a simulation of the plane comparison: a daily wave with bursts, spread
+//! evenly or unevenly over the planes.
 
 use super::ONE;
 use crate::rng::Rng;
 
-/// Number of windows in a day.
+/// Number of windows in a day. A window is the ten seconds that the comparison assesses at once.
 pub(super) const DAY: u32 = 8_640;
 
 /// The load in one window.

@@ -68,7 +68,7 @@ impl<'a> Survey<'a> {
         Locator { config: self.config, group, resolved: &self.resolved }
     }
 
-    /// Returns the target for a group and plane, or `None` if the group has neither a route nor a
+    /// Returns the `Target` for a group and plane, or `None` if the group has neither a route nor a
     /// DNS name.
     pub(super) fn target<'s>(
         &'s self,
@@ -134,7 +134,8 @@ impl<'a> Survey<'a> {
     }
 }
 
-/// Returns the first few distinct texts of the findings, followed by a count of the rest.
+/// Returns the first few distinct texts of the findings (the results of judging each path),
+/// followed by a count of the rest.
 pub(super) fn texts<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<Reason> {
     let mut named = Vec::new();
     let mut more = 0_usize;
