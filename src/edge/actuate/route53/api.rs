@@ -39,6 +39,20 @@ impl Change {
     }
 }
 
+/// The growing pause between the attempts of a throttled request.
+#[derive(Debug)]
+pub(super) struct Backoff {
+    /// When the first attempt was throttled.
+    since: Option<Instant>,
+    pause: Duration,
+}
+
+impl Default for Backoff {
+    fn default() -> Self {
+        Self { since: None, pause: limits::BACKOFF_FIRST }
+    }
+}
+
 /// The client of one hosted zone.
 #[derive(Debug)]
 pub(super) struct Api {
@@ -62,7 +76,7 @@ impl Api {
         let mut listing = Listing::new();
         while let Some(start) = names.first().cloned() {
             let query = format!("maxitems={}&name={start}.", limits::RECORD_SETS);
-            let answer = self.request(priority, &query, &[]).await?;
+            let answer = self.page(priority, &query).await?;
             if !answer.body.contains("ListResourceRecordSetsResponse") {
                 return Err(failure(&answer));
             }
@@ -77,7 +91,8 @@ impl Api {
         Ok(listing)
     }
 
-    /// Sends one batch, which Route 53 applies completely or not at all.
+    /// Sends one batch, which Route 53 applies completely or not at all. A throttled batch is not
+    /// repeated here, because it may no longer be needed.
     pub(super) async fn change(
         &self,
         changes: &[&Change],
@@ -86,8 +101,32 @@ impl Api {
         self.request(priority, "", changes).await.map(drop)
     }
 
-    /// Returns a successful response. A throttled request had no effect, so it is repeated for up
-    /// to `timeout`.
+    /// Pauses after a throttled request. Returns false instead if requests have been throttled for
+    /// `timeout`.
+    pub(super) async fn back_off(&self, backoff: &mut Backoff) -> bool {
+        if backoff.since.get_or_insert_with(Instant::now).elapsed() >= self.timeout {
+            return false;
+        }
+        self.budget.exhaust();
+        // All drivers write at the same moment, and would collide again after equal pauses.
+        let jitter = backoff.pause * (getrandom::u32().unwrap_or_default() % 100) / 100;
+        sleep((backoff.pause + jitter) / 2).await;
+        backoff.pause = (backoff.pause * 2).min(limits::BACKOFF_MAX);
+        true
+    }
+
+    /// Requests one page of a listing, and repeats the request while it is throttled.
+    async fn page(&self, priority: Priority, query: &str) -> Result<Response, Failure> {
+        let mut backoff = Backoff::default();
+        loop {
+            match self.request(priority, query, &[]).await {
+                Err(Failure::Busy(_, None)) if self.back_off(&mut backoff).await => {}
+                result => return result,
+            }
+        }
+    }
+
+    /// Sends one request within the budget, and returns its response if it was successful.
     async fn request(
         &self,
         priority: Priority,
@@ -97,25 +136,9 @@ impl Api {
         let late = |_| {
             Failure::Unknown(format!("Route 53 did not answer in {}", span_words(self.timeout)))
         };
-        let mut throttled_since = None;
-        let mut backoff = limits::BACKOFF_FIRST;
-        loop {
-            self.budget.admit(priority, u32::try_from(changes.len()).unwrap_or(u32::MAX)).await;
-            let answer = timeout(self.timeout, self.send(query, changes)).await.map_err(late)??;
-            if answer.status.is_success() {
-                return Ok(answer);
-            }
-            if !is_throttled(&answer)
-                || throttled_since.get_or_insert_with(Instant::now).elapsed() >= self.timeout
-            {
-                return Err(failure(&answer));
-            }
-            self.budget.exhaust();
-            // All drivers write at the same moment, and would collide again after equal pauses.
-            let jitter = backoff * (getrandom::u32().unwrap_or_default() % 100) / 100;
-            sleep((backoff + jitter) / 2).await;
-            backoff = (backoff * 2).min(limits::BACKOFF_MAX);
-        }
+        self.budget.admit(priority, u32::try_from(changes.len()).unwrap_or(u32::MAX)).await;
+        let answer = timeout(self.timeout, self.send(query, changes)).await.map_err(late)??;
+        if answer.status.is_success() { Ok(answer) } else { Err(failure(&answer)) }
     }
 
     async fn send(&self, query: &str, changes: &[&Change]) -> Result<Response, Failure> {

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::api::{Api, Change, Listing};
+use super::api::{Api, Backoff, Change, Listing};
 use super::{Found, stamp_name};
 use crate::actuate::budget::Priority;
 use crate::actuate::interface::Failure;
@@ -134,6 +134,7 @@ async fn list(api: &Api, jobs: &[Job], priority: Priority) -> Result<Listing, Fa
 async fn change(api: &Api, lane: Lane, jobs: Vec<Job>) {
     let mut batches = within_limits(jobs);
     let mut priority = lane.priority();
+    let mut backoff = Backoff::default();
     while let Some(mut batch) = batches.pop() {
         batch.retain(|job| !job.reply.is_closed());
         if batch.is_empty() {
@@ -145,7 +146,18 @@ async fn change(api: &Api, lane: Lane, jobs: Vec<Job>) {
             Err(Failure::Newer) if lane.is_check() => Ok(()),
             result => result,
         };
+        if !matches!(result, Err(Failure::Busy(..))) {
+            backoff = Backoff::default();
+        }
         match result {
+            Err(Failure::Busy(_, None)) if api.back_off(&mut backoff).await => {
+                // Another driver has probably written these names meanwhile. A listing shows that,
+                // and does not use up the account's limit on changes as a repeated batch would.
+                if !lane.is_check() {
+                    batch = without_changed(api, batch, priority).await;
+                }
+                batches.push(batch);
+            }
             Err(Failure::Newer) if batch.len() > 1 => {
                 let before = batch.len();
                 let unchanged = without_changed(api, batch, priority).await;
