@@ -414,8 +414,7 @@ impl<'a> Inspector<'a> {
             return Some(Finding::no(topic, reasons::path_silent(&path), advice).quiet_if(true));
         }
         if let Some(why) = carrier.report.and_then(|report| report.fault.as_ref()) {
-            let advice =
-                "correct the target in driver.toml; `biplane driver --check driver.toml` tries it";
+            let advice = "repair the target, or correct it in driver.toml; `biplane driver --check driver.toml` tries it";
             return Some(
                 Finding::no(topic, reasons::driver_failing(&path, why), advice).quiet_if(true),
             );
