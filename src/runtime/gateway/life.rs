@@ -81,6 +81,8 @@ async fn start(
 ) -> Result<RunningGateway, GatewayStartError> {
     let former = if takeover { request_sockets(&parts).await? } else { None };
     let (former, mut given) = match former {
+        // Without a token this process gets no routes or leases, which the former one may have.
+        Some(_) if parts.token.is_empty() => return Err(GatewayStartError::NoToken),
         Some((former, sockets)) => (Some(former), sockets),
         None => (None, given),
     };
@@ -517,4 +519,37 @@ fn needs_restart(
         ("[log]", old.log != new.log),
     ];
     differ.into_iter().filter_map(|(key, differs)| differs.then_some(key)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn process_with_an_empty_token_does_not_take_over() {
+        let dir = tempfile::tempdir().unwrap();
+        let ca = rcgen::generate_simple_self_signed(["ca".to_owned()]).unwrap().cert;
+        std::fs::write(dir.path().join("ca.pem"), ca.pem()).unwrap();
+        std::fs::write(dir.path().join("token"), "\n").unwrap();
+        let text = r#"
+            name = "front"
+            controllers = ["127.0.0.1:1"]
+            ca = "ca.pem"
+            token = "token"
+            data_dir = "."
+            admin = "127.0.0.1:2"
+            listen = [{ address = "127.0.0.1:3", route = "shop" }]
+        "#;
+        let settings = parse_gateway(&dir.path().join("gateway.toml"), text).unwrap();
+        let parts = GatewayParts::read(&settings, None).unwrap();
+        let desk = TakeoverListener::open(dir.path()).unwrap();
+        let former = async {
+            let stream = desk.next().await.unwrap();
+            let sockets: [std::net::TcpListener; 0] = [];
+            blocking(move || hand_over(stream, &settings.name, &sockets)).await
+        };
+        let (started, successor) = tokio::join!(start(true, Sockets::default(), parts), former);
+        assert!(matches!(started, Err(GatewayStartError::NoToken)), "{started:?}");
+        assert!(successor.is_err());
+    }
 }

@@ -138,4 +138,9 @@ pub enum GatewayStartError {
         "--takeover needs `data_dir` in gateway.toml: the new process finds the running one there"
     )]
     NoDirectory,
+    /// A takeover needs a token. The old process keeps running.
+    #[error(
+        "cannot take over: the file that `token` in gateway.toml names is empty; put the gateway's token there"
+    )]
+    NoToken,
 }
