@@ -114,13 +114,17 @@ fn on_west(cluster: Cluster) -> Fixture {
 }
 
 fn judged(f: &Fixture, drill: bool) -> VerificationProgress {
+    judged_after(f, drill, Duration::from_secs(1))
+}
+
+fn judged_after(f: &Fixture, drill: bool, age: Duration) -> VerificationProgress {
     survey(f).verify(&NewRoute {
         group: &shop(),
         plane: &plane("west"),
         epoch: epoch(f),
         serials: &BTreeMap::new(),
         late_dns_servers: Vec::new(),
-        age: Duration::from_secs(1),
+        age,
         drill,
     })
 }
@@ -369,6 +373,16 @@ fn driver_target_is_verified_only_when_all_its_servers_have_the_route() {
     assert!(verification.unproven[0].to_string().contains("192.0.2.54:53"));
     target_reports(&mut f, new, None);
     assert_eq!(judged(&f, false).verification.result, Verified);
+}
+
+#[test]
+fn drill_waits_for_all_servers_of_a_driver_target_until_the_timeout() {
+    let mut f = on_west(routed(WEST));
+    target_reports(&mut f, Epoch { generation: 0, counter: 0 }, None);
+    let early = judged_after(&f, true, limits::PATHS_RECHECKED);
+    assert_eq!((early.verification.result, early.awaited.len()), (Unverified, 1));
+    let late = judged_after(&f, true, f.cx.timing().verify_timeout);
+    assert_eq!(late.verification.result, Broken);
 }
 
 #[test]

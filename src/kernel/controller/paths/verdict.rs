@@ -111,6 +111,7 @@ impl Survey<'_> {
         let mut findings = self.address_paths(target);
         let mut through_carriers = self.carrier_paths(target);
         let mut failing = false;
+        let overdue = route.drill && route.age >= self.config.timing.verify_timeout;
         for carrier in self.carriers(target) {
             let finding = if carrier.epoch < route.epoch {
                 Some(not_following(&carrier, route.drill))
@@ -122,7 +123,7 @@ impl Survey<'_> {
                 .is_some_and(|it| it < route.epoch)
             {
                 // The path report may only be later than the report of the epoch, so wait for it.
-                Some(not_following(&carrier, route.drill).pending_if(true))
+                Some(not_following(&carrier, overdue).pending_if(true))
             } else {
                 judge_users(target, &carrier, route.age, route.drill)
             };
@@ -144,7 +145,6 @@ impl Survey<'_> {
         findings
             .extend(unreported.map(|text| Finding::unproven(ReadinessTopic::Gateway, text, "")));
         findings.extend(self.without_route());
-        let overdue = route.drill && route.age >= self.config.timing.verify_timeout;
         findings.extend(self.secondaries_following(target, route.serials, overdue));
         let late =
             route.late_dns_servers.iter().map(|name| reasons::dns_server_not_following(name));
@@ -197,7 +197,7 @@ impl Survey<'_> {
     }
 }
 
-fn not_following(carrier: &Carrier<'_>, drill: bool) -> Finding {
+fn not_following(carrier: &Carrier<'_>, broken: bool) -> Finding {
     let topic = carrier.topic();
     let path = carrier.label();
     if carrier.silent {
@@ -207,7 +207,7 @@ fn not_following(carrier: &Carrier<'_>, drill: bool) -> Finding {
         Some(why) => reasons::driver_failing(&path, why),
         None => reasons::path_behind(&path, &carrier.epoch),
     };
-    if drill { Finding::no(topic, text, "") } else { Finding::unproven(topic, text, "") }
+    if broken { Finding::no(topic, text, "") } else { Finding::unproven(topic, text, "") }
 }
 
 fn users_since<'a>(target: Target<'_>, carrier: &Carrier<'a>) -> Option<&'a GroupUsers> {
