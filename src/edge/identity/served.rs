@@ -1,6 +1,7 @@
 //! Decides whether a reloaded certificate may replace the one that users get from a gateway's
 //! listener or from the console.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use biplane_kernel::domain::WallTime;
@@ -29,16 +30,36 @@ pub enum ValidityError {
 }
 
 impl ServedChain {
-    /// Returns the chain among `in_use` that this one replaces: that of the same file, or else the
-    /// first with one of its names. `None` if this chain is already in use.
-    pub fn predecessor<'a>(&self, in_use: &'a [Self]) -> Option<&'a Self> {
-        if in_use.iter().any(|old| old.chain == self.chain) {
-            return None;
+    /// Compares two lists of a listener's certificates. Returns each chain of `new` that users
+    /// would get instead of one of `old`, with that one: the chain of the same file, or else the
+    /// first that served one of its names.
+    pub fn replacements<'a>(new: &'a [Self], old: &'a [Self]) -> Vec<(&'a Self, &'a Self)> {
+        let in_use = Self::presented(old);
+        let with_predecessor = |(new, names): (&'a Self, BTreeSet<String>)| {
+            if in_use.iter().any(|(old, had)| old.chain == new.chain && names.is_subset(had)) {
+                return None;
+            }
+            let others = || in_use.iter().filter(|(old, _)| old.chain != new.chain);
+            let same_file = others().find(|(old, _)| old.file == new.file);
+            let found = same_file.or_else(|| others().find(|(_, had)| !had.is_disjoint(&names)));
+            found.map(|(old, _)| (new, *old))
+        };
+        Self::presented(new).into_iter().filter_map(with_predecessor).collect()
+    }
+
+    /// Returns the chains of a list that some client gets, each with the names that it serves. A
+    /// name belongs to the earliest chain that has it, and the first chain is also the default.
+    fn presented(chains: &[Self]) -> Vec<(&Self, BTreeSet<String>)> {
+        let mut taken = BTreeSet::new();
+        let mut presented = Vec::new();
+        for served in chains {
+            let names = dns_names(&served.chain).into_iter();
+            let names: BTreeSet<String> = names.filter(|it| taken.insert(it.clone())).collect();
+            if presented.is_empty() || !names.is_empty() {
+                presented.push((served, names));
+            }
         }
-        let names = dns_names(&self.chain);
-        let shares_name = |old: &&Self| dns_names(&old.chain).iter().any(|it| names.contains(it));
-        let same_file = in_use.iter().find(|old| old.file == self.file);
-        same_file.or_else(|| in_use.iter().find(shares_name))
+        presented
     }
 
     /// Checks that users lose nothing if this chain replaces `old`.
@@ -134,7 +155,9 @@ mod tests {
     fn predecessor_has_the_same_file_or_name() {
         let fresh = |name| served(name, 2020..2040, 2000..2100);
         let in_use = [fresh("api"), fresh("shop")];
-        let replaced = |new: ServedChain| new.predecessor(&in_use).map(|old| old.file.clone());
+        let replaced = |new: ServedChain| {
+            ServedChain::replacements(&[new], &in_use).first().map(|(_, old)| old.file.clone())
+        };
         assert_eq!(
             replaced(ServedChain { file: "new".into(), ..fresh("shop") }),
             Some("shop".into())
@@ -144,6 +167,17 @@ mod tests {
             Some("api".into())
         );
         assert_eq!((replaced(fresh("www")), replaced(in_use[1].clone())), (None, None));
+    }
+
+    #[test]
+    fn chain_replaces_an_earlier_one_of_its_name_only_when_that_leaves_the_list() {
+        let current = served("shop", 2020..2040, 2000..2100);
+        let next = ServedChain { file: "next".into(), ..served("shop", 2035..2050, 2000..2100) };
+        let both = [current, next];
+        let (current, next) = both.split_at(1);
+        assert!(ServedChain::replacements(&both, current).is_empty());
+        let [(new, old)] = ServedChain::replacements(next, &both)[..] else { panic!() };
+        assert!(new.may_replace(old, summer_of(2030)).is_err());
     }
 
     #[test]

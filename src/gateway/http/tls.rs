@@ -79,19 +79,14 @@ impl Tls {
     /// Checks that no valid chain of `old` would give way to one that is not valid.
     pub(crate) fn may_replace(&self, old: &Self) -> Result<(), TlsError> {
         let now = UnixTime::now();
-        Ok(self.replacements(old).try_for_each(|(new, old)| new.may_replace(old, now))?)
+        let replacements = ServedChain::replacements(&self.chains, &old.chains);
+        Ok(replacements.into_iter().try_for_each(|(new, old)| new.may_replace(old, now))?)
     }
 
     pub(crate) fn warn_of_lost_intermediates(&self, old: &Self) {
-        self.replacements(old).for_each(|(new, old)| new.warn_of_lost_intermediate(old));
-    }
-
-    /// Returns each changed chain with the one of `old` that it replaces.
-    fn replacements<'a>(
-        &'a self,
-        old: &'a Self,
-    ) -> impl Iterator<Item = (&'a ServedChain, &'a ServedChain)> {
-        self.chains.iter().filter_map(|new| Some((new, new.predecessor(&old.chains)?)))
+        for (new, old) in ServedChain::replacements(&self.chains, &old.chains) {
+            new.warn_of_lost_intermediate(old);
+        }
     }
 }
 
