@@ -353,6 +353,8 @@ impl Reconciler {
             self.note_revision(config.revision);
         }
         let written = self.written.take().filter(|written| is_same_route(written, wanted));
+        // A server that returns with its old route is no sign of another writer.
+        let has_returned = matches!(self.state, State::Partial(_)) && seen.unread.is_none();
         let unread = seen.unread.clone().filter(|_| standing == Inspection::InSync);
         (self.highest, self.seen) = (self.highest.max(epoch), Some(seen));
         self.due = now + self.timing.interval;
@@ -374,7 +376,7 @@ impl Reconciler {
                         look for another tool that writes to it";
             self.failed(now, Failure::Unknown(text.to_owned()));
         } else {
-            if self.state == State::InSync {
+            if self.is_served() && !has_returned {
                 self.drifted(now);
             }
             (self.differs, self.due) = (true, now);
@@ -390,6 +392,7 @@ impl Reconciler {
         }
         // The epoch counts, or the loss of a site with one server would leave its failover stuck.
         (self.confirmed, self.failures) = (Some(epoch), 0);
+        self.repairs.held(now);
         // A server that returns gives users its old route until the next read.
         self.due = self.due.min(now + limits::BACKOFF_MAX);
         self.enter(State::Partial(failure), news);

@@ -295,6 +295,20 @@ fn target_is_in_sync_only_when_all_its_servers_show_the_route() {
 }
 
 #[test]
+fn other_writer_is_noticed_while_a_server_is_away() {
+    let mut bench = Bench::steady();
+    let away = Failure::Unknown("b:53 did not answer".to_owned());
+    let partly = |matches| Observed { unread: Some(away.clone()), ..seen(5, matches) };
+    for _ in 0..limits::REPAIRS {
+        bench.observes(partly(true));
+        bench.observes(partly(false));
+        assert_eq!(bench.confirmed(), None);
+        bench.expect_call(&Request::Apply(partly(false)), Ok(None));
+    }
+    assert!(bench.machine.news().contains(&ReconcileEvent::Contested));
+}
+
+#[test]
 fn server_that_refuses_queries_withdraws_the_confirmation() {
     let mut bench = Bench::steady();
     let denied = Failure::Denied("b:53 answered REFUSED".to_owned());
