@@ -72,12 +72,9 @@ fn check(settings: &DriverSettings, context: &Context) -> Result<Exit, Failure> 
     let mut all = Vec::new();
     for (target, result) in settings.targets.iter().zip(&results) {
         let (state, detail) = match result {
-            Ok((Inspection::InSync, _)) => ("in-sync", "it holds the route".to_owned()),
-            Ok((Inspection::Differs, _)) => {
-                ("differs", "the driver would write the route".to_owned())
-            }
-            Ok((Inspection::Ahead, _)) => {
-                ("ahead", "it has a newer epoch than the route".to_owned())
+            Ok((inspection, _)) => {
+                let (state, detail) = describe(*inspection, context.shared.json);
+                (state, detail.to_owned())
             }
             Err(failure) => (failure.word(), failure.to_string()),
         };
@@ -96,4 +93,25 @@ fn check(settings: &DriverSettings, context: &Context) -> Result<Exit, Failure> 
         }
     }
     Ok(if results.iter().all(Result::is_ok) { Exit::Done } else { Exit::Failed })
+}
+
+/// Returns the `state` and `detail` of a target that could be read.
+const fn describe(inspection: Inspection, json: bool) -> (&'static str, &'static str) {
+    match inspection {
+        // Scripts may compare the text in JSON, so it stays as released.
+        Inspection::InSync if json => ("in-sync", "it serves the route"),
+        Inspection::InSync => ("in-sync", "it holds the route"),
+        Inspection::Differs => ("differs", "the driver would write the route"),
+        Inspection::Ahead => ("ahead", "it has a newer epoch than the route"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_keeps_the_released_detail() {
+        assert_eq!(describe(Inspection::InSync, true), ("in-sync", "it serves the route"));
+    }
 }
