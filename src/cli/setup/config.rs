@@ -47,8 +47,8 @@ pub enum ConfigCommand {
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
-    /// Activate a cluster file on all controllers. Groups stay on their planes, unless a note announces
-    /// a failback. At a terminal, a removal or a doubtful address needs a confirmation
+    /// Activate a cluster file on all controllers. Groups stay on their planes, unless the command announces
+    /// a failover or failback. At a terminal, a removal, a failover or a doubtful address needs a confirmation
     Apply(ApplyArgs),
 }
 
@@ -73,8 +73,8 @@ pub struct ApplyArgs {
     /// Do not ask for a confirmation at a terminal
     #[arg(long, short)]
     yes: bool,
-    /// Fail if anything would be removed, such as a group, a DNS name or a receiver, or if a changed
-    /// address stops answering or was that of the other plane
+    /// Fail if anything would be removed, such as a group, a DNS name or a receiver, if the change
+    /// would cause a failover, or if a changed address stops answering or was that of the other plane
     #[arg(long)]
     no_removals: bool,
 }
@@ -205,7 +205,7 @@ async fn apply_to(
         output(json, &plan, || planned(&plan))?;
     }
     let doubts = address_doubts(active.text.as_deref(), &wish.text).await;
-    for doubt in doubts.faults.iter().chain(&doubts.dns_changes) {
+    for doubt in doubts.faults.iter().chain(&doubts.dns_changes).chain(&doubts.untried) {
         say(paragraph(&format!("warning: {doubt}")).trim_end());
     }
     let removals = removals(&plan);

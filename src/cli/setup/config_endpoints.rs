@@ -9,11 +9,13 @@ use biplane_kernel::domain::{Endpoint, GroupName, PlaneName, ProbeKind};
 use biplane_kernel::ledger::Cluster;
 use biplane_kernel::zone::ZoneName;
 use futures_util::future::join_all;
+use futures_util::{StreamExt as _, stream};
 use tokio::net::TcpStream;
 
-/// Maximum number of changed addresses that `config diff` and `config apply` try. Further ones are
-/// not tried.
-const ADDRESSES_TRIED: usize = 64;
+/// Number of changed addresses that `config diff` and `config apply` try at the same time.
+const ADDRESSES_AT_ONCE: usize = 64;
+/// Time limit for trying all changed addresses. Those that are left get a warning.
+const ALL_ADDRESSES_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of ports at which `config diff` and `config apply` try a changed address of a DNS
 /// name.
 const PORTS_TRIED: usize = 4;
@@ -28,6 +30,8 @@ pub(super) struct Doubts {
     /// New addresses of DNS names. They are always shown, because the ports of their users are
     /// unknown, and resolvers cache a mistake.
     pub(super) dns_changes: Vec<String>,
+    /// The addresses for which no time was left.
+    pub(super) untried: Option<String>,
 }
 
 /// An address that the new configuration replaces, at each port that it may serve.
@@ -50,17 +54,30 @@ struct Changed {
 /// changed addresses.
 pub(super) async fn doubts(old: &Cluster, new: &Cluster) -> Doubts {
     let Changed { replaced, swapped, published } = Changed::between(old, new);
-    let tried = replaced.iter().take(ADDRESSES_TRIED).map(|(it, user)| it.fault(user));
-    let swapped = swapped.into_iter().take(ADDRESSES_TRIED);
-    let swapped =
-        swapped.map(|(is, user)| format!("{user}: {is} was an address of the other plane"));
-    let published = published.into_iter().take(ADDRESSES_TRIED);
-    let published =
-        published.map(|(is, user)| format!("{user}: DNS uses the new address {is} at once"));
-    Doubts {
-        faults: join_all(tried).await.into_iter().flatten().chain(swapped).collect(),
-        dns_changes: published.collect(),
+    let mut doubts = try_until(&replaced, tokio::time::sleep(ALL_ADDRESSES_TIMEOUT)).await;
+    for (is, user) in swapped {
+        doubts.faults.push(format!("{user}: {is} was an address of the other plane"));
     }
+    for (is, user) in published {
+        doubts.dns_changes.push(format!("{user}: DNS uses the new address {is} at once"));
+    }
+    doubts
+}
+
+/// Connects to the replaced addresses until all are tried or `deadline` completes.
+async fn try_until(replaced: &BTreeMap<Replaced, String>, deadline: impl Future) -> Doubts {
+    let tries = stream::iter(replaced).map(|(it, user)| async move { (it, it.fault(user).await) });
+    let tried: BTreeMap<&Replaced, Option<String>> =
+        tries.buffer_unordered(ADDRESSES_AT_ONCE).take_until(deadline).collect().await;
+    let untried = replaced.iter().find(|(it, _)| !tried.contains_key(it)).map(|(_, user)| {
+        format!(
+            "no time was left to try {} of {} changed addresses, such as that of {user}: check them yourself, or \
+             change fewer at once",
+            replaced.len() - tried.len(),
+            replaced.len()
+        )
+    });
+    Doubts { faults: tried.into_values().flatten().collect(), untried, ..Doubts::default() }
 }
 
 impl Replaced {
@@ -225,5 +242,18 @@ mod tests {
             let found = doubts_of(&with_dns(was), &with_dns(is));
             assert_eq!((found.faults.len(), found.dns_changes.len()), (faults, 1), "{found:?}");
         }
+    }
+
+    #[test]
+    fn every_changed_address_is_tried_or_counted_in_a_warning() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let at = |host| vec![Endpoint { host: format!("127.0.0.{host}"), port }];
+        let typo = |host| (Replaced { was: at(1), is: at(host) }, format!("route r{host}"));
+        let replaced: BTreeMap<_, _> = (2..72).map(typo).collect();
+        let all = crate::block_on(try_until(&replaced, std::future::pending::<()>())).unwrap();
+        assert_eq!((all.faults.len(), all.untried), (70, None));
+        let none = crate::block_on(try_until(&replaced, std::future::ready(()))).unwrap();
+        assert!(none.untried.unwrap().contains("70 of 70"));
     }
 }

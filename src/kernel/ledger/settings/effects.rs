@@ -8,17 +8,17 @@ use super::cluster::{Cluster, Group};
 use super::diff::{Change, changes_with_renames};
 use super::removed::last_plane;
 use super::succession::Succession;
-use super::unproven::newly_unproven;
+use super::unproven::{Unproven, newly_unproven};
 use crate::domain::{GroupName, reasons, spoken_span};
 use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::switchover::failback::has_failed_over;
-use crate::ledger::{Ledger, limits};
-use crate::policy::Mode;
+use crate::ledger::{Evidence, Ledger, limits};
+use crate::policy::{Mode, PlaneSum};
 use crate::zone::ZoneSettings;
 
 /// The consequences of a configuration change, one sentence each.
 pub(crate) struct Effects {
-    /// Everything that would be removed or lost.
+    /// Everything that would be removed or lost, including a group's place on its active plane.
     pub(crate) removals: Vec<String>,
     pub(crate) notes: Vec<String>,
 }
@@ -34,7 +34,9 @@ impl Ledger {
     /// Returns the consequences of replacing `old`, which is in force, with `new`.
     pub(crate) fn effects_of(&self, old: &Cluster, new: &Cluster) -> Effects {
         let change = Succession::between(self, old, new);
+        let unproven = newly_unproven(self, &change);
         let removals = [
+            caused_failovers(self, &change, &unproven),
             ended_groups(self, &change),
             ended_routes(self, &change),
             ended_names(old, new),
@@ -44,7 +46,7 @@ impl Ledger {
             ended_checks(old, new),
         ];
         let notes =
-            [failback_notes(self, &change), group_notes(self, &change), check_notes(self, &change)];
+            [failback_notes(self, &change), group_notes(self, &change), check_notes(new, unproven)];
         Effects { removals: bounded(removals.concat()), notes: bounded(notes.concat()) }
     }
 }
@@ -62,6 +64,39 @@ fn gone<'a, K: Ord, V>(
     new: &'a BTreeMap<K, V>,
 ) -> impl Iterator<Item = (&'a K, &'a V)> {
     old.iter().filter(|(key, _)| !new.contains_key(*key))
+}
+
+/// Names the groups that today's verdicts would make fail over under the new configuration, but not
+/// under the old one. Holds are ignored, because one may end at any moment.
+fn caused_failovers(ledger: &Ledger, change: &Succession<'_>, unproven: &Unproven) -> Vec<String> {
+    let Succession { old, new, .. } = change;
+    let fails_over = |group: &Group, health: &PlaneSum| {
+        group.policy.mode == Mode::Auto && health.out(group.out_when, group.policy.degraded_is_out)
+    };
+    let line = |(name, is): (&GroupName, &Group)| {
+        let earlier = change.earlier(name)?;
+        let was = old.groups.get(earlier)?;
+        let plane = &ledger.routes().get(earlier)?.plane;
+        let (index, standby) = new.plane_index(plane).zip(new.other_plane(plane))?;
+        let mut health = PlaneSum::default();
+        for service in &is.services {
+            if new.services.get(service).is_some_and(|it| it.critical)
+                && !ledger.is_unproven(service, index)
+                && !unproven.get(service).is_some_and(|planes| planes.contains(&index))
+            {
+                health.add(service, ledger.verdicts(service)[index]);
+            }
+        }
+        let is_caused = fails_over(is, &health)
+            && !fails_over(was, &ledger.sum(earlier, index, Evidence::Reports));
+        is_caused.then(|| {
+            format!(
+                "the use of {plane} by group {name}: that plane counts as failed under the new settings, so the \
+                 group fails over to {standby} unless a hold, such as a freeze, blocks it"
+            )
+        })
+    };
+    new.groups.iter().filter_map(line).collect()
 }
 
 fn ended_groups(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
@@ -156,6 +191,9 @@ fn ended_requirements(change: &Succession<'_>) -> Vec<String> {
         let Some(was) = change.earlier(name).and_then(|it| change.old.groups.get(it)) else {
             continue;
         };
+        if was.policy.mode == Mode::Auto && is.policy.mode != Mode::Auto {
+            lines.push(format!("the automatic failover of group {name} (`mode`)"));
+        }
         if was.two_persons && !is.two_persons {
             lines.push(format!("the two-person rule of group {name} (`two_persons`)"));
         }
@@ -169,13 +207,15 @@ fn ended_requirements(change: &Succession<'_>) -> Vec<String> {
 fn ended_checks(old: &Cluster, new: &Cluster) -> Vec<String> {
     let mut lines = Vec::new();
     for (service, was) in &old.services {
-        match new.services.get(service) {
-            None => lines.push(format!("service {service}")),
-            Some(is) => lines.extend(
-                gone(&was.checks, &is.checks)
-                    .map(|(check, _)| format!("check {check} of service {service}")),
-            ),
+        let Some(is) = new.services.get(service) else {
+            lines.push(format!("service {service}"));
+            continue;
+        };
+        if was.critical && !is.critical {
+            lines.push(format!("the failover when service {service} fails (`critical`)"));
         }
+        let checks = gone(&was.checks, &is.checks);
+        lines.extend(checks.map(|(check, _)| format!("check {check} of service {service}")));
     }
     lines
 }
@@ -249,11 +289,11 @@ fn group_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
     notes
 }
 
-fn check_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
+fn check_notes(new: &Cluster, unproven: Unproven) -> Vec<String> {
     let note = |(service, planes): (_, BTreeSet<usize>)| {
-        let planes = planes.into_iter().map(|plane| change.new.planes[plane].name.as_str());
+        let planes = planes.into_iter().map(|plane| new.planes[plane].name.as_str());
         let planes = planes.collect::<Vec<_>>().join(" and ");
         format!("{service} causes no failover until its new checks have passed on {planes}")
     };
-    newly_unproven(ledger, change).into_iter().map(note).collect()
+    unproven.into_iter().map(note).collect()
 }

@@ -154,9 +154,11 @@ impl<'a> Succession<'a> {
             let earlier = self.earlier(group);
             let home = self.new.groups.get(group).map(|settings| &settings.home);
             let Some(to) = earlier.and_then(|it| last_plane(ledger, it)).or(home) else { continue };
-            for anchor in
-                anchors.iter().filter(|it| earlier.is_none() || it.is_critical_data(self.new))
-            {
+            // A service that the group already has runs on its plane, wherever it ran before.
+            let joins = |anchor: &Anchor| matches!(anchor, Anchor::Data(service) if ledger.group_of(service) != earlier);
+            let takes_over =
+                |it: &&Anchor| earlier.is_none() || (it.is_critical_data(self.new) && joins(it));
+            for anchor in anchors.iter().filter(takes_over) {
                 if let Some(from) = planes.get(anchor).filter(|from| **from != to) {
                     let (from, to, group) = ((*from).clone(), to.clone(), group.clone());
                     return Err(RefusalReason::WouldMove {

@@ -254,6 +254,21 @@ fn exclusive_group_resumes_its_plane_and_is_renamed_only_after_its_service_has_s
 }
 
 #[test]
+fn group_becomes_exclusive_with_a_service_that_it_took_from_a_removed_group() {
+    let mut on_west = exclusive();
+    on_west.groups.get_mut("shop").unwrap().home = plane("west");
+    let terms = on_west.groups["shop"].exclusive;
+    let mut book = book_of(RULESET, on_west);
+    let mut merged = without_shop(cluster());
+    merged.groups.get_mut("mail").unwrap().services.push(service("web"));
+    apply(&mut book, merged.clone());
+    dissolve(&mut book);
+    merged.groups.get_mut("mail").unwrap().exclusive = terms;
+    apply(&mut book, merged);
+    assert_eq!(book.on("mail"), "east");
+}
+
+#[test]
 fn new_group_cannot_move_dns_name_of_removed_group_to_another_plane() {
     let mut book = failed_over(RULESET, cluster());
     apply(&mut book, without_shop(cluster()));
@@ -325,6 +340,51 @@ fn two_person_rule_and_drill_requirement_count_as_removals() {
     ];
     assert_eq!(removals(&shop_as("store", true, cluster())), wanted);
     assert!(removals(&strict).is_empty());
+}
+
+#[test]
+fn end_of_automatic_failover_counts_as_a_removal() {
+    let book = book_of(RULESET, cluster());
+    let mut lax = cluster();
+    lax.groups.get_mut("shop").unwrap().policy.mode = Mode::Ask;
+    lax.services.get_mut("imap").unwrap().critical = false;
+    let wanted = [
+        "the automatic failover of group shop (`mode`)",
+        "the failover when service imap fails (`critical`)",
+    ];
+    assert_eq!(book.ledger.effects_of(&cluster(), &lax).removals, wanted);
+}
+
+#[test]
+fn failover_that_the_change_causes_counts_as_a_removal() {
+    let with = |edit: fn(&mut Group)| {
+        let mut cluster = checking(80);
+        edit(cluster.groups.get_mut("shop").unwrap());
+        cluster
+    };
+    let plain = checking(80);
+    let strict = with(|shop| shop.policy.degraded_is_out = true);
+    let tolerant = with(|shop| shop.out_when = OutWhen::AtLeast(2));
+    let asks = with(|shop| shop.policy.mode = Mode::Ask);
+    let strict_with_typo = Cluster { services: checking(8).services, ..strict.clone() };
+    for (old, said, new, fails_over) in [
+        (&plain, "web=gu", &strict, true),
+        (&tolerant, "web=du", &plain, true),
+        (&asks, "web=du", &plain, true),
+        (&asks, "web=ud", &strict, false),
+        (&plain, "web=gu", &strict_with_typo, false),
+    ] {
+        let mut book = book_of(RULESET, old.clone());
+        book.all_report(said);
+        let listed = |book: &TestLedger| {
+            let removals = book.ledger.effects_of(book.ledger.config().unwrap(), new).removals;
+            removals.iter().any(|line| line.starts_with("the use of east by group shop"))
+        };
+        assert_eq!(listed(&book), fails_over, "{said}");
+        apply(&mut book, new.clone());
+        assert_eq!(decision_after(&mut book, said) == Decision::Switch, fails_over, "{said}");
+        assert!(!listed(&book), "{said}: the same file causes nothing a second time");
+    }
 }
 
 #[test]

@@ -29,7 +29,7 @@ function apply({ text, base, kept }) {
   const request = (reason, dry) => ({ method: "PUT", path: "/v1/config", match: base, body: { text, reason, dry_run: dry } });
   return {
     role: "admin", label: "Review the changes", verb: "Apply", title: "Apply this configuration?", main: true,
-    effects: ["It becomes active on all controllers. Groups stay on their planes, unless the dry run announces a failback.",
+    effects: ["It becomes active on all controllers. Groups stay on their planes, unless the dry run announces a failover or failback.",
       !kept && "To use the command line instead, first download the edited text as cluster.toml."],
     request: ({ reason }) => request(reason, false),
     barred: () => (live.overview.config_version === base ? null : "Another version became active. Cancel, and review the changes again."),
