@@ -153,14 +153,20 @@ async fn change(api: &Api, lane: Lane, jobs: Vec<Job>) {
             Err(Failure::Busy(_, None)) if api.back_off(&mut backoff).await => {
                 // Another driver has probably written these names meanwhile. A listing shows that,
                 // and does not use up the account's limit on changes as a repeated batch would.
-                if !lane.is_check() {
-                    batch = without_changed(api, batch, priority).await;
+                if !lane.is_check()
+                    && let Ok(listing) = list(api, &batch, priority).await
+                {
+                    batch = without_changed(batch, &listing);
                 }
                 batches.push(batch);
             }
             Err(Failure::Newer) if batch.len() > 1 => {
+                let Ok(listing) = list(api, &batch, priority).await else {
+                    batch.into_iter().for_each(|job| job.finish(Err(Failure::Newer)));
+                    continue;
+                };
                 let before = batch.len();
-                let unchanged = without_changed(api, batch, priority).await;
+                let unchanged = without_changed(batch, &listing);
                 if unchanged.len() < before {
                     batches.push(unchanged);
                 } else {
@@ -191,11 +197,9 @@ async fn change(api: &Api, lane: Lane, jobs: Vec<Job>) {
 }
 
 /// Fails the jobs whose names another writer has changed, and returns the others.
-async fn without_changed(api: &Api, jobs: Vec<Job>, priority: Priority) -> Vec<Job> {
-    let listing = list(api, &jobs, priority).await.ok();
-    let (unchanged, changed): (Vec<Job>, Vec<Job>) = jobs.into_iter().partition(|job| {
-        listing.as_ref().is_some_and(|listing| job.expects(&Found::of(listing, &job.name)))
-    });
+fn without_changed(jobs: Vec<Job>, listing: &Listing) -> Vec<Job> {
+    let (unchanged, changed): (Vec<Job>, Vec<Job>) =
+        jobs.into_iter().partition(|job| job.expects(&Found::of(listing, &job.name)));
     changed.into_iter().for_each(|job| job.finish(Err(Failure::Newer)));
     unchanged
 }
@@ -219,7 +223,48 @@ fn within_limits(jobs: Vec<Job>) -> Vec<Vec<Job>> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+
     use super::*;
+    use crate::actuate::{Accounts, Addresses, Route53Settings};
+    use crate::names::Names;
+    use crate::notify::Address as Url;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn throttled_batch_is_sent_again_if_the_listing_fails() {
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let credentials = tempfile::NamedTempFile::new().unwrap();
+        let keys = "[default]\naws_access_key_id = a\naws_secret_access_key = b\n";
+        std::fs::write(&credentials, keys).unwrap();
+        let settings = Route53Settings {
+            url: Url::parse(&format!("http://{}", server.local_addr().unwrap())).unwrap(),
+            region: "us-east-1".to_owned(),
+            zone_id: "Z1".to_owned(),
+            credentials: Some(credentials.path().to_owned()),
+            profile: "default".to_owned(),
+            account: None,
+            records: Addresses::default(),
+        };
+        tokio::spawn(async move {
+            // The responses to the batch, the listing and the repeated batch.
+            for (status, body) in [(400, "<Code>Throttling</Code>"), (500, ""), (200, "")] {
+                let (mut stream, _) = server.accept().await.unwrap();
+                let mut request = vec![stream.read_u8().await.unwrap()];
+                let length = body.len();
+                let response =
+                    format!("HTTP/1.1 {status} X\r\ncontent-length: {length}\r\n\r\n{body}");
+                stream.write_all(response.as_bytes()).await.unwrap();
+                let _ = stream.read_to_end(&mut request).await;
+            }
+        });
+        let timeout = Duration::from_secs(30);
+        let target = Accounts::for_driver().open(settings, &Names::of_servers(&[]), timeout);
+        let changes = vec![Change::Create(String::new())];
+        assert_eq!(target.zone.call(Lane::Write, "shop.test", changes).await.map(drop), Ok(()));
+    }
 
     #[test]
     fn batches_stay_within_route_53_limits() {
