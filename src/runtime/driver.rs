@@ -6,6 +6,7 @@
 
 mod access;
 mod admin;
+mod authorities;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use biplane_edge::actuate::{
     lock_data_dir,
 };
 use biplane_edge::api::client::{ApiClient, Watch, WatchEvent};
+use biplane_edge::identity::Current;
 use biplane_edge::names::Names;
 use biplane_edge::telemetry::Metrics;
 use biplane_gateway::serve_pages;
@@ -34,7 +36,7 @@ use crate::controller_addresses;
 use crate::gateway::ties::upkeep;
 use crate::limits::REPORT_EVERY;
 use crate::path_checks::carrier;
-use crate::path_checks::target::TargetCarrier;
+use crate::path_checks::target::{TargetCarrier, TargetFiles};
 use crate::service;
 
 /// The epoch reported for a target that is not known to serve any route, or that the driver may not
@@ -78,6 +80,10 @@ async fn run_until_stopped(
     let mut routes = Routes::new();
     let mut statuses = Vec::new();
     let drivers = open(&settings, Accounts::for_driver(), &names);
+    let mut authorities = authorities::Authorities::default();
+    let rejected = Current::new(None);
+    // Only the first target reports rejected credentials, so that they raise one alarm.
+    let mut of_first = Some(rejected.clone());
     for ((target, client), driver) in settings.targets.iter().zip(&clients).zip(drivers) {
         let (orders, wanted) = watch::channel(Orders::default());
         routes.entry(target.route.clone()).or_default().push(orders.clone());
@@ -91,13 +97,15 @@ async fn run_until_stopped(
             shown.clone(),
             orders,
         ));
-        let paths = TargetCarrier::new(target, incarnation, shown.clone(), names.clone());
+        let files = TargetFiles { authority: authorities.watch(target), rejected: of_first.take() };
+        let paths = TargetCarrier::new(target, incarnation, shown.clone(), names.clone(), files);
         tasks.spawn(carrier::run(paths, Arc::clone(client)));
         statuses.push(shown);
     }
     tasks.spawn(follow(clients[0].watch(), settings.owner.to_string(), routes));
     tasks.spawn(controller_addresses::keep(known, Arc::clone(&clients[0]), "driver.toml"));
-    tasks.spawn(access::keep_current(Arc::clone(&settings), clients));
+    tasks.spawn(access::keep_current(Arc::clone(&settings), clients, rejected));
+    tasks.spawn(authorities.keep_current());
     tasks.spawn(upkeep(Some(metrics.clone())));
     tasks.spawn(names.keep_in(settings.data_dir.clone()));
     let pages = admin::Pages { settings: Arc::clone(&settings), statuses, metrics };

@@ -1,4 +1,5 @@
-//! Reads the certificates, keys, tokens and secrets that a process reads when it starts.
+//! Reads the certificates, keys, tokens, secrets and stored state that a process reads when it
+//! starts.
 //!
 //! The findings are warnings, because a file may be checked on one machine and used on another. If
 //! none of the process's credentials exists here, they are not checked.
@@ -11,6 +12,7 @@ use biplane_config::{
     AgentSettings, ClientSettings, Credential, DriverSettings, Faults, GatewaySettings,
     NodeSettings, ObserverSettings,
 };
+use biplane_edge::agent::RunningHooks;
 use biplane_edge::identity::{
     CompanyTls, OwnCertificate, TlsFiles, Tokens, certified_client_tls, check_ssl_cert_file,
     watch_bundle,
@@ -21,8 +23,11 @@ use biplane_kernel::controller::Expiry;
 use biplane_kernel::ledger::Cluster;
 use biplane_runtime::clock::Clock;
 use biplane_runtime::gateway::watched_certificates;
+use biplane_runtime::node::check_authorities;
 use biplane_runtime::node::dns::transfers;
 use biplane_runtime::node::parts::{NodeParts, notifier};
+use rustix::fs::{Access, access};
+use rustix::io::Errno;
 
 use super::programs::Source;
 use super::{check_files, ignored, tls_files};
@@ -49,6 +54,20 @@ impl Findings {
     pub(crate) fn and(mut self, warnings: impl IntoIterator<Item = String>) -> Self {
         self.warnings.extend(warnings);
         self
+    }
+
+    /// Adds a warning if this user cannot use the data directory, or else the fault that `read`
+    /// finds in it. Like the credentials, it is not checked if they are on another machine.
+    fn and_data_dir(
+        self,
+        source: &Source<'_>,
+        dir: &Path,
+        read: impl FnOnce() -> Option<String>,
+    ) -> Self {
+        if self.lacks_credentials {
+            return self;
+        }
+        self.and(unusable_dir(dir).or_else(read).map(|why| source.warning_at(&["data_dir"], &why)))
     }
 }
 
@@ -80,6 +99,13 @@ fn ending(file: &str, expiry: &Expiry) -> Option<String> {
         .map_or_else(|| file.to_owned(), |name| format!("the authority `{name}` of {file}"));
     let state = if *until < now { "has expired" } else { "expires soon" };
     expiry.is_due(now).then(|| format!("{whose} {state} ({until}): renew it"))
+}
+
+/// Returns a warning for each `ca` file of the cluster's health checks that would raise an alarm.
+fn check_endings(source: &Source<'_>, cluster: &Cluster) -> Vec<String> {
+    let watched = check_authorities::watched(cluster);
+    let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
+    endings.map(|why| source.warning_at(&["cluster"], &why)).collect()
 }
 
 /// Returns the fault in a process's own certificate, or else warnings about its expiry.
@@ -120,6 +146,7 @@ pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Findings 
             }
             _ => {}
         }
+        endings.extend(cluster.iter().flat_map(|cluster| check_endings(source, cluster)));
         let identity = cluster.as_deref().and_then(|cluster| identity_of(settings, cluster));
         if let Err(error) = check_dir(&settings.data_dir, identity.as_ref()) {
             found.push(source.warning_at(&["data_dir"], &error.to_string()));
@@ -155,8 +182,29 @@ fn identity_of(settings: &NodeSettings, cluster: &Cluster) -> Option<Identity> {
 /// Returns a warning if a file is in the way of the backup directory. A missing directory is no
 /// fault, because the controller creates it.
 fn not_a_directory(backups: &Path) -> Option<String> {
-    let file = backups.ancestors().find(|it| it.exists()).filter(|it| !it.is_dir())?.display();
+    let file = file_in_the_way(backups)?.display();
     Some(format!("{file} is not a directory, so every backup would fail: correct `directory`"))
+}
+
+fn file_in_the_way(dir: &Path) -> Option<&Path> {
+    dir.ancestors().find(|it| it.exists()).filter(|it| !it.is_dir())
+}
+
+/// Returns why this user cannot keep files in `dir`. A missing directory is no fault, because the
+/// process or its systemd unit creates it.
+fn unusable_dir(dir: &Path) -> Option<String> {
+    if let Some(file) = file_in_the_way(dir) {
+        return Some(format!(
+            "{} is not a directory: move it, or correct the path",
+            file.display()
+        ));
+    }
+    let all = Access::READ_OK | Access::WRITE_OK | Access::EXEC_OK;
+    let error = access(dir, all).err().filter(|error| *error != Errno::NOENT)?;
+    Some(format!(
+        "this user cannot write to {}: {error}. Run the check as the process's user, or correct the directory",
+        dir.display()
+    ))
 }
 
 /// Checks the files for a controller's console, its receivers of alarms and its secondary DNS
@@ -206,8 +254,10 @@ pub(crate) fn of_observer(source: &Source<'_>, settings: &ObserverSettings) -> F
             found.push(source.warning_at(&["observer"], &why));
         }
         found.extend(check_files::missing((file, &text), &cluster, &settings.secrets));
+        found.extend(check_endings(source, &cluster));
         found
     })
+    .and_data_dir(source, &settings.data_dir, || None)
 }
 
 /// Returns warnings about the files with which a process logs in by token.
@@ -234,18 +284,33 @@ pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Fin
     let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
     let of_listeners = settings.listen.iter().filter_map(unusable).chain(endings);
     let of_listeners = of_listeners.chain(ignored::of_listeners(&settings.listen));
-    of_token_user(source, &settings.ca, &settings.token)
-        .and(of_listeners.map(|why| format!("{}: {why}", source.file.display())))
+    let found = of_token_user(source, &settings.ca, &settings.token)
+        .and(of_listeners.map(|why| format!("{}: {why}", source.file.display())));
+    // Without a packet-filter fence, a gateway starts even if its data directory is unusable.
+    match settings.data_dir.as_ref().filter(|_| settings.kernel_gate.is_some()) {
+        Some(dir) => found.and_data_dir(source, dir, || None),
+        None => found,
+    }
 }
 
-/// Returns warnings about the credentials of an agent.
+/// Returns warnings about the credentials and the data directory of an agent.
 pub(crate) fn of_agent(source: &Source<'_>, settings: &AgentSettings) -> Findings {
-    of_token_user(source, &settings.ca, &settings.token)
+    let dir = &settings.data_dir;
+    let read = || RunningHooks::open(dir).err().map(|error| error.to_string());
+    of_token_user(source, &settings.ca, &settings.token).and_data_dir(source, dir, read)
 }
 
-/// Returns warnings about the credentials of a driver.
+/// Returns warnings about the credentials and the data directory of a driver, and about the
+/// expiry of its targets' authorities.
 pub(crate) fn of_driver(source: &Source<'_>, settings: &DriverSettings) -> Findings {
+    let endings = settings.targets.iter().filter_map(|target| {
+        let watched = watch_bundle("", target.ca()?).pop()?;
+        let why = ending(&watched.file, &watched.expiry)?;
+        Some(source.warning_at(&["targets", &target.name, "ca"], &why))
+    });
     of_token_user(source, &settings.ca, &settings.token)
+        .and_data_dir(source, &settings.data_dir, || None)
+        .and(endings)
 }
 
 /// Returns warnings about the credentials of a client.

@@ -19,7 +19,7 @@ use super::rfc2136::Rfc2136;
 use super::route53::Accounts;
 use super::standing::Inspection;
 use super::template::Template;
-use crate::identity::TsigKey;
+use crate::identity::{TsigKey, webhook_tls};
 use crate::names::Names;
 use crate::notify::Address as Url;
 
@@ -232,11 +232,26 @@ impl TargetSettings {
         all
     }
 
-    /// Checks that the template, key or credentials file named in the settings can be read.
+    /// Returns the file with the authorities that verify the target's server, if it uses one.
+    pub fn ca(&self) -> Option<&Path> {
+        match &self.kind {
+            Kind::Kubernetes(KubernetesSettings { url, ca, .. })
+            | Kind::External { transport: Transport::Webhook { url, ca, .. }, .. } => {
+                ca.as_deref().filter(|_| url.tls)
+            }
+            Kind::Rfc2136(_) | Kind::File(_) | Kind::External { .. } | Kind::Route53(_) => None,
+        }
+    }
+
+    /// Checks that the template, key, credentials and CA files named in the settings can be read.
     ///
     /// # Errors
-    /// Fails if the file is missing or invalid.
+    /// Fails if a file is missing or invalid.
     pub fn check_files(&self) -> Result<(), Failure> {
+        if let Some(ca) = self.ca().filter(|ca| webhook_tls(Some(ca)).is_err()) {
+            let why = format!("{} (`ca`) is not a readable certificate", ca.display());
+            return Err(Failure::Invalid(why));
+        }
         match &self.kind {
             Kind::Rfc2136(it) => {
                 TsigKey::read(&it.key).map(drop).map_err(|error| Failure::Denied(error.to_string()))
@@ -284,16 +299,40 @@ mod tests {
     use super::super::interface::tests::wanted;
     use super::*;
 
-    fn warnings(kind: Kind, wanted: &Wanted, found: Inspection) -> String {
+    fn target(kind: Kind) -> TargetSettings {
         let time = Duration::from_secs(1);
-        let target = TargetSettings {
+        TargetSettings {
             name: "t".to_owned(),
             gateway: GatewayName::new("d-t").unwrap(),
-            route: wanted.route.clone(),
+            route: ServiceName::new("web").unwrap(),
             timing: Timing { timeout: time, interval: time, permission_interval: time },
             kind,
-        };
-        target.warnings(wanted, found).concat()
+        }
+    }
+
+    fn warnings(kind: Kind, wanted: &Wanted, found: Inspection) -> String {
+        target(kind).warnings(wanted, found).concat()
+    }
+
+    #[test]
+    fn check_of_files_finds_an_unusable_ca() {
+        let dir = tempfile::tempdir().unwrap();
+        let secret = dir.path().join("secret");
+        std::fs::write(&secret, "0123456789abcdef").unwrap();
+        let (url, ca) = (Url::parse("https://127.0.0.1/").unwrap(), Some(secret.clone()));
+        let kubernetes = Kind::Kubernetes(KubernetesSettings {
+            url: url.clone(),
+            ca: ca.clone(),
+            token: secret.clone(),
+            namespace: "shop".to_owned(),
+            name: "web".to_owned(),
+            object: KubernetesObject::EndpointSlice(Addresses::default()),
+        });
+        let transport = Transport::Webhook { url, secret, ca };
+        for kind in [kubernetes, Kind::External { transport, epoch_on_disk: false }] {
+            let said = target(kind).check_files().unwrap_err().to_string();
+            assert!(said.contains("(`ca`) is not a readable certificate"), "{said}");
+        }
     }
 
     #[test]

@@ -9,7 +9,7 @@ use biplane_edge::api::PartyKind;
 use biplane_edge::api::client::{
     ApiClient, ClientTimes, KnownControllers, NewestLog, SharedConnections,
 };
-use biplane_edge::identity::{Trust, trusting_client_tls};
+use biplane_edge::identity::{Current, Trust, trusting_client_tls};
 
 use crate::holder_client::credential;
 use crate::limits::{REPORT_ANSWER, REPORT_CONNECT, WATCH_SILENCE};
@@ -53,13 +53,22 @@ pub(super) fn clients(
     settings.targets.iter().map(of).collect()
 }
 
-/// Passes changed credentials to the clients once they are known to work. Runs until the future is
-/// dropped.
-pub(super) async fn keep_current(settings: Arc<DriverSettings>, clients: Vec<Arc<ApiClient>>) {
+/// Passes changed credentials to the clients once they are known to work, and sets `rejected` to
+/// the reason while they do not. Runs until the future is dropped.
+pub(super) async fn keep_current(
+    settings: Arc<DriverSettings>,
+    clients: Vec<Arc<ApiClient>>,
+    rejected: Current<Option<String>>,
+) {
     let mut reload = Reload::new();
+    let mut has_failed = false;
     loop {
         reload.due().await;
-        reload.record_result(load(&settings, &clients).await);
+        let result = load(&settings, &clients).await;
+        // A single failure may come from a file that is being copied.
+        let is_repeated = std::mem::replace(&mut has_failed, result.is_err());
+        rejected.set(result.clone().err().filter(|_| is_repeated));
+        reload.record_result(result);
     }
 }
 

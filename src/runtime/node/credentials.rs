@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
+use biplane_edge::identity::Current;
 use biplane_edge::transport::ConnectedPeers;
 use biplane_kernel::controller::{ControllerReport, CredentialReport, View, WatchedCertificate};
 use tokio::sync::watch;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::certificates::Certificates;
 use crate::limits::CERTIFICATE_FILES_EVERY;
 use crate::node::backend::NodeBackend;
+use crate::node::check_authorities;
 use crate::node::console_certificate::ConsoleCertificate;
 use crate::node::parties::Parties;
 use crate::node::parts::NodeParts;
@@ -48,6 +51,10 @@ impl Reloaded {
         // when a certificate expires, not its lifetime, and would warn too early about a
         // short-lived one.
         let _ = views.wait_for(Option::is_some).await.map(drop);
+        // These files have their own task, so that a slow one does not delay the other expiries.
+        let of_checks = Current::new(Vec::new());
+        let reading = check_authorities::keep_current(views.clone(), of_checks.clone());
+        let _reading = AbortOnDropHandle::new(tokio::spawn(reading));
         loop {
             let view = views.borrow().clone();
             let own = self.certificates.own.get();
@@ -66,6 +73,7 @@ impl Reloaded {
                 chains.insert(view.member, own.expiries());
             }
             let mut certificates = self.secrets.authorities.get();
+            certificates.extend(of_checks.get());
             certificates.extend(self.console.iter().flat_map(ConsoleCertificate::watched));
             WatchedCertificate::keep_most_urgent(&mut certificates);
             report.send_if_modified(|report| {

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_edge::actuate::{Kind, State, Status, TargetSettings};
+use biplane_edge::identity::Current;
 use biplane_edge::names::Names;
 use biplane_edge::probe::PathProber;
 use biplane_edge::probe::local_addresses;
-use biplane_kernel::controller::{CarrierKind, CarrierReport, PathCheck};
+use biplane_kernel::controller::{CarrierKind, CarrierReport, PathCheck, WatchedCertificate};
 use biplane_kernel::domain::{Incarnation, PlaneName, ServiceName};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -17,6 +18,14 @@ use tokio::sync::watch;
 use super::carrier::{Carrier, Checked, FollowedRoute};
 use crate::driver::UNCONFIRMED;
 
+/// What a target reports on the driver's files.
+pub(crate) struct TargetFiles {
+    /// The expiry of the target's `ca`, if it has one.
+    pub(crate) authority: Option<Current<Vec<WatchedCertificate>>>,
+    /// Why the driver rejects its changed `ca` or `token`, if this target reports that.
+    pub(crate) rejected: Option<Current<Option<String>>>,
+}
+
 pub(crate) struct TargetCarrier {
     route: ServiceName,
     has_several_servers: bool,
@@ -24,6 +33,7 @@ pub(crate) struct TargetCarrier {
     status: watch::Receiver<Status>,
     names: Names,
     prober: Arc<PathProber>,
+    files: TargetFiles,
 }
 
 impl TargetCarrier {
@@ -32,6 +42,7 @@ impl TargetCarrier {
         incarnation: Incarnation,
         status: watch::Receiver<Status>,
         names: Names,
+        files: TargetFiles,
     ) -> Self {
         let kind = if matches!(target.kind, Kind::File(_)) {
             CarrierKind::LocalTarget
@@ -50,6 +61,7 @@ impl TargetCarrier {
             status,
             names,
             prober: Arc::default(),
+            files,
         }
     }
 }
@@ -84,7 +96,9 @@ impl Carrier for TargetCarrier {
         let fault = state.fault().filter(|_| *state != State::CutOff);
         let on_all = confirmed.filter(|_| !matches!(state, State::Partial(_)));
         let on_all_servers = self.has_several_servers.then(|| on_all.unwrap_or(UNCONFIRMED));
-        CarrierReport { fault, on_all_servers, ..self.blank.clone() }
+        let certificates = self.files.authority.as_ref().map(Current::get).unwrap_or_default();
+        let rejected_files = self.files.rejected.as_ref().and_then(Current::get);
+        CarrierReport { certificates, rejected_files, fault, on_all_servers, ..self.blank.clone() }
     }
 
     fn changed(&mut self) -> BoxFuture<'_, ()> {

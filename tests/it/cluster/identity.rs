@@ -8,7 +8,9 @@ use std::process::{Command, Stdio};
 use super::super::process::{BIPLANE, Running, until};
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::alone;
-use super::certificates::{done, east_is_active, read, start_agent, with_tolerant_timers};
+use super::certificates::{
+    done, east_is_active, read, start_agent, start_driver, with_tolerant_timers,
+};
 
 fn start(world: &World, command: &str, file: &str) -> Running {
     Running::biplane(&[command, world.file(file).to_str().unwrap()])
@@ -64,6 +66,7 @@ fn gateway_agent_and_client_follow_moved_controllers_also_after_restart() {
     let _turn = alone();
     let mut world = World::steady_of(with_tolerant_timers);
     let mut agents = ["east", "west"].map(|plane| start_agent(&world, plane));
+    let mut driver = start_driver(&world, &[]);
     east_is_active(&world);
     for node in [1, 2] {
         let name = NODES[node];
@@ -81,22 +84,31 @@ fn gateway_agent_and_client_follow_moved_controllers_also_after_restart() {
         world.start_node(node);
         world.node_mut(node).wait_for_line("node started", LIMIT);
     }
-    alarms_show(&world, &["outdated-file", "gateway gateway-1", "agent agent-west"]);
+    alarms_show(
+        &world,
+        &["outdated-file", "gateway gateway-1", "agent agent-west", "gateway lb-file"],
+    );
     let said = retried(&world, &["status"]);
     assert!(said.contains("client.toml is outdated: replace"), "{said}");
 
-    // With `a` dead, none of the addresses in the gateway's, agents' and client's settings leads to
-    // a controller.
+    // With `a` dead, none of the addresses in the settings of the gateway, the agents, the driver
+    // and the client leads to a controller.
     world.kill_node(0);
     world.gateway_process_mut().kill();
     world.start_gateway();
     agents[WEST].kill();
     agents[WEST] = start(&world, "agent", "agent-west.toml");
+    driver.kill();
+    let _driver = start(&world, "driver", "driver.toml");
     until(2 * LIMIT, || {
         world.biplane(&["switch", "shop", "--to", "west"]);
         world.through_gateway().is(WEST)
     });
     assert!(read(&world, "west.hooks").ends_with("activate\n"));
+    until(2 * LIMIT, || {
+        let plane = read(&world, "lb.plane");
+        if plane == "west" { Ok(()) } else { Err(plane) }
+    });
 }
 
 #[test]

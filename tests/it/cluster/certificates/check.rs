@@ -13,7 +13,7 @@ use super::super::super::process::BIPLANE;
 use super::super::super::world::{NODES, World};
 use super::super::alone;
 use super::super::config::in_force;
-use super::{done, write};
+use super::{done, with_observer, write};
 
 fn biplane(dir: &Path, args: &[&str]) -> (Option<i32>, String) {
     let ended = Command::new(BIPLANE).args(args).current_dir(dir).output().unwrap();
@@ -65,6 +65,51 @@ fn config_check_warns_of_unusable_files_and_ignored_settings() {
         assert!(code == Some(1) && said.contains(warning), "{warning}: {said}");
         assert_eq!(biplane(&dir, &["config", "check", checked]).0, Some(0), "{said}");
         fs::write(dir.join(file), before).unwrap();
+    }
+}
+
+#[test]
+fn config_check_warns_of_a_data_directory_that_prevents_the_start() {
+    let temp = tempfile::tempdir().unwrap();
+    assert_eq!(biplane(temp.path(), &["init", "template"]).0, Some(0));
+    let cluster = fs::read_to_string(temp.path().join("template/cluster.toml")).unwrap();
+    fs::write(temp.path().join("given.toml"), with_observer(cluster)).unwrap();
+    assert_eq!(biplane(temp.path(), &["init", "prod", "--cluster-file", "given.toml"]).0, Some(0));
+    let dir = temp.path().join("prod");
+    let head = "name = 'x'\ncontrollers = ['127.0.0.1:7401']\nca = 'ca.crt'\ntoken = 'gateway.token'\ndata_dir = 'data'\n";
+    let agent = "plane = 'east'\n[groups.db]\nactivate = ['/bin/true']\nfence = ['/bin/true']\n";
+    let driver =
+        "owner = 'x'\n[targets.t]\nkind = 'program'\nroute = 'web'\nprogram = ['/bin/true']\n";
+    let gateway = "[[listen]]\naddress = '127.0.0.1:7480'\nroute = 'web'\n";
+    let fenced =
+        format!("{gateway}[[kernel_gate.passes]]\ngroup = 'db'\nplane = 'east'\nport = 5432\n");
+    for (name, text) in
+        [("agent", agent), ("driver", driver), ("open", gateway), ("fenced", &fenced)]
+    {
+        fs::write(dir.join(format!("{name}.toml")), format!("{head}{text}")).unwrap();
+    }
+    let warns = |checked: &str| {
+        let (code, said) = biplane(&dir, &["config", "check", checked]);
+        assert_eq!(code, Some(0), "{said}");
+        said.contains("`data_dir`")
+    };
+    let observer = "probe/observer.toml";
+    for (checked, damaged, fails) in [
+        ("agent.toml", "data", true),
+        ("agent.toml", "data/running.json", true),
+        ("driver.toml", "data", true),
+        ("fenced.toml", "data", true),
+        ("open.toml", "data", false),
+        (observer, "probe/data", true),
+    ] {
+        let file = dir.join(damaged);
+        // `init` may have created the directory, and an earlier case may have left it.
+        let _ = fs::remove_dir(&file);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        assert!(!warns(checked), "{checked} without {damaged}");
+        fs::write(&file, "damaged").unwrap();
+        assert_eq!(warns(checked), fails, "{checked} with {damaged}");
+        fs::remove_file(&file).unwrap();
     }
 }
 

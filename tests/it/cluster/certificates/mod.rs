@@ -108,6 +108,30 @@ pub(super) fn start_agent(world: &World, plane: &str) -> Running {
     agent
 }
 
+/// Starts the driver `lb` with `driver.token`. Its first target, `lb-file`, writes the active plane
+/// to `lb.plane`. Each entry of `more` has the name and the keys of another target.
+pub(super) fn start_driver(world: &World, more: &[(&str, &str)]) -> Running {
+    write(world, "driver.token", &read(world, "gateway.token"));
+    write(world, "plane.tmpl", "{{plane}}");
+    let client = read(world, "client.toml");
+    let controllers = client.lines().next().unwrap();
+    let routes = world.api().get("/v1/routes").unwrap();
+    let route = routes["routes"].as_object().unwrap().keys().next().unwrap();
+    let head = format!(
+        "name = 'lb'\nowner = 'test'\n{controllers}\nca = 'ca.crt'\ntoken = 'driver.token'\n\
+         data_dir = 'lb'\nadmin = '127.0.0.11:{}'\n",
+        world.gateway_admin().port()
+    );
+    let first = [("file", "kind = 'file'\ntemplate = 'plane.tmpl'\nfile = 'lb.plane'")];
+    let targets = first.iter().chain(more);
+    let tables =
+        targets.map(|(name, keys)| format!("[targets.{name}]\nroute = '{route}'\n{keys}\n"));
+    write(world, "driver.toml", &(head + &tables.collect::<String>()));
+    let mut driver = Running::biplane(&["driver", world.file("driver.toml").to_str().unwrap()]);
+    driver.wait_for_line("driver started", LIMIT);
+    driver
+}
+
 /// Waits until the east agent runs its service, and returns the hooks that have run.
 pub(super) fn east_is_active(world: &World) -> String {
     until(LIMIT, || {

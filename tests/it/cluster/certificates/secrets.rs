@@ -1,5 +1,5 @@
-//! Tests that running controllers and gateways load changed tokens and receivers' secrets, and that
-//! commands name a controller that cannot deliver alarms.
+//! Tests that running controllers, gateways and drivers load changed tokens, secrets and
+//! authorities, and that commands name a controller that cannot deliver alarms.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -13,7 +13,7 @@ use super::super::access::Client;
 use super::super::alone;
 use super::alarms::alarms_are;
 use super::company::Company;
-use super::{append, done, install, read, write};
+use super::{append, done, install, read, start_driver, write};
 
 /// Runs a command until it exits with `code`, and returns its output.
 fn until_exit(run: impl Fn() -> (Option<i32>, String), code: i32) -> String {
@@ -62,7 +62,7 @@ fn gateway_alarm_says(world: &World, text: &str) -> String {
 }
 
 #[test]
-fn gateway_keeps_its_token_if_the_new_one_is_empty_or_refused() {
+fn gateway_and_driver_keep_their_token_if_the_new_one_is_empty_or_refused() {
     let _turn = alone();
     let world = World::steady();
     let token = read(&world, "gateway.token");
@@ -74,6 +74,22 @@ fn gateway_keeps_its_token_if_the_new_one_is_empty_or_refused() {
         write(&world, "gateway.token", &token);
         alarms_are(&world, &[]);
     }
+
+    // A driver raises one alarm, however many targets it has.
+    let second = "kind = 'file'\ntemplate = 'plane.tmpl'\nfile = 'second.plane'";
+    let mut driver = start_driver(&world, &[("second", second)]);
+    write(&world, "driver.token", "bp_next");
+    let said = alarms_are(&world, &["files of gateway lb-file"]);
+    assert!(said.contains("driver.token"), "{said}");
+    for node in NODES {
+        append(
+            &world,
+            &format!("{node}/tokens"),
+            &format!("next gateway {}\n", token_hash("bp_next")),
+        );
+    }
+    driver.wait_for_line("authorities and token reloaded", 3 * LIMIT);
+    alarms_are(&world, &[]);
 }
 
 #[test]
@@ -182,4 +198,39 @@ fn receiver_is_added_and_changes_its_authority_without_a_restart() {
         let ended = command.env("SSL_CERT_FILE", world.file(bundle)).output().unwrap();
         assert_eq!(ended.status.success(), accepted, "{ended:?}");
     }
+
+    expiring_authorities_raise_alarms(&world, &new);
+}
+
+/// Gives the receiver, a health check and a driver's target a `ca` that expires soon, and then
+/// replaces each with `lasting`.
+fn expiring_authorities_raise_alarms(world: &World, lasting: &Company) {
+    let users = ["check", "receiver", "target"];
+    for user in users {
+        write(world, &format!("{user}-ca.crt"), &Company::new(user, None, -100..3).certificate);
+    }
+    let [east, west] = [start_receiver(world), start_receiver(world)];
+    let group = format!(
+        "[services.secure]\nendpoints = {{ east = '{east}', west = '{west}' }}\n\
+         checks.tls = {{ kind = 'tls', ca = '{}' }}\n\
+         [groups.secure]\nservices = ['secure']\nmode = 'ask'\n",
+        world.file("check-ca.crt").display()
+    );
+    append(world, "next.toml", &group);
+    let [next, node, driver] = ["next.toml", "a/node.toml", "driver.toml"]
+        .map(|file| world.file(file).display().to_string());
+    done(world, &["config", "apply", &next]);
+    let webhook = format!(
+        "kind = 'webhook'\nurl = 'https://{east}/'\nsecret = 'secret'\nca = 'target-ca.crt'"
+    );
+    let _driver = start_driver(world, &[("hook", &webhook)]);
+    alarms_are(world, &["authority check", "authority receiver", "authority target"]);
+
+    write(world, "cluster.toml", &read(world, "next.toml"));
+    let (_, said) = world.biplane(&["config", "check", &node, &driver]);
+    for user in users {
+        assert!(said.contains(&format!("{user}-ca.crt expires soon")), "{said}");
+        write(world, &format!("{user}-ca.crt"), &lasting.certificate);
+    }
+    alarms_are(world, &[]);
 }
