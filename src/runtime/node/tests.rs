@@ -10,6 +10,7 @@ use biplane_edge::api::client::ApiClient;
 use biplane_edge::dns::ask_addresses;
 use biplane_edge::identity::{Authority, api_client_tls, token_hash};
 use biplane_edge::storage::BIRTH_TOKEN_FILE;
+use biplane_edge::telemetry::LABELLED_GROUPS;
 use biplane_gateway::Listen;
 use biplane_kernel::controller::{Status, SwitchoverRecord};
 use biplane_kernel::domain::{Endpoint, GatewayName, GroupName, PlaneName, ServiceName};
@@ -374,6 +375,37 @@ async fn run_returns_and_releases_store_when_cancelled() {
     // The store has been released.
     let again = world.start(1).await;
     again.leave().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_have_gauges_although_there_are_too_many_groups_to_label() {
+    let (east, west) = planes().await;
+    let mut world = World::new(&east, &west);
+    let cluster = Arc::make_mut(&mut world.cluster);
+    let mut service = cluster.services.values().next().unwrap().clone();
+    for check in service.checks.values_mut() {
+        (check.interval, check.fast_interval) = (2 * PATIENCE, 2 * PATIENCE);
+    }
+    let mut group = cluster.groups.values().next().unwrap().clone();
+    for number in 0..LABELLED_GROUPS {
+        let name = format!("more-{number}");
+        group.services = vec![ServiceName::new(&name).unwrap()];
+        cluster.services.insert(group.services[0].clone(), service.clone());
+        cluster.groups.insert(GroupName::new(&name).unwrap(), group.clone());
+    }
+    // The controllers of other tests write to the same recorder, but none knows this name.
+    cluster.members.values_mut().next().unwrap().name = MemberName::new("node-501").unwrap();
+    world.home = write_files(&world.cluster);
+    let metrics = Metrics::install().unwrap();
+    let nodes = [world.start(501).await, world.start(2).await];
+    let end = Instant::now() + 2 * PATIENCE;
+    while !metrics.render().contains("biplane_certificate_days{member=\"node-501\"}") {
+        assert!(Instant::now() < end, "the member has no gauge");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    for node in nodes {
+        node.leave().await;
+    }
 }
 
 /// Returns the nice values of this process's threads with this name.

@@ -142,6 +142,11 @@ const RESTORE: &[Step] = &[
     Do("start_nodes restored a b c"),
     Until("curl 127.0.0.1:7460/routes | grep '\"3.1\"' && [ $(curl 127.0.0.1:7480) = west ]"),
     Until("biplane --dir ann status"),
+    // The first configuration is older than the restore, and lists the former controllers.
+    Do("biplane config show | sed '/^checks.port/s/ }/, fall = 7 }/' > changed.toml"),
+    Until("biplane config apply changed.toml && biplane config show | grep 'fall = 7'"),
+    Until("biplane config apply --kept 1"),
+    Until("biplane config show > active.toml && ! grep 'fall = 7' active.toml"),
     Do("biplane audit export later.jsonl && biplane audit verify later.jsonl"),
     Do("refuses 'lost by the restore' audit verify later.jsonl --head $head"),
 ];

@@ -46,6 +46,24 @@ fn reopened_store_has_written_data_and_higher_incarnation() {
 }
 
 #[test]
+fn store_without_permission_is_refused_as_denied() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let dir = tempfile::tempdir().unwrap();
+    drop(born(dir.path()));
+    let store = dir.path().join(STORE_FILE);
+    fs::set_permissions(&store, fs::Permissions::from_mode(0o400)).unwrap();
+    let opening = std::thread::spawn(move || {
+        // Root ignores the mode, unless this thread gives up its capabilities.
+        let mut sets = rustix::thread::capabilities(None).unwrap();
+        sets.effective.remove(sets.permitted);
+        rustix::thread::set_capabilities(None, sets).unwrap();
+        RedbStore::open_file(&store, &identity()).unwrap_err().to_string()
+    });
+    let said = opening.join().unwrap();
+    assert!(said.contains("access is denied"), "{said}");
+}
+
+#[test]
 fn store_file_is_made_private_on_create_and_open() {
     use std::os::unix::fs::PermissionsExt as _;
     let dir = tempfile::tempdir().unwrap();
