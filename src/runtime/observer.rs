@@ -10,7 +10,7 @@ use biplane_edge::identity::{
 };
 use biplane_edge::names::Names;
 use biplane_edge::probe::{ProbeRunner, ProbeSettings};
-use biplane_edge::storage::{Incarnations, StoreError, raise_incarnation};
+use biplane_edge::storage::{Incarnations, StoreError, last_incarnation, raise_incarnation};
 use biplane_edge::transport::{Incoming, ObserverTransport, Roster, TransportSettings};
 use biplane_kernel::controller::{
     Event, Level, Observer, ObserverBoot, ObserverInput, ObserverOutput,
@@ -118,8 +118,19 @@ async fn run_until_stopped(
 }
 
 fn raised(dir: &Path, name: &MemberName, cluster: &Cluster) -> Result<Incarnations, StoreError> {
-    raise_incarnation(dir, &format!("observer {name} of cluster {}", cluster.name))
-        .map_err(|error| error.at(dir))
+    raise_incarnation(dir, &owner(name, cluster)).map_err(|error| error.at(dir))
+}
+
+/// Reads the data directory as a start does, without locking or changing it.
+///
+/// # Errors
+/// Fails if the observer would refuse the directory's content.
+pub fn check_data_dir(dir: &Path, name: &MemberName, cluster: &Cluster) -> Result<(), StoreError> {
+    last_incarnation(dir, &owner(name, cluster)).map(drop).map_err(|error| error.at(dir))
+}
+
+fn owner(name: &MemberName, cluster: &Cluster) -> String {
+    format!("observer {name} of cluster {}", cluster.name)
 }
 
 fn certificates(

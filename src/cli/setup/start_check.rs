@@ -12,7 +12,7 @@ use biplane_config::{
     AgentSettings, ClientSettings, Credential, DriverSettings, Faults, GatewaySettings,
     NodeSettings, ObserverSettings,
 };
-use biplane_edge::agent::RunningHooks;
+use biplane_edge::agent::{FenceStore, RunningHooks};
 use biplane_edge::identity::{
     CompanyTls, OwnCertificate, TlsFiles, Tokens, certified_client_tls, check_ssl_cert_file,
     watch_bundle,
@@ -26,6 +26,7 @@ use biplane_runtime::gateway::watched_certificates;
 use biplane_runtime::node::check_authorities;
 use biplane_runtime::node::dns::transfers;
 use biplane_runtime::node::parts::{NodeParts, notifier};
+use biplane_runtime::observer::check_data_dir;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
@@ -257,7 +258,10 @@ pub(crate) fn of_observer(source: &Source<'_>, settings: &ObserverSettings) -> F
         found.extend(check_endings(source, &cluster));
         found
     })
-    .and_data_dir(source, &settings.data_dir, || None)
+    .and_data_dir(source, &settings.data_dir, || {
+        let cluster = tls_files::cluster_of(file)?;
+        check_data_dir(&settings.data_dir, observer, &cluster).err().map(|error| error.to_string())
+    })
 }
 
 /// Returns warnings about the files with which a process logs in by token.
@@ -288,7 +292,8 @@ pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Fin
         .and(of_listeners.map(|why| format!("{}: {why}", source.file.display())));
     // Without a packet-filter fence, a gateway starts even if its data directory is unusable.
     match settings.data_dir.as_ref().filter(|_| settings.kernel_gate.is_some()) {
-        Some(dir) => found.and_data_dir(source, dir, || None),
+        Some(dir) => found
+            .and_data_dir(source, dir, || FenceStore::check(dir).err().map(|it| it.to_string())),
         None => found,
     }
 }
@@ -296,7 +301,8 @@ pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Fin
 /// Returns warnings about the credentials and the data directory of an agent.
 pub(crate) fn of_agent(source: &Source<'_>, settings: &AgentSettings) -> Findings {
     let dir = &settings.data_dir;
-    let read = || RunningHooks::open(dir).err().map(|error| error.to_string());
+    let read =
+        || FenceStore::check(dir).and(RunningHooks::open(dir)).err().map(|error| error.to_string());
     of_token_user(source, &settings.ca, &settings.token).and_data_dir(source, dir, read)
 }
 

@@ -84,10 +84,20 @@ impl FenceStore {
         let lock = File::open(dir).map_err(fault(dir))?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive)
             .map_err(|_| AgentStoreError::Taken { dir: dir.to_owned() })?;
-        let file = dir.join(NAME);
+        Ok(Self { dir: dir.to_owned(), lock, content: Self::content_in(dir)? })
+    }
+
+    /// Reads the file without locking or creating `dir`, so its process may be running.
+    ///
+    /// # Errors
+    /// Fails if `open` could not read the file.
+    pub fn check(dir: &Path) -> Result<(), AgentStoreError> {
+        Self::content_in(dir).map(drop)
+    }
+
+    fn content_in(dir: &Path) -> Result<FenceFile, AgentStoreError> {
         let next = "it is unknown which epochs were fenced: make sure that no service of its groups runs here";
-        let held = read(&file, next)?.unwrap_or_default();
-        Ok(Self { dir: dir.to_owned(), lock, content: held })
+        Ok(read(&dir.join(NAME), next)?.unwrap_or_default())
     }
 
     /// Returns the epoch up to which a group was fenced.

@@ -40,11 +40,7 @@ pub fn raise_incarnation(dir: &Path, whose: &str) -> Result<Incarnations, StoreE
         TryLockError::WouldBlock => StoreError::InUse,
         TryLockError::Error(error) => failed(error),
     })?;
-    let last = match read(&dir.join(FILE)) {
-        Ok(text) => parse(&text, whose)?,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
-        Err(error) => return Err(failed(error)),
-    };
+    let Incarnation(last) = last_incarnation(dir, whose)?;
     let number = last.checked_add(1).ok_or_else(|| corrupt("its number is too large"))?;
     let text = format!("{number} {whose}\n");
     if text.len() as u64 > BYTES {
@@ -52,6 +48,19 @@ pub fn raise_incarnation(dir: &Path, whose: &str) -> Result<Incarnations, StoreE
     }
     write_through(&dir.join(FILE), &dir.join(NEXT), text.as_bytes()).map_err(failed)?;
     Ok(Incarnations { _dir: handle, incarnation: Incarnation(number) })
+}
+
+/// Returns the incarnation of the last start, or zero. Takes no lock, so the observer may be
+/// running.
+///
+/// # Errors
+/// Fails if the file is damaged, unreadable, or belongs to another observer than `whose`.
+pub fn last_incarnation(dir: &Path, whose: &str) -> Result<Incarnation, StoreError> {
+    match read(&dir.join(FILE)) {
+        Ok(text) => parse(&text, whose).map(Incarnation),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Incarnation(0)),
+        Err(error) => Err(StoreError::of_path(dir, &error)),
+    }
 }
 
 fn read(path: &Path) -> io::Result<String> {

@@ -21,7 +21,7 @@ mod tests;
 pub use backup_file::{read_backup, read_backup_from, write_whole};
 pub use birth::{BIRTH_TOKEN_FILE, STORE_FILE, birth_token, check_dir, join_token, open_dir};
 pub use error::StoreError;
-pub use incarnation::{Incarnations, raise_incarnation};
+pub use incarnation::{Incarnations, last_incarnation, raise_incarnation};
 pub use model::ModelStore;
 pub use redb_store::survivor::Survivor;
 pub use redb_store::{Identity, RedbStore};

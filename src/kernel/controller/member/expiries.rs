@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::controller::CarrierKind;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::credential_report::{Expiry, WatchedCertificate};
 use crate::controller::member::health::days_left;
@@ -63,9 +64,13 @@ impl Expiries<'_> {
         for report in self.reports.carriers(self.now) {
             let name = report.gateway.as_str();
             self.note_files(&mut found, name, &report.certificates);
-            if let Some(why) = &report.rejected_files {
+            let Some(why) = &report.rejected_files else { continue };
+            if report.kind == CarrierKind::Gateway {
                 let text = reasons::gateway_files_rejected(&name, why);
                 found.insert(format!("files of gateway {name}"), text);
+            } else {
+                let text = reasons::driver_files_rejected(&name, why);
+                found.insert(format!("files of the driver of {name}"), text);
             }
         }
         found

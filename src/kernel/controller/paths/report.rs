@@ -173,10 +173,11 @@ pub struct CarrierReport {
     /// The controllers that accepted the sender's last report.
     #[serde(default)]
     pub controllers: BTreeSet<MemberName>,
-    /// The certificates of a gateway's listeners and upstreams.
+    /// The certificates of a gateway's listeners and upstreams, or the authority of a target's server.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<WatchedCertificate>,
-    /// Why a gateway rejected the last change of `gateway.toml` or of a file that it names.
+    /// Why a gateway rejected the last change of `gateway.toml` or of a file that it names, or
+    /// why a driver rejected its changed `ca` or `token`. Only one target of a driver reports that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected_files: Option<String>,
     /// Why a driver cannot write to its target.

@@ -97,10 +97,13 @@ fn config_check_warns_of_a_data_directory_that_prevents_the_start() {
     for (checked, damaged, fails) in [
         ("agent.toml", "data", true),
         ("agent.toml", "data/running.json", true),
+        ("agent.toml", "data/fenced.json", true),
+        ("fenced.toml", "data/fenced.json", true),
         ("driver.toml", "data", true),
         ("fenced.toml", "data", true),
         ("open.toml", "data", false),
         (observer, "probe/data", true),
+        (observer, "probe/data/incarnation", true),
     ] {
         let file = dir.join(damaged);
         // `init` may have created the directory, and an earlier case may have left it.

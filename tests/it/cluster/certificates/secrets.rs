@@ -79,7 +79,7 @@ fn gateway_and_driver_keep_their_token_if_the_new_one_is_empty_or_refused() {
     let second = "kind = 'file'\ntemplate = 'plane.tmpl'\nfile = 'second.plane'";
     let mut driver = start_driver(&world, &[("second", second)]);
     write(&world, "driver.token", "bp_next");
-    let said = alarms_are(&world, &["files of gateway lb-file"]);
+    let said = alarms_are(&world, &["files of the driver of lb-file"]);
     assert!(said.contains("driver.token"), "{said}");
     for node in NODES {
         append(

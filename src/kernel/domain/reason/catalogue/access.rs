@@ -16,6 +16,8 @@ catalogue! {
         "the certificate of client {name} expires in {days} days: issue another one with `biplane certificate {name}`"
         => "the certificate of client {name} expires in {days} days: issue another one with \
             `biplane certificate {name} --cluster CLUSTER --role ROLE`";
+    driver_files_rejected(target, why) =
+        "the driver of {target} does not use its changed files for any of its targets, and keeps the old ones: {why}";
     gateway_files_rejected(name, why) = "gateway {name} does not use its changed files, and keeps the old ones: {why}";
     logins_failed(count, name, from) = "{count} failed logins at {name}, the last from {from}";
     token_created(name, role, by) = "token of {name} made, {role}, by {by}"
