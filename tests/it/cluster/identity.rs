@@ -129,7 +129,10 @@ fn stopped_driver_is_not_hidden_by_another_of_its_name() {
         );
         let file = format!("lb-{number}.toml");
         fs::write(world.file(&file), text).unwrap();
-        start(&world, "driver", &file)
+        let mut driver = start(&world, "driver", &file);
+        // Controllers tell the processes of one name apart by the millisecond of their start.
+        driver.wait_for_line("driver started", LIMIT);
+        driver
     });
     alarms_show(&world, &["duplicate", "lb-proxy"]);
     drivers[0].kill();
