@@ -84,13 +84,13 @@ fn event_stream_has_no_gaps_or_duplicates_across_reconnects() {
     assert!(after.iter().all(|event| event["kind"] != "freeze"), "not heard: {after:?}");
     let freezes = list.iter().filter(|event| event["kind"] == "freeze").count();
     assert!(freezes >= done, "{freezes} of {done}");
-    // Every node has the same newest event.
-    for node in 0..NODES.len() {
-        until(LIMIT, || {
-            let here = world.api_of(node).get("/v1/events")?;
-            if here["newest"] == kept["newest"] { Ok(()) } else { Err(here["newest"].to_string()) }
-        });
-    }
+    // Every node has the same newest event. That need not be the newest of `kept`, because an alarm
+    // about a killed node can still be raised or cleared.
+    until(LIMIT, || {
+        let newest = |node| Ok(world.api_of(node).get("/v1/events")?["newest"].to_string());
+        let all = (0..NODES.len()).map(newest).collect::<Result<Vec<_>, String>>()?;
+        if all.iter().all(|id| *id == all[0]) { Ok(()) } else { Err(all.join(", ")) }
+    });
 }
 
 #[test]
