@@ -168,11 +168,11 @@ fn watchdog_is_petted_on_renewal_and_disarmed_when_service_stops() {
     assert!(agent.ended(LIMIT).success());
     assert_eq!(device.written().last(), Some(&b'V'));
 
-    let Some(real) = softdog() else {
-        println!("a watchdog: with a fake device only, softdog does not load here");
+    // The rest loads a kernel module into the host, so it runs only on request.
+    if std::env::var_os("BIPLANE_SOFTDOG").is_none() {
         return;
-    };
-    println!("a watchdog: with a fake device, and with softdog at {real}");
+    }
+    let real = softdog().expect("BIPLANE_SOFTDOG needs root and the kernel module softdog");
     std::fs::write(&file, plain).unwrap();
     amend(&world, "east", &watchdog(real), "");
     let mut agent = start(&file);

@@ -96,6 +96,7 @@ fn typo_in_an_endpoint_and_a_rename_move_no_users() {
 }
 
 #[test]
+#[ignore = "needs script from util-linux"]
 fn removal_at_a_terminal_needs_a_confirmation() {
     let _turn = alone();
     let world = World::steady();
