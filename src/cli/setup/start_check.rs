@@ -301,8 +301,10 @@ pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Fin
 /// Returns warnings about the credentials and the data directory of an agent.
 pub(crate) fn of_agent(source: &Source<'_>, settings: &AgentSettings) -> Findings {
     let dir = &settings.data_dir;
-    let read =
-        || FenceStore::check(dir).and(RunningHooks::open(dir)).err().map(|error| error.to_string());
+    let read = || {
+        let opened = FenceStore::check(dir).and_then(|_| RunningHooks::open(dir));
+        opened.err().map(|error| error.to_string())
+    };
     of_token_user(source, &settings.ca, &settings.token).and_data_dir(source, dir, read)
 }
 
