@@ -17,11 +17,13 @@
 //! - `grant`: the controller's reply to a renewal.
 //! - `notes`: the times at which a controller applied the entries that it waits for.
 //! - `hold`: when a holder may run the service and when it must stop.
+//! - `database`: roles, positions and the bound on lost writes, for a replicated database.
 
 mod fenced_by;
 pub mod limits;
 
 mod agent;
+mod database;
 mod entry;
 mod grant;
 mod hold;
@@ -37,6 +39,10 @@ mod unwell;
 mod tests;
 
 pub use agent::{Agent, AgentInput, AgentOutput, CheckRule, HookKind};
+pub use database::{
+    Database, DatabaseEntry, DatabaseReport, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss,
+    PeerReply, PeerRequest, Rejoin, ReplicationReport,
+};
 pub use entry::{FenceEntry, LeaseEntry};
 pub use fenced_by::{DeviceRequestId, FencedBy};
 pub use grant::answer;

@@ -1,0 +1,131 @@
+//! The steps that every engine offers, and what each must guarantee.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use biplane_kernel::domain::{Address, Epoch, PlaneName};
+use biplane_kernel::lease::{DatabaseState, EngineKind, MaxLoss};
+
+use crate::mysql::{Mysql, MysqlSettings};
+use crate::patroni::{Patroni, PatroniSettings};
+use crate::postgresql::{Postgresql, PostgresqlSettings};
+
+/// The settings of a built-in engine, from `agent.toml`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EngineSettings {
+    Postgresql(PostgresqlSettings),
+    Mysql(MysqlSettings),
+    Patroni(PatroniSettings),
+}
+
+impl EngineSettings {
+    pub const fn kind(&self) -> EngineKind {
+        match self {
+            Self::Postgresql(_) => EngineKind::Postgresql,
+            Self::Mysql(_) => EngineKind::Mysql,
+            Self::Patroni(_) => EngineKind::Patroni,
+        }
+    }
+
+    /// Creates the engine. This does no I/O.
+    pub fn open(self, context: EngineContext) -> Arc<dyn Engine> {
+        match self {
+            Self::Postgresql(settings) => Arc::new(Postgresql::new(settings, context)),
+            Self::Mysql(settings) => Arc::new(Mysql::new(settings, context)),
+            Self::Patroni(settings) => Arc::new(Patroni::new(settings, context)),
+        }
+    }
+}
+
+/// What an engine knows about its agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EngineContext {
+    /// The plane of this host.
+    pub plane: PlaneName,
+    /// An existing directory for the engine's own files, inside the agent's `data_dir`.
+    pub directory: PathBuf,
+}
+
+/// The part of the cluster file that an engine needs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Topology {
+    /// The address at which the other plane reaches this server.
+    pub own: Address,
+    /// The address of the other plane's server.
+    pub other: Address,
+    pub max_loss: MaxLoss,
+}
+
+/// A failed step. The text says what happened and what to do, and holds no password.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct EngineError(pub String);
+
+/// The weight of a preflight finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// The check passed.
+    Ok,
+    /// Switchovers work, but with a risk or with more work than necessary.
+    Warning,
+    /// A switchover or a rejoin would fail or be unsafe.
+    Error,
+}
+
+/// The result of one preflight check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    pub severity: Severity,
+    /// What was found.
+    pub text: String,
+    /// What to do about it. Empty if the check passed.
+    pub advice: String,
+}
+
+/// Controls the database server of one plane.
+///
+/// `state` and `mark` run beside the other steps, which run one at a time. The agent cancels a step
+/// by dropping its future, and may itself be killed at any point, so each step can be repeated
+/// after any interruption. No step may make the server writable after it was dropped and `fence`
+/// has succeeded. A second process, the guard, may call `state` and `fence` at any time.
+#[async_trait]
+pub trait Engine: fmt::Debug + Send + Sync {
+    /// Reads the server's state. The agent calls this four times a second, and more often during a
+    /// switchover. It returns within two seconds, and describes failures by `role` and `note`.
+    async fn state(&self) -> DatabaseState;
+
+    /// Stops all writes at once, within a second. It succeeds only if the server acknowledges no
+    /// write until the next `activate`. It spares a standby, unless its promotion has begun.
+    async fn fence(&self) -> Result<(), EngineError>;
+
+    /// Like `fence`, but lets the standby receive every write, and may take a few seconds.
+    async fn deactivate(&self) -> Result<(), EngineError>;
+
+    /// Makes the server the primary, however long that takes. A standby first applies all that it
+    /// has received. A primary that already accepts writes is not restarted. Any other server
+    /// begins with commits that do not wait for a standby.
+    async fn activate(&self, topology: &Topology) -> Result<(), EngineError>;
+
+    /// Makes the server a standby of `topology.other`, and never a primary on the way.
+    ///
+    /// A standby of that server is started if necessary, and otherwise keeps all that it has
+    /// received, also if the other server is away. Any other server changes only while the other
+    /// one is a primary. If it has transactions that the primary lacks, they are counted and saved,
+    /// `state` reports the role `forked`, and this step fails until `discard` is the fork's id.
+    async fn follow(&self, topology: &Topology, discard: Option<&str>) -> Result<(), EngineError>;
+
+    /// Turns on or off the primary's wait for the standby at each commit. Once `on` has succeeded,
+    /// no commit is acknowledged without the standby, however long it is away. Turning it off
+    /// releases the commits that wait.
+    async fn set_synchronous(&self, on: bool) -> Result<(), EngineError>;
+
+    /// Commits a test row for `drill` and `epoch` on the primary, unless it exists. Returns the
+    /// epochs of all rows of that drill.
+    async fn mark(&self, drill: &str, epoch: Epoch) -> Result<BTreeSet<Epoch>, EngineError>;
+
+    /// Checks, without changing anything, whether a switchover and a rejoin would work.
+    async fn preflight(&self, topology: &Topology) -> Vec<Finding>;
+}

@@ -1,0 +1,21 @@
+//! Database engines (layer F5 in `docs/architecture.md`). An engine carries out an agent's steps on
+//! one server: it reads the state, stops writes, promotes and follows. When a step runs is decided
+//! by the agent's state machine, `biplane_kernel::lease::Agent`.
+
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the I/O layer may use real clocks, sleeps and hash maps"
+)]
+
+mod engine;
+mod login;
+pub mod mysql;
+pub mod patroni;
+pub mod postgresql;
+mod tool;
+
+pub use engine::{
+    Engine, EngineContext, EngineError, EngineSettings, Finding, Severity, Topology,
+};
+pub use login::{Login, Tls};

@@ -1,0 +1,41 @@
+//! Runs a database's own programs.
+
+use std::ffi::OsStr;
+use std::process::Stdio;
+
+use tokio::process::Command;
+
+use crate::engine::EngineError;
+
+/// Number of bytes from the end of a program's error output that a message quotes.
+const QUOTED_BYTES: usize = 400;
+
+/// Builds a command that inherits no environment, prints in English, and is killed when its future
+/// is dropped.
+pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    command
+        .env_clear()
+        .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
+        .env("LC_MESSAGES", "C")
+        .current_dir("/")
+        .stdin(Stdio::null())
+        // A server that the program starts must not get the signals of the agent's terminal.
+        .process_group(0)
+        .kill_on_drop(true);
+    command
+}
+
+/// Runs a command to its end, and returns its standard output.
+pub(crate) async fn output(command: &mut Command) -> Result<String, EngineError> {
+    let program = command.as_std().get_program().display().to_string();
+    let output = command.output().await;
+    let output = output.map_err(|error| EngineError(format!("cannot run {program}: {error}")))?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    let said = String::from_utf8_lossy(&output.stderr);
+    let said = said.trim();
+    let said = &said[said.ceil_char_boundary(said.len().saturating_sub(QUOTED_BYTES))..];
+    Err(EngineError(format!("{program} failed ({}): {said}", output.status)))
+}

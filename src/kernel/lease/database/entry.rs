@@ -1,0 +1,44 @@
+//! The part of the lease table that a database's agents follow.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::settings::{EngineKind, MaxLoss};
+use crate::domain::{Address, PlaneName, ServiceName, millis};
+
+/// A group's database, as its agents see it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct DatabaseEntry {
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub name: ServiceName,
+    pub engine: EngineKind,
+    /// The address of the server on each plane.
+    pub endpoints: BTreeMap<PlaneName, Address>,
+    /// The address of the agent on each plane.
+    pub agents: BTreeMap<PlaneName, Address>,
+    /// The public key of each agent that has reported one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub keys: BTreeMap<PlaneName, String>,
+    pub max_loss: MaxLoss,
+    /// Whether the standby's agent may renew the primary's lease (`on_loss = "peer"`).
+    #[serde(default)]
+    pub peer: bool,
+    /// The time for which an agent that has renewed the other one's lease must not promote its own
+    /// server. It never shrinks, so it also covers the promises of an agent's earlier processes.
+    #[serde(rename = "promise_ms", with = "millis")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
+    pub promise: Duration,
+    /// Whether an agent has run the primary under a lease. Until then, the agents change nothing,
+    /// so that a wrong `home` cannot stop the primary or promote the standby.
+    #[serde(default)]
+    pub adopted: bool,
+    /// The id of a fork whose transactions may be discarded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discard: Option<String>,
+    /// The id of the drill in progress, for which each primary writes a test row.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drill: Option<String>,
+}

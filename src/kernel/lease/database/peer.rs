@@ -1,0 +1,31 @@
+//! The messages between the two agents of a database.
+
+use serde::{Deserialize, Serialize};
+
+use super::state::DatabaseState;
+use crate::domain::{Epoch, GroupName};
+use crate::lease::renewal::{Holder, Renewal};
+
+/// The primary's agent asks for the standby's position, and perhaps for a renewal of its lease.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct PeerRequest {
+    /// The process that asks.
+    pub holder: Holder,
+    pub group: GroupName,
+    /// The epoch of its lease.
+    pub epoch: Epoch,
+    /// A renewal, if the controllers have not granted one lately.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renewal: Option<Renewal>,
+}
+
+/// The reply of the standby's agent.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct PeerReply {
+    /// The request, so that the reply cannot be mistaken for that to another one.
+    pub request: PeerRequest,
+    /// Whether the agent promises not to promote its server while the renewed lease lasts.
+    pub promised: bool,
+    /// The last state of its server.
+    pub state: DatabaseState,
+}
