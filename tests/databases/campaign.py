@@ -1,0 +1,208 @@
+"""Fails over real databases between three sites, and looks for every acknowledged row. It needs root.
+
+Run it as `tests/campaign databases`. docs/development/testing.md describes it.
+
+- `sites`: the namespaces, their processes and their faults.
+- `postgresql`, `mysql`, `patroni`: the servers of each engine, and a connection to them.
+- `clients`: the writers.
+- `lab`: the course of a round. `managed` adds Biplane, and `patroni_alone` adds Patroni's own failover.
+- `scenarios`: the events.
+- `answers`: Biplane's JSON.
+- `judge`: the rules. `table` prints the results.
+"""
+
+import argparse
+import concurrent.futures
+import dataclasses
+import importlib.util
+import itertools
+import json
+import os
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import table
+from judge import Verdict
+from scenarios import RANDOM, SCENARIOS
+from steps import Failed
+
+ENGINES = ["postgresql", "mysql", "patroni"]
+# The engines that do not offer `max_loss = "none"`.
+ASYNCHRONOUS = ["patroni"]
+# The other `max_loss` of random rounds, in seconds.
+RANDOM_LOSS = 5
+# Patroni without Biplane, for `compare`.
+RIVALS = ["patroni-default", "patroni-minimum"]
+POSTGRESQL = ["psycopg2"], ["pg_ctlcluster"]
+PATRONI = ["psycopg2"], ["pg_ctlcluster", "patroni", "etcd"]
+# The Python modules and the programs that each kind of lab needs.
+NEEDS = {"postgresql": POSTGRESQL, "mysql": (["pymysql"], ["mysqld", "mysqlbinlog"]), "patroni": PATRONI}
+NEEDS |= dict.fromkeys(RIVALS, (PATRONI[0], [*PATRONI[1], "haproxy"]))
+QUICK = ["planned", "site-cut-off"]
+# The first process of a PID namespace must collect orphans, such as a killed PostgreSQL. A waiting shell does.
+ISOLATED = [
+    *("setpriv", "--pdeathsig", "KILL"),
+    *("unshare", "--net", "--mount", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"),
+    *("bash", "-c", '"$@"; exit', "lab"),
+]
+
+
+@dataclasses.dataclass
+class Plan:
+    """The rounds of one lab, each with the name of a scenario and `max_loss` in seconds."""
+
+    engine: str
+    rounds: list[tuple[str, int]]
+    seed: int
+    round_trip_ms: int
+    binary: str | None
+
+
+def open_lab(plan, directory):
+    # These modules need the client libraries, which `main` first checks for.
+    from managed import ManagedLab
+    from sites import Sites
+
+    sites, chance = Sites(directory, plan.round_trip_ms), random.Random(plan.seed)
+    if plan.engine in RIVALS:
+        return importlib.import_module("patroni_alone").PatroniLab(sites, chance, plan.engine)
+    name, max_loss = plan.rounds[0]
+    engine = importlib.import_module(plan.engine).Engine(sites)
+    return ManagedLab(sites, engine, chance, Path(plan.binary), SCENARIOS[name].setup, max_loss)
+
+
+def play(directory):
+    """Runs inside the lab's namespaces. Prints the verdict of each round as a line of JSON."""
+    plan = Plan(**json.loads((directory / "plan.json").read_text()))
+    lab = open_lab(plan, directory)
+    try:
+        for name, max_loss in plan.rounds:
+            print(json.dumps(dataclasses.asdict(lab.play(SCENARIOS[name], max_loss))), flush=True)
+    finally:
+        lab.save_history()
+
+
+def run_lab(plan, keep):
+    """Runs a plan in namespaces of its own. Returns a result for each round that began."""
+    # Keep the files in memory. Otherwise all sites would share one disk, and wait for each other's syncs.
+    directory = Path(tempfile.mkdtemp(prefix=f"biplane-{plan.engine}-", dir=os.environ.get("TMPDIR", "/dev/shm")))
+    directory.chmod(0o755)
+    (directory / "plan.json").write_text(json.dumps(dataclasses.asdict(plan)))
+    results, errors = [], directory / "lab.log"
+
+    def record(verdict, error=None):
+        name, max_loss = plan.rounds[min(len(results), len(plan.rounds) - 1)]
+        synchronous = max_loss == 0 and not name.startswith("sync-")
+        results.append(table.Result(plan.engine, f"{name}, sync" if synchronous else name, verdict, error))
+        print(table.line(results[-1]), flush=True)
+
+    command = [*ISOLATED, sys.executable, "-B", __file__, "inside", directory]
+    with errors.open("w") as log, subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True) as lab:
+        for line in lab.stdout:
+            record(Verdict(**json.loads(line)))
+    if lab.returncode:
+        record(None, errors.read_text().strip() or f"exit code {lab.returncode}")
+    if keep or any(result.complaints() for result in results):
+        print(f"  logs and data are in {directory}", flush=True)
+    else:
+        shutil.rmtree(directory)
+    return results
+
+
+def plans(options):
+    chance = random.Random(options.seed)
+
+    def plan(engine, rounds):
+        if engine in ASYNCHRONOUS:
+            rounds = [(name, max_loss or RANDOM_LOSS) for name, max_loss in rounds]
+        return Plan(engine, rounds, chance.getrandbits(32), options.delay, options.binary and str(options.binary))
+
+    def named(names):
+        return [(name, SCENARIOS[name].max_loss) for name in names]
+
+    if options.mode == "scenarios":
+        names = (options.names or list(SCENARIOS)) * options.repeat
+        cases = itertools.product(options.engines or ENGINES, names)
+        return [plan(engine, named([name])) for engine, name in cases if SCENARIOS[name].max_loss or engine not in ASYNCHRONOUS]
+    if options.mode == "quick":
+        return [plan(engine, named(QUICK)) for engine in options.engines or ENGINES]
+    if options.mode == "compare":
+        rounds = named(["planned"] * options.rounds + ["power-loss"] * options.rounds)
+        return [plan(engine, rounds) for engine in options.engines or ["postgresql", *RIVALS]]
+    names = chance.choices(list(RANDOM), list(RANDOM.values()), k=options.rounds)
+    rounds = [(name, chance.choice([RANDOM_LOSS, 0])) for name in names]
+    return [plan(engine, rounds) for engine in options.engines or ["postgresql", "mysql"]]
+
+
+def parse_options():
+    def scenario(name):
+        if name not in SCENARIOS:
+            raise argparse.ArgumentTypeError(f"there is no scenario {name}; choose from {', '.join(SCENARIOS)}")
+        return name
+
+    parser = argparse.ArgumentParser(prog="tests/campaign databases")
+    modes = parser.add_subparsers(dest="mode", required=True)
+
+    def mode(name, help, engines=ENGINES):
+        it = modes.add_parser(name, help=help, description=help)
+        it.add_argument("--engine", dest="engines", action="append", choices=engines, help="may be repeated")
+        it.add_argument("--delay", type=int, default=40, metavar="MS", help="round trip between sites [40]")
+        it.add_argument("--seed", type=int, default=random.getrandbits(32), help="repeats the events and their times")
+        it.add_argument("--jobs", type=int, default=1, help="labs at the same time [1]")
+        it.add_argument("--binary", type=lambda path: Path(path).resolve(), help="default: a release build")
+        it.add_argument("--keep", action="store_true", help="also keep the files of labs that pass")
+        return it
+
+    named = mode("scenarios", "each scenario in a new lab")
+    named.add_argument("names", nargs="*", type=scenario, metavar="NAME", help=f"default: all of {', '.join(SCENARIOS)}")
+    named.add_argument("--repeat", type=int, default=1, help="labs for each scenario [1]")
+    mode("quick", "a planned switchover and a failover")
+    mode("random", "random events, in one lab for each engine").add_argument("rounds", nargs="?", type=int, default=30)
+    compare = mode("compare", "PostgreSQL under Biplane, and under Patroni alone", ["postgresql", *RIVALS])
+    compare.add_argument("rounds", nargs="?", type=int, default=5)
+    options = parser.parse_args()
+    if min(options.jobs, getattr(options, "rounds", 1), getattr(options, "repeat", 1)) < 1 or options.delay < 0:
+        parser.error("counts must be at least 1, and the delay at least 0")
+    return options
+
+
+def missing(engines):
+    modules = {module for engine in engines for module in NEEDS[engine][0]}
+    programs = {"ip", "tc", "nft", "unshare", "setpriv"} | {program for engine in engines for program in NEEDS[engine][1]}
+    lacking = ["root"] if os.geteuid() else []
+    lacking += [f"python3-{module}" for module in sorted(modules) if not importlib.util.find_spec(module)]
+    return lacking + [program for program in sorted(programs) if not shutil.which(program)]
+
+
+def main():
+    if sys.argv[1:2] == ["inside"]:
+        try:
+            return play(Path(sys.argv[2]))
+        except Failed as error:
+            sys.exit(str(error))
+    options = parse_options()
+    engines = {plan.engine for plan in plans(options)}
+    if not engines:
+        sys.exit("nothing to run: these engines have no synchronous mode")
+    if lacking := missing(engines):
+        print(f"NOT RUN: it needs {', '.join(lacking)}", file=sys.stderr)
+        sys.exit(3)
+    if not unittest.TextTestRunner(verbosity=0).run(unittest.defaultTestLoader.loadTestsFromName("test_judge")).wasSuccessful():
+        sys.exit("the judge fails its own tests")
+    if not options.binary and engines - set(RIVALS):
+        subprocess.run(["cargo", "build", "--release", "--quiet"], check=True)
+        options.binary = Path("target/release/biplane").resolve()
+    print(f"seed {options.seed}, {options.delay} ms between sites", flush=True)
+    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
+        results = [result for lab in pool.map(lambda plan: run_lab(plan, options.keep), plans(options)) for result in lab]
+    print(table.summary(results))
+    sys.exit(any(result.complaints() for result in results))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,180 @@
+"""A lab under Biplane: a controller at each site, an agent beside each server, and a gateway at the third site."""
+
+import contextlib
+import http.client
+import json
+import shutil
+import signal
+import ssl
+import string
+from pathlib import Path
+
+import answers
+from answers import GROUP
+from clients import GATEWAY_PORT
+from lab import Lab
+from sites import ADDRESS, OTHER, PLANES, send
+from steps import Failed, require, run, until
+
+CLUSTER = string.Template((Path(__file__).parent / "cluster.toml").read_text())
+GATEWAY = f'[[listen]]\naddress = "127.0.0.1:{GATEWAY_PORT}"\nroute = "{GROUP}"\n'
+AGENT = """plane = "{plane}"
+kill_hooks_by = "process-group"
+
+[databases.orders]
+engine = "{engine}"
+{keys}
+"""
+PACKET_FILTER = """
+[kernel_gate]
+nft = "{nft}"
+
+[[kernel_gate.passes]]
+group = "orders"
+address = "{address}"
+port = {port}
+"""
+
+
+class ManagedLab(Lab):
+    def __init__(self, sites, engine, chance, binary, setup, max_loss):
+        super().__init__(sites, engine, chance)
+        self.binary, self.setup = binary, setup
+        self.configured_loss, self.earlier = max_loss, {}
+        self.write_cluster_file()
+        run(binary, "init", "cluster", "--cluster-file", "cluster.toml", cwd=self.dir)
+        for site in ADDRESS:
+            self.start_controller(site)
+        engine.create()
+        self.write_settings("gateway", GATEWAY)
+        sites.start("gateway", "third", binary, "gateway", "cluster/gateway.toml")
+        for plane in PLANES:
+            text = AGENT.format(plane=plane, engine=engine.name, keys=engine.agent_keys(plane))
+            if setup.packet_filter:
+                text += PACKET_FILTER.format(nft=shutil.which("nft"), address=ADDRESS[plane], port=engine.port)
+            self.write_settings(f"agent-{plane}", text)
+            self.preflight(plane)
+        for plane in PLANES:
+            self.start_agent(plane)
+        self.start_clients(dns=True)
+
+    def write_cluster_file(self):
+        max_loss = f"{self.configured_loss}s" if self.configured_loss else "none"
+        words = {"engine": self.engine.name, "port": self.engine.port, "rejoin": self.setup.rejoin, "group": self.setup.group}
+        (self.dir / "cluster.toml").write_text(CLUSTER.substitute(words, max_loss=max_loss))
+
+    def write_settings(self, name, rest):
+        client = (self.dir / "cluster/client.toml").read_text().replace('"token"', '"gateway.token"')
+        (self.dir / f"cluster/{name}.toml").write_text(f'name = "{name}"\ndata_dir = "../{name}"\n{client}{rest}')
+
+    def start_controller(self, site):
+        self.sites.start(f"controller-{site}", site, self.binary, "node", f"cluster/{site}/node.toml")
+
+    def stop_controller(self, site):
+        self.sites.stop(f"controller-{site}")
+
+    def preflight(self, plane):
+        """Logs the findings of `biplane database check`, which often explain a failed round."""
+        until("the controllers", self.status)
+        self.sites.start(f"check-{plane}", plane, self.binary, "database", "check", f"cluster/agent-{plane}.toml")
+        until("the preflight", lambda: self.sites.started[f"check-{plane}"].poll() is not None)
+
+    def start_agent(self, plane):
+        self.sites.start(f"agent-{plane}", plane, self.binary, "agent", f"cluster/agent-{plane}.toml")
+
+    def stop_agent(self, plane, number=signal.SIGKILL):
+        self.note(f"the agent of {plane} gets {number.name}")
+        self.sites.stop(f"agent-{plane}", number)
+
+    def kill_agent_and_guard(self, plane):
+        self.note(f"the agent of {plane} and its guard are killed")
+        pids = set(self.sites.processes(plane, self.binary.name)) - {self.sites.started[f"controller-{plane}"].pid}
+        send(pids, signal.SIGSTOP)
+        send(pids, signal.SIGKILL)
+        self.sites.stop(f"agent-{plane}")
+
+    def boot(self, plane):
+        self.start_controller(plane)
+        self.engine.boot(plane)
+        self.start_agent(plane)
+
+    def command(self, *words, person="cluster"):
+        """Runs a command of the CLI, which must succeed. `person` is the directory with the token."""
+        self.note("biplane " + " ".join(words))
+        return run(self.binary, "--dir", person, *words, cwd=self.dir)
+
+    def get(self, path):
+        """Asks the third site's controller. A request costs much less than a run of the CLI."""
+        context = ssl.create_default_context(cafile=self.dir / "cluster/ca.crt")
+        token = (self.dir / "cluster/token").read_text().strip()
+        try:
+            with contextlib.closing(http.client.HTTPSConnection(ADDRESS["third"], 7400, timeout=10, context=context)) as api:
+                api.request("GET", path, headers={"Authorization": f"Bearer {token}"})
+                reply = api.getresponse()
+                body = reply.read()
+        except (OSError, http.client.HTTPException) as error:
+            raise Failed(f"GET {path}: {error!r}") from None
+        require(reply.status == 200, f"GET {path}: {reply.status} {body}")
+        return json.loads(body)
+
+    def status(self):
+        return answers.Status(self.get("/v1/status"))
+
+    def await_no_guarantee(self):
+        until("the guarantee to be withdrawn", lambda: self.status().guarantee is None)
+
+    def switch(self, plane):
+        self.command("switch", GROUP, "--to", plane, "--wait", "180")
+
+    def accept_loss(self, plane):
+        self.max_loss = None
+        self.command("switch", GROUP, "--to", plane, "--forced", "--accept-loss", "any", "--no-wait")
+
+    def certify_fenced(self, plane):
+        """Two people confirm that a plane is off."""
+        second = self.dir / "second"
+        second.mkdir(exist_ok=True)
+        for name in ("client.toml", "ca.crt"):
+            shutil.copy(self.dir / "cluster" / name, second)
+        (second / "token").touch(0o600)
+        (second / "token").write_text(self.command("token", "create", "second", "--role", "operator"))
+        self.command("switch", GROUP, "--certify-fenced", plane, "--no-wait", "--reason", "it has no power")
+        request = until("the request", lambda: answers.open_request(self.get("/v1/asks")))
+        self.command("approve", request, "--no-wait", person="second")
+
+    def require_ready(self, primary):
+        status = self.status()
+        require(not status.absent_controllers, f"controllers are absent: {status.absent_controllers}")
+        require(not status.switchover and not status.drill, f"{status.switchover or status.drill} has not ended")
+        roles = status.plane == primary and status.role(primary) == "primary" and status.streams(OTHER[primary])
+        guaranteed = status.adopted and status.guarantee == status.max_loss == self.configured_loss
+        require(roles and guaranteed, f"the route is on {status.plane}, and the database is {status.database}")
+        require(set(status.health_reports) == {"up"}, f"the observers report {status.health_reports}")
+
+    def all_reports(self):
+        return until("the switchovers", lambda: [answers.reports(self.get("/v1/switchovers?limit=50"))])[0]
+
+    def begin(self, max_loss):
+        if max_loss != self.configured_loss:
+            self.configured_loss = max_loss
+            self.write_cluster_file()
+            self.command("config", "apply", "cluster.toml", "--yes")
+        self.settle()
+        self.max_loss, self.earlier = max_loss, self.all_reports()
+
+    def reports(self, expect_count):
+        """What Biplane says about the switchovers of this round. The count may follow the rejoin by a moment."""
+
+        def of_this_round():
+            return [report for id, report in self.all_reports().items() if id not in self.earlier]
+
+        if expect_count:
+            with contextlib.suppress(Failed):
+                until("the count", lambda: any(report.transactions for report in of_this_round()), 10)
+        return of_this_round()
+
+    def save_history(self):
+        super().save_history()
+        for name in ("status", "switchovers"):
+            with contextlib.suppress(Failed):
+                (self.dir / f"{name}.json").write_text(json.dumps(self.get(f"/v1/{name}"), indent=1))

@@ -1,0 +1,253 @@
+"""The events of the campaign. Each gets the lab, the primary's plane and the standby's, and repairs what it broke.
+
+Afterwards, the lab waits until the standby streams, and the judge checks the round.
+"""
+
+import contextlib
+import signal
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from answers import GROUP
+from sites import ADDRESS, send
+from steps import Failed, require, until
+
+# Longer than a lease and the wait for it, in seconds: what has not happened by then will not happen.
+LONG_ENOUGH = 15
+WITHOUT_CONTROLLERS = 60
+
+
+@dataclass(frozen=True)
+class Setup:
+    """The settings that a lab keeps for all its rounds."""
+
+    rejoin: str = "auto"
+    # More keys of `[groups.orders]`.
+    group: str = ""
+    packet_filter: bool = False
+
+
+@dataclass(frozen=True)
+class Scenario:
+    name: str
+    act: Callable
+    # As in the judge's `Round`.
+    moves: bool | None
+    seamless: bool = False
+    # Whether no row may be lost, whatever `max_loss` is.
+    lossless: bool = False
+    # In seconds, with 0 for "none". Random rounds draw their own.
+    max_loss: int = 10
+    setup: Setup = Setup()
+
+
+def planned(lab, old, new):
+    lab.switch(new)
+    lab.await_writes(new)
+
+
+def planned_and_back(lab, old, new):
+    planned(lab, old, new)
+    lab.settle()
+    planned(lab, new, old)
+
+
+def drill(lab, old, new):
+    lab.command("drill", "start", GROUP, "--stay", "5s")
+    lab.await_writes(old)
+
+
+def power_loss(lab, old, new):
+    lab.power_off(old)
+    lab.await_writes(new)
+    lab.power_on(old)
+
+
+def returns_stale(lab, old, new):
+    """The old primary returns with rows of its own. It must keep them until a person lets it discard them."""
+    lab.sites.cut_off(old)
+    time.sleep(1)
+    power_loss(lab, old, new)
+    until(f"{old} to report its fork", lambda: lab.status().role(old) == "forked")
+    saved = until("the fork to be saved", lambda: lab.status().saved_fork(old))
+    require(Path(saved).exists(), f"the fork is not at {saved}")
+    time.sleep(5)
+    require(lab.status().role(old) == "forked", f"{old} discarded its fork without permission")
+    lab.command("database", "rejoin", GROUP)
+
+
+def failback(lab, old, new):
+    power_loss(lab, old, new)
+    lab.await_writes(old, seconds=240)
+
+
+def database_dies(lab, old, new):
+    """Either outcome is right: a failover, or a restart in place, which Patroni tries."""
+    lab.sites.kill(old, lab.engine.program)
+    lab.await_writes()
+
+
+def primary_paused(lab, old, new):
+    pids = lab.sites.processes(old, lab.engine.program)
+    send(pids, signal.SIGSTOP)
+    lab.await_writes(new)
+    send(pids, signal.SIGCONT)
+
+
+def site_cut_off(lab, old, new):
+    """The site's local job keeps writing for as long as its server lets it."""
+    lab.sites.cut_off(old)
+    lab.await_writes(new)
+    lab.sites.heal()
+
+
+def behind_then_power_loss(lab, old, new):
+    """The standby is further behind than `max_loss`, so only a person may promote it."""
+    lab.sites.cut_link(lab.engine.port)
+    lab.await_no_guarantee()
+    time.sleep(lab.max_loss)
+    lab.power_off(old)
+    since = time.monotonic()
+    time.sleep(LONG_ENOUGH)
+    require(not lab.clients.latest(new, since), f"{new} was promoted although it was too far behind")
+    lab.accept_loss(new)
+    lab.await_writes(new)
+    lab.power_on(old)
+
+
+def lagging_power_loss(lab, old, new):
+    """Power fails at about the time at which the guarantee is withdrawn. Either may come first."""
+    lab.sites.cut_link(lab.engine.port)
+    time.sleep(lab.chance.uniform(0.2, 2))
+    lab.power_off(old)
+    with contextlib.suppress(Failed):
+        lab.await_writes(new, seconds=LONG_ENOUGH)
+    status = until("the status", lab.status)
+    if status.plane == old and not status.switchover and status.guarantee is None:
+        lab.accept_loss(new)
+    lab.await_writes(new)
+    lab.power_on(old)
+
+
+def replay_backlog(lab, old, new):
+    """The standby has received much more than it has applied."""
+    with lab.engine.replay_held(new):
+        lab.engine.write_ballast(old)
+        time.sleep(LONG_ENOUGH)
+        until("a guarantee", lambda: lab.status().guarantee is not None)
+        lab.power_off(old)
+        time.sleep(LONG_ENOUGH)
+    lab.await_writes(new, seconds=300)
+    lab.power_on(old)
+
+
+def link_cut(lab, old, new, port=None):
+    lab.sites.cut_link(port)
+    lab.await_no_guarantee()
+    time.sleep(LONG_ENOUGH / 2)
+    lab.await_writes(old)
+    lab.sites.heal()
+
+
+def replication_cut(lab, old, new):
+    link_cut(lab, old, new, lab.engine.port)
+
+
+def no_controllers(lab, old, new, stops=False):
+    for site in ADDRESS:
+        lab.stop_controller(site)
+    time.sleep(LONG_ENOUGH)
+    since = time.monotonic()
+    time.sleep(WITHOUT_CONTROLLERS - LONG_ENOUGH)
+    require(bool(lab.clients.latest(old, since)) != stops, f"{old} {'kept' if stops else 'stopped'} writing")
+    for site in ADDRESS:
+        lab.start_controller(site)
+    lab.await_writes()
+
+
+def no_controllers_stop(lab, old, new):
+    no_controllers(lab, old, new, stops=True)
+
+
+def keep_power_loss(lab, old, new):
+    """A lease without an end needs two people to confirm that its holder is off."""
+    lab.power_off(old)
+    since = time.monotonic()
+    until("a switchover", lambda: lab.status().switchover)
+    time.sleep(LONG_ENOUGH)
+    require(not lab.clients.latest(new, since), f"{new} was promoted while {old} had a lease")
+    lab.certify_fenced(old)
+    lab.await_writes(new)
+    lab.power_on(old)
+
+
+def agent_restarted(lab, old, new, number=signal.SIGTERM):
+    lab.stop_agent(old, number)
+    lab.start_agent(old)
+    time.sleep(LONG_ENOUGH / 2)
+
+
+def agent_killed(lab, old, new):
+    agent_restarted(lab, old, new, signal.SIGKILL)
+
+
+def agent_dead_cut_off(lab, old, new):
+    """Only the guard can stop the primary."""
+    lab.stop_agent(old)
+    site_cut_off(lab, old, new)
+    lab.start_agent(old)
+
+
+def packet_filter(lab, old, new):
+    """Only the kernel can keep the local job from the primary."""
+    lab.kill_agent_and_guard(old)
+    site_cut_off(lab, old, new)
+    lab.start_agent(old)
+
+
+STOP, KEEP = (Setup(group=f'lease = {{ on_loss = "{value}" }}') for value in ("stop", "keep"))
+UNNOTICED = {"moves": False, "lossless": True, "seamless": True}
+SCENARIOS = {
+    scenario.name: scenario
+    for scenario in [
+        Scenario("planned", planned, moves=True, lossless=True),
+        Scenario("planned-and-back", planned_and_back, moves=True, lossless=True),
+        Scenario("drill", drill, moves=True, lossless=True),
+        Scenario("power-loss", power_loss, moves=True),
+        Scenario("returns-stale", returns_stale, moves=True, setup=Setup(rejoin="ask")),
+        Scenario("failback", failback, moves=True, setup=Setup(group='failback = { after = "10s" }')),
+        Scenario("database-dies", database_dies, moves=None),
+        Scenario("primary-paused", primary_paused, moves=True),
+        Scenario("site-cut-off", site_cut_off, moves=True),
+        Scenario("behind-power-loss", behind_then_power_loss, moves=True),
+        Scenario("lagging-power-loss", lagging_power_loss, moves=True, max_loss=5),
+        Scenario("replay-backlog", replay_backlog, moves=True),
+        Scenario("link-cut", link_cut, moves=False, lossless=True),
+        Scenario("no-controllers", no_controllers, **UNNOTICED),
+        Scenario("no-controllers-stop", no_controllers_stop, moves=None, lossless=True, setup=STOP),
+        Scenario("no-controllers-keep", no_controllers, **UNNOTICED, setup=KEEP),
+        Scenario("keep-power-loss", keep_power_loss, moves=True, setup=KEEP),
+        Scenario("agent-restarted", agent_restarted, **UNNOTICED),
+        Scenario("agent-killed", agent_killed, **UNNOTICED),
+        Scenario("agent-dead-cut-off", agent_dead_cut_off, moves=True),
+        Scenario("packet-filter", packet_filter, moves=True, setup=Setup(packet_filter=True)),
+        Scenario("sync-replication-cut", replication_cut, moves=False, lossless=True, max_loss=0),
+        Scenario("sync-power-loss", power_loss, moves=True, max_loss=0),
+    ]
+}
+# The events of random rounds, with their weights. All of them have the default setup.
+RANDOM = {
+    "planned": 3,
+    "drill": 1,
+    "power-loss": 3,
+    "lagging-power-loss": 2,
+    "site-cut-off": 2,
+    "database-dies": 1,
+    "primary-paused": 1,
+    "agent-dead-cut-off": 1,
+    "agent-restarted": 1,
+    "agent-killed": 1,
+    "link-cut": 1,
+}

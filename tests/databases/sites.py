@@ -1,0 +1,140 @@
+"""Three sites, each a network namespace: their links, their processes, and the faults of both.
+
+This runs inside the lab's own mount, network and PID namespaces, so it sees no other process of the machine.
+"""
+
+import contextlib
+import ctypes
+import itertools
+import os
+import shlex
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+from steps import require, run, until
+
+ADDRESS = {"east": "10.79.1.2", "west": "10.79.2.2", "third": "10.79.3.2"}
+PLANES = ["east", "west"]
+OTHER = {"east": "west", "west": "east"}
+DELAY_LINE = Path(__file__).resolve().parents[1] / "distance" / "delay.py"
+CLONE_NEWNET = 0x40000000
+
+
+def enter(site):
+    """Moves the calling thread to a site."""
+    with open(f"/run/netns/{site}") as namespace:
+        require(ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0, f"cannot enter the site {site}")
+
+
+def inside(site):
+    """The prefix of a command that runs at a site."""
+    return ["nsenter", f"--net=/run/netns/{site}"]
+
+
+def send(pids, number):
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
+
+
+class Sites:
+    """Connects the sites through the namespace `hub`, and moves this process to the third site."""
+
+    def __init__(self, directory, round_trip_ms):
+        self.dir, self.started = directory, {}
+        os.makedirs("/run/netns", exist_ok=True)
+        run("mount", "-t", "tmpfs", "none", "/run/netns")
+        run("ip", "netns", "add", "hub")
+        run(*inside("hub"), "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
+        for site, address in ADDRESS.items():
+            router = address.removesuffix("2") + "1"
+            run("ip", "netns", "add", site)
+            outer = f"link add {site} type veth peer eth0 netns {site}\naddr add {router}/24 dev {site}\nlink set {site} up"
+            inner = f"link set lo up\naddr add {address}/24 dev eth0\nlink set eth0 up\nroute add default via {router}"
+            run("ip", "-n", "hub", "-batch", "-", input=outer)
+            run("ip", "-n", site, "-batch", "-", input=inner)
+        self.filter("add table ip faults", "add chain ip faults cuts { type filter hook forward priority 0; }")
+        if round_trip_ms:
+            self.delay(round_trip_ms)
+        enter("third")
+
+    def delay(self, round_trip_ms):
+        """Uses netem if the kernel has it, and otherwise a process."""
+        netem = "\n".join(f"qdisc add dev {site} root netem delay {round_trip_ms / 2}ms limit 100000" for site in ADDRESS)
+        if subprocess.run([*inside("hub"), "tc", "-batch", "-"], input=netem, text=True, capture_output=True).returncode:
+            pairs = [f"{one},{other},{round_trip_ms}" for one, other in itertools.combinations(ADDRESS.values(), 2)]
+            self.start("delay", "hub", sys.executable, "-B", DELAY_LINE, *pairs)
+            until("the delay line", lambda: "ready" in (self.dir / "delay.log").read_text())
+
+    @staticmethod
+    def filter(*commands):
+        run(*inside("hub"), "nft", "-f", "-", input="\n".join(commands) + "\n")
+
+    def drop(self, *matches):
+        self.filter(*(f"add rule ip faults cuts {match} drop" for match in matches))
+
+    def cut_off(self, site):
+        self.drop(f"ip saddr {ADDRESS[site]}", f"ip daddr {ADDRESS[site]}")
+
+    def cut_link(self, port=None):
+        """Drops the packets between east and west: all, or those to and from one TCP port."""
+        planes = f"{{ {ADDRESS['east']}, {ADDRESS['west']} }}"
+        ports = [f"tcp sport {port}", f"tcp dport {port}"] if port else [""]
+        self.drop(*(f"ip saddr {planes} ip daddr {planes} {match}" for match in ports))
+
+    def heal(self):
+        self.filter("flush chain ip faults cuts")
+
+    def start(self, name, site, *command):
+        """Starts a process, whose output goes to NAME.log."""
+        with open(self.dir / f"{name}.log", "a") as log:
+            # Linux divides processor time between sessions, so each process gets its own.
+            self.started[name] = subprocess.Popen(
+                [*inside(site), *command],
+                cwd=self.dir, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
+            )
+
+    def write_starter(self, name, *command):
+        """Writes a script that starts a server in the background, unless it runs. It stands in for `systemctl start`."""
+        words = shlex.join(map(str, ["setsid", "--fork", "flock", "--nonblock", "--close", self.dir / f"{name}.lock", *command]))
+        log = shlex.quote(f"{self.dir}/{name}.log")
+        script = self.dir / f"start-{name}"
+        script.write_text(f"#!/bin/sh\nPATH={shlex.quote(os.environ['PATH'])} {words} </dev/null >>{log} 2>&1\n")
+        script.chmod(0o755)
+        return script
+
+    def stop(self, name, number=signal.SIGKILL):
+        process = self.started[name]
+        process.send_signal(number)
+        until(f"{name} to end", lambda: process.poll() is not None, every=0.02)
+
+    @staticmethod
+    def processes(site, program=None):
+        """The ids of a site's processes: all, or those whose executable has this file name."""
+        namespace, found = os.stat(f"/run/netns/{site}").st_ino, []
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if (process / "ns/net").stat().st_ino == namespace and program in (None, (process / "exe").readlink().name):
+                    found.append(int(process.name))
+        return found
+
+    def kill(self, site, program=None):
+        """Kills `processes`. They are paused first, so that none reacts to the end of another."""
+
+        def none_left():
+            pids = self.processes(site, program)
+            send(pids, signal.SIGSTOP)
+            send(pids, signal.SIGKILL)
+            return not pids
+
+        until(f"the processes of {site} to end", none_left, every=0.02)
+
+    def power_off(self, site):
+        """Ends all processes of a site. The cut comes first, so that no peer sees a connection close."""
+        self.cut_off(site)
+        self.kill(site)
+        for process in self.started.values():
+            process.poll()
+        run(*inside(site), "nft", "flush", "ruleset")
