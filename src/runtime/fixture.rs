@@ -78,6 +78,8 @@ fn shop(home: PlaneName) -> Group {
         abort: None,
         two_persons: false,
         renamed_from: None,
+        database: None,
+        follows: None,
         shared: Vec::new(),
     }
 }

@@ -351,6 +351,8 @@ fn group_settings(shape: &Shape, services: Vec<ServiceName>) -> Group {
         }),
         two_persons: shape.arranged.two_persons,
         renamed_from: None,
+        database: None,
+        follows: None,
         shared: shape.arranged.shared.then(|| service_name("log")).into_iter().collect(),
     }
 }

@@ -20,7 +20,7 @@ use crate::domain::{
     ServiceName, ShiftId, SwitchoverId, WallTime, as_text,
 };
 use crate::drill::DrillKind;
-use crate::lease::{Holder, Renewal, Run, Unwell};
+use crate::lease::{DatabaseReport, Holder, Renewal, Run, Unwell};
 use crate::ledger::{Cluster, MemberWish, ShiftControl, TokenChange};
 use crate::shift::Traffic;
 use crate::switchover::{AcceptedLoss, Intervention};
@@ -243,6 +243,10 @@ pub enum Action {
         /// covers any current or future fence.
         resigns: BTreeSet<GroupName>,
     },
+    /// An agent reports the state of its database.
+    Database { holder: Holder, group: GroupName, report: Box<DatabaseReport> },
+    /// An operator lets the database server with this fork discard its transactions.
+    Rejoin { group: GroupName, fork: String, reason: String },
     /// An operator certifies that the service has stopped on every host of a fenced plane. A second
     /// operator must approve.
     Certify {

@@ -342,3 +342,6 @@ pub const NOT_READY: Duration = Duration::from_secs(30);
 pub const PATH_BROKEN: Duration = Duration::from_secs(5);
 /// A freeze or an excluded plane without an end raises the alarm `not-ready` after this time.
 pub const HOLD_FORGOTTEN: Duration = Duration::from_secs(24 * 3600);
+/// Time that a database's failover waits for the standby to reach the final position of a primary
+/// whose agent has confirmed the stop.
+pub const FINAL_POSITION_WAIT: Duration = Duration::from_secs(2);

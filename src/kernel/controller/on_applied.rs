@@ -205,6 +205,7 @@ impl Controller {
                 self.requests.on_settled(&self.cx.ledger, &mut self.out, *key, outcome);
             }
             Applied::Guards
+            | Applied::Database(_)
             | Applied::DeviceAsked(..)
             | Applied::Evacuation(_)
             | Applied::Refused(..) => {}

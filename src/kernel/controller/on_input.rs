@@ -355,6 +355,8 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::Acknowledge { request, .. }
             | Command::Register { request, .. }
             | Command::Started { request, .. }
+            | Command::Database { request, .. }
+            | Command::Rejoin { request, .. }
             | Command::Return { request, .. }
             | Command::RemoveHolder { request, .. }
             | Command::RemoveGateway { request, .. }

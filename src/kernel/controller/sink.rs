@@ -187,6 +187,7 @@ fn weight_of(command: &Command) -> usize {
         Command::Return { fences, after, resigns, .. } => {
             4 + fences.len() + after.len() + resigns.len()
         }
+        Command::Database { .. } => 32,
         Command::ForgetSeats { seats, .. } => seats.len(),
         Command::AskDevice { fences, .. }
         | Command::Confirm { fences, .. }
@@ -210,6 +211,7 @@ fn weight_of(command: &Command) -> usize {
         | Command::LoginsFailed { .. }
         | Command::Raise { .. }
         | Command::Upgrade(_)
+        | Command::Rejoin { .. }
         | Command::RemoveHolder { .. }
         | Command::RemoveGateway { .. }
         | Command::Outrank { .. }

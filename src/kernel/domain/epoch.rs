@@ -23,6 +23,11 @@ impl Epoch {
     pub const fn next(self) -> Self {
         Self { generation: self.generation, counter: self.counter + 1 }
     }
+
+    /// Returns the epoch before this one in its generation.
+    pub const fn previous(self) -> Self {
+        Self { generation: self.generation, counter: self.counter.saturating_sub(1) }
+    }
 }
 
 impl fmt::Display for Epoch {

@@ -7,9 +7,13 @@
 //! earlier process left the service running. When the controllers revoke (fence) its lease, it
 //! writes the revoked epoch to disk before it confirms that the service has stopped.
 
+mod database;
 mod exchange;
 mod held;
+mod peer;
 mod ready;
+mod reports;
+mod succession;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -20,12 +24,15 @@ use held::AgentGroup;
 use serde::{Deserialize, Serialize};
 use watch::WatchdogState;
 
+use super::database::DatabaseState;
 use super::hold::{Phase, RunPermit};
+use super::limits::MARKS;
 use super::renewal::{Holder, Refusal, RenewalReply, Unwell};
 use crate::domain::{Epoch, GroupName, Moment, PlaneName};
 use crate::mutants::{self, Mutant};
 
 pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
+pub use succession::{DatabaseSetup, LeaseRecord};
 
 /// Time for which an exiting agent tries to tell the controllers that it has stopped. Controllers
 /// that it cannot reach wait for its lease to expire.
@@ -78,10 +85,26 @@ impl Agent {
         patience: Duration,
         now: Moment,
     ) -> Self {
+        Self::with_databases(holder, plane, fenced, BTreeMap::new(), patience, now)
+    }
+
+    /// Like [`Self::new`], for an agent on which some of the groups have a database.
+    pub fn with_databases(
+        holder: &Holder,
+        plane: &PlaneName,
+        fenced: BTreeMap<GroupName, Option<Epoch>>,
+        mut databases: BTreeMap<GroupName, DatabaseSetup>,
+        patience: Duration,
+        now: Moment,
+    ) -> Self {
         let held = |(group, fenced): (GroupName, Option<Epoch>)| {
             let own = (holder.clone(), group.clone(), plane.clone());
             let fenced = fenced.filter(|_| !mutants::active(Mutant::M25FencesForgotten));
-            (group, AgentGroup::new(own, patience, fenced))
+            let mut held = AgentGroup::new(own, patience, fenced);
+            if let Some(setup) = databases.remove(&group) {
+                held.set_up_database(setup, now);
+            }
+            (group, held)
         };
         let mut agent = Self {
             holder: holder.clone(),
@@ -135,6 +158,11 @@ impl Agent {
         self.groups.get(group).and_then(|held| held.is_well)
     }
 
+    /// Returns the last state of the group's database server.
+    pub fn database_state(&self, group: &GroupName) -> Option<&DatabaseState> {
+        Some(&self.groups.get(group)?.server.as_ref()?.state)
+    }
+
     /// Returns whether the watchdog covers the group while its service runs. For that, its timeout
     /// must lie between the lease length minus the stop time, and the lease length. Returns `None`
     /// without a watchdog, or while the terms are unknown.
@@ -174,11 +202,12 @@ impl Agent {
         self.leaves && self.is_all_stopped() && (silent || self.to_resign().is_empty())
     }
 
-    /// Returns whether every service is stopped and no hook is running.
+    /// Returns whether no hook is running, and every service is stopped or will be handed over.
     fn is_all_stopped(&self) -> bool {
-        self.groups
-            .values()
-            .all(|held| held.hook.is_none() && held.hold.phase() == (Phase::Stopped {}))
+        self.groups.values().all(|held| {
+            let stopped = held.hold.phase() == (Phase::Stopped {});
+            held.hook.is_none() && (stopped || !held.hold.is_leaving())
+        })
     }
 
     /// Returns the agent's groups, whether or not it holds their leases.
@@ -195,6 +224,7 @@ impl Agent {
         self.now = now;
         let granted = matches!(&input, AgentInput::Renewed(answers)
             if answers.iter().any(|answer| matches!(answer, RenewalReply::Granted(_))));
+        let granted = granted || matches!(&input, AgentInput::PeerReplied(reply) if reply.promised);
         self.on_input(input);
         if let Some(watch) = &mut self.watch {
             watch.granted |= granted;
@@ -282,6 +312,29 @@ impl Agent {
                 self.leaves = true;
                 self.groups.values_mut().for_each(|held| held.hold.leave());
             }
+            AgentInput::HandOver => self.leaves = true,
+            AgentInput::StateRead { group, state } => {
+                if let Some(held) = self.groups.get_mut(&group) {
+                    held.on_state(state);
+                }
+            }
+            AgentInput::Reported { group, report } => {
+                if let Some(held) = self.groups.get_mut(&group) {
+                    held.on_report_accepted(&report);
+                }
+            }
+            AgentInput::PeerReplied(reply) => {
+                let held = self.groups.get_mut(&reply.request.group);
+                if let Some(held) = held.filter(|_| reply.request.holder == self.holder) {
+                    held.on_peer_reply(&reply, self.now);
+                }
+            }
+            AgentInput::Marked { group, marks } => {
+                if let Some(server) = self.groups.get_mut(&group).and_then(|it| it.server.as_mut())
+                {
+                    server.marks = marks.into_iter().take(MARKS).collect();
+                }
+            }
             AgentInput::Kept { group, epoch } => {
                 if let Some(held) = self.groups.get_mut(&group) {
                     held.kept = held.kept.max(Some(epoch));
@@ -317,7 +370,10 @@ impl Agent {
             held.answered_at = self.now;
         }
         match answer {
-            RenewalReply::Granted(echo) => held.hold.granted(echo, self.now),
+            RenewalReply::Granted(echo) => {
+                held.hold.granted(echo, self.now);
+                held.server.iter_mut().for_each(|server| server.granted_at = Some(self.now));
+            }
             RenewalReply::Refused(_, Refusal::NotRegistered {}) => held.seated = false,
             // Do not wait for the fence to appear in the lease table, which may come from a
             // controller that lags.
@@ -334,8 +390,21 @@ impl Agent {
         let now = self.now;
         let mut renewals = Vec::new();
         for (group, held) in &mut self.groups {
+            let hands_over =
+                held.server.is_some() && matches!(held.hold.phase(), Phase::Acting { .. });
+            if self.leaves && !hands_over {
+                held.hold.leave();
+            }
             held.watch_deadline(group, now, &mut self.outputs);
+            held.review_database(now);
             held.act(group, now, (self.patience, self.watch.as_ref()), &mut self.outputs);
+            held.tend_database(group, now, &mut self.outputs);
+            if let Some(request) = held.peer_request(&self.holder, now) {
+                self.outputs.push_back(AgentOutput::AskPeer(Box::new(request)));
+            }
+            if let Some(report) = held.database_report(now).map(Box::new) {
+                self.outputs.push_back(AgentOutput::Report { group: group.clone(), report });
+            }
             if let Some(renewal) = held.renewal(&self.plane, now) {
                 renewals.push(renewal);
             }
@@ -419,8 +488,9 @@ impl Agent {
     /// Returns the groups in which the exiting agent can unregister (resign): it may be registered
     /// there, its initial `fence` hook has succeeded, and any fenced epoch is on disk.
     fn to_resign(&self) -> BTreeSet<GroupName> {
-        let free =
-            |held: &AgentGroup| held.known && held.cleared && held.kept >= held.hold.fenced();
+        let free = |held: &AgentGroup| {
+            held.known && held.cleared && held.hold.is_leaving() && held.kept >= held.hold.fenced()
+        };
         self.groups.iter().filter(|(_, held)| free(held)).map(|(group, _)| group.clone()).collect()
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::database::DatabaseEntry;
 use super::tenure::GroupLease;
 use super::terms::Terms;
 use crate::domain::{Epoch, PlaneName, millis};
@@ -49,6 +50,9 @@ pub struct LeaseEntry {
     /// and anything that ran before it must be stopped first.
     #[serde(default)]
     pub since: u64,
+    /// The group's database, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<Box<DatabaseEntry>>,
 }
 
 /// A fence in effect, which revokes the lease of a plane.
@@ -79,7 +83,14 @@ impl LeaseEntry {
             timeout,
             keep,
             since: tenure.began(),
+            database: None,
         }
+    }
+
+    /// Returns whether gateways hold this lease. With `on_loss = "peer"` they do not, because they
+    /// must keep forwarding while no controller answers.
+    pub fn binds_gateways(&self) -> bool {
+        self.database.as_ref().is_none_or(|database| !database.peer)
     }
 
     /// Returns the lease terms for a holder. The margin and the clock drift are zero, because only

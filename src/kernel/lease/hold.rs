@@ -114,6 +114,10 @@ pub struct HeldLease {
     given_up: Option<Epoch>,
     /// Whether the process is shutting down, and so accepts no new lease.
     leaves: bool,
+    /// The time until which this holder has promised the other plane's agent not to start.
+    promised_until: Moment,
+    /// A time by which the service must have stopped, even if the lease lasts longer.
+    deadline: Moment,
     phase: Phase,
 }
 
@@ -137,6 +141,8 @@ impl HeldLease {
             owed: None,
             given_up: None,
             leaves: false,
+            promised_until: Moment::ZERO,
+            deadline: Moment::NEVER,
             phase: Phase::Stopped {},
         }
     }
@@ -208,6 +214,66 @@ impl HeldLease {
         }
     }
 
+    /// Records the other plane's promise not to start. It extends the lease like a grant, but only
+    /// of a service that is running or starting at that epoch.
+    pub fn extended(&mut self, echo: &Renewal, now: Moment) {
+        if let Phase::Starting { epoch } | Phase::Acting { epoch } = self.phase
+            && epoch == echo.epoch
+        {
+            self.granted(echo, now);
+        }
+    }
+
+    /// Promises the other plane's holder not to start before `until`, so that `renewal` can extend
+    /// its lease. Returns `false` if that lease is known to have been revoked.
+    ///
+    /// The caller must pass every newer epoch to [`Self::outdate`], and store the result, before it
+    /// starts the service at that epoch.
+    pub fn promise(&mut self, renewal: &Renewal, until: Moment) -> bool {
+        let promises = renewal.plane != self.plane
+            && self.phase == (Phase::Stopped {})
+            && !self.is_fenced(renewal.epoch);
+        if promises {
+            self.keep_promises_until(until);
+        }
+        promises
+    }
+
+    /// Delays any start until `until`. A new process calls this for the promises that its
+    /// predecessor may have given.
+    pub fn keep_promises_until(&mut self, until: Moment) {
+        self.promised_until = self.promised_until.max(until);
+    }
+
+    /// Records that all leases up to `epoch` are revoked, on either plane.
+    pub fn outdate(&mut self, epoch: Epoch) {
+        self.fenced = self.fenced.max(Some(epoch));
+    }
+
+    /// Takes over a running service and its lease from an earlier process on this host.
+    pub const fn adopt(&mut self, epoch: Epoch, ends: Moment, stop: Duration) {
+        self.lease = Some(Lease { epoch, ends, stop });
+        self.phase = Phase::Acting { epoch };
+    }
+
+    /// Sets a time by which the service must have stopped, even if the lease lasts longer.
+    pub(super) const fn set_deadline(&mut self, deadline: Moment) {
+        self.deadline = deadline;
+    }
+
+    pub(super) const fn is_leaving(&self) -> bool {
+        self.leaves
+    }
+
+    pub(super) const fn group(&self) -> &GroupName {
+        &self.group
+    }
+
+    /// Returns the time that the service needs to stop.
+    pub(super) fn stop_time(&self) -> Duration {
+        self.lease.map_or(self.terms.stop, |lease| lease.stop.max(self.terms.stop))
+    }
+
     /// Begins shutdown: the service is stopped within the remaining lease time, and no new lease is
     /// accepted.
     pub const fn leave(&mut self) {
@@ -248,7 +314,7 @@ impl HeldLease {
         self.lease.map(|lease| lease.ends)
     }
 
-    fn is_fenced(&self, epoch: Epoch) -> bool {
+    pub(super) fn is_fenced(&self, epoch: Epoch) -> bool {
         self.fenced.is_some_and(|fenced| epoch <= fenced)
     }
 
@@ -291,10 +357,11 @@ impl HeldLease {
 
     /// Returns the time at which the holder must begin to stop.
     fn stops_at(&self, lease: Lease) -> Moment {
-        if lease.ends == Moment::NEVER {
+        let ends = lease.ends.min(self.deadline);
+        if ends == Moment::NEVER {
             return Moment::NEVER;
         }
-        let ends = lease.ends.as_micros();
+        let ends = ends.as_micros();
         if mutants::active(Mutant::M48StopsTooLate) {
             return lease.ends;
         }
@@ -308,7 +375,7 @@ impl HeldLease {
     /// watchdog.
     pub fn ends(&self) -> Option<Moment> {
         let runs = self.phase != (Phase::Stopped {});
-        runs.then(|| self.lease.map_or(Moment::ZERO, |lease| lease.ends))
+        runs.then(|| self.lease.map_or(Moment::ZERO, |lease| lease.ends.min(self.deadline)))
     }
 
     /// Returns the action to take now. `Start` and `Stop` are returned once, and `Return` until it
@@ -331,12 +398,16 @@ impl HeldLease {
                 if let Some(lease) = self.lease.as_mut().filter(|held| held.ends == Moment::NEVER) {
                     lease.ends = kept;
                 }
-                Some(HolderAction::Stop { epoch, by: self.lease.map_or(now, |lease| lease.ends) })
+                let by = self.lease.map_or(now, |lease| lease.ends.min(self.deadline));
+                Some(HolderAction::Stop { epoch, by })
             }
             (Phase::Stopping { .. }, _) => None,
             (Phase::Stopped {}, Some((lease, stops_at)))
                 if now < stops_at && self.may_hold(lease.epoch) =>
             {
+                if now < self.promised_until {
+                    return None;
+                }
                 self.phase = Phase::Starting { epoch: lease.epoch };
                 Some(HolderAction::Start { epoch: lease.epoch, by: stops_at })
             }
@@ -360,9 +431,10 @@ impl HeldLease {
         self.owed
     }
 
-    /// Records that the start hook failed or was killed. Anything that it started must be stopped.
+    /// Records that the start hook failed or was killed, or that the service ended by itself.
+    /// Anything that is left of it must be stopped.
     pub const fn failed(&mut self) {
-        if let Phase::Starting { epoch } = self.phase {
+        if let Phase::Starting { epoch } | Phase::Acting { epoch } = self.phase {
             self.phase = Phase::Stopping { epoch };
         }
     }

@@ -8,7 +8,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::limits::REGISTERED;
-use crate::domain::{Epoch, Field, PlaneName, Reason, reasons};
+use crate::domain::{Epoch, Field, HolderName, PlaneName, Reason, reasons};
 
 pub(crate) type TenureResult = Result<(), TenureError>;
 
@@ -60,6 +60,13 @@ pub enum TenureError {
     },
     /// The group has too many registrations.
     Full {},
+    /// The plane already has an agent, and a database allows only one. Since ruleset 12.
+    SecondAgent {
+        /// The agent that is registered.
+        other: HolderName,
+    },
+    /// A later report of the same agent was applied first. Since ruleset 12.
+    OldReport {},
 }
 
 impl std::error::Error for TenureError {}
@@ -87,6 +94,8 @@ impl Field for TenureError {
             Self::Again {} => reasons::lease_again(),
             Self::NotActive { epoch } => reasons::lease_not_active(&epoch),
             Self::Full {} => reasons::lease_full(&REGISTERED),
+            Self::SecondAgent { other } => reasons::database_second_agent(&other),
+            Self::OldReport {} => reasons::database_old_report(),
         }
     }
 }

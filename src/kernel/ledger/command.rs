@@ -18,7 +18,7 @@ use crate::domain::{
     HolderName, HostName, Incarnation, MemberId, NotifyName, PlaneName, PrincipalName, QuestionId,
     Reason, ServiceName, ShiftId, StatePair, SwitchoverId, Verification, WallTime,
 };
-use crate::lease::{Holder, RegisteredHolder, Run, Unwell};
+use crate::lease::{DatabaseReport, Holder, RegisteredHolder, Run, Unwell};
 use crate::ledger::alarm::state::Condition;
 use crate::ledger::evacuation::command::{AbortEvacuationCommand, EvacuateCommand};
 use crate::ledger::settings::cluster::Cluster;
@@ -261,6 +261,19 @@ pub enum Command {
         /// fence waits for it afterwards.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         resigns: BTreeSet<GroupName>,
+    },
+    /// An agent reports the state of its database. Since ruleset 12.
+    Database { request: RequestKey, holder: Holder, group: GroupName, report: Box<DatabaseReport> },
+    /// An operator lets a forked database server discard the transactions that the primary lacks.
+    /// Since ruleset 12.
+    Rejoin {
+        request: RequestKey,
+        by: String,
+        group: GroupName,
+        /// The id of the fork that the operator has seen.
+        fork: String,
+        #[serde(default)]
+        reason: String,
     },
     /// Stops granting leases to every process with this name. Since ruleset 4.
     RemoveHolder {

@@ -43,6 +43,8 @@ impl Command {
             | Self::Register { .. }
             | Self::Started { .. }
             | Self::Return { .. }
+            | Self::Database { .. }
+            | Self::Rejoin { .. }
             | Self::RemoveHolder { .. }
             | Self::RemoveGateway { .. }
             | Self::Upgrade(_)

@@ -8,6 +8,7 @@ use super::alarm::apply::{acknowledge, notified, update_alarms};
 use super::approval::answer::answer;
 use super::approval::apply::{ask_over, request_approval};
 use super::author::{OperatorChange, RequestKey};
+use super::database::apply as database;
 use super::drill::apply::{abort_drill, cut_drill_short, start_drill};
 use super::drill::schedule::run_schedule;
 use super::evacuation::apply::{abort_evacuation, begin_evacuation};
@@ -34,9 +35,9 @@ use super::switchover::ratify::decide;
 use super::switchover::step::Step;
 use super::upgrade::apply::finish_upgrade;
 use super::{
-    ALARMS_SINCE, Applied, Command, EVIDENCE_SINCE, LEASES_SINCE, MEMBERS_SINCE, MemberCommand,
-    Outcome, PROPOSER_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason, Refused,
-    TOKENS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, Applied, Command, DATABASES_SINCE, EVIDENCE_SINCE, LEASES_SINCE, MEMBERS_SINCE,
+    MemberCommand, Outcome, PROPOSER_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason,
+    Refused, TOKENS_SINCE, WATCHED_SINCE,
 };
 
 /// Applies one command. The match is laid out as a table, with one line per command.
@@ -110,6 +111,8 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Started { request, holder, acts, unwell } => once(l, e, request, |l, e| started(l, e, &holder, acts, unwell)),
         Command::Return { request, holder, fences, after, resigns } =>
             once(l, e, request, |l, e| returned(l, e, &holder, &after, &resigns, fences)),
+        Command::Database { request, holder, group, report } => once(l, e, request, |l, e| database::report(l, e, &holder, group, *report)),
+        Command::Rejoin { request, by, group, fork, reason } => once(l, e, request, |l, e| database::rejoin(l, e, &by, &group, fork, reason)),
         Command::RemoveHolder { request, by, name, reason } => once(l, e, request, |l, e| remove_holder(l, e, &by, &name, reason)),
         Command::ForgetSeats { group, seats } => forget_seats(l, e, &group, &seats),
         Command::Dissolve { group, proof } => dissolve(l, e, &group, proof),
@@ -148,6 +151,8 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
         Command::Faults { .. } => (EVIDENCE_SINCE, "unknown variant `faults`"),
         Command::RewindTime { .. } => (super::MAJORITY_TIME_SINCE, "unknown variant `rewind-time`"),
+        Command::Database { .. } => (DATABASES_SINCE, "unknown variant `database`"),
+        Command::Rejoin { .. } => (DATABASES_SINCE, "unknown variant `rejoin`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {
             (PROPOSER_SINCE, "unknown variant `proposer`")

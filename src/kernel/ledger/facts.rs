@@ -8,12 +8,13 @@
 use std::collections::BTreeSet;
 
 use super::question::verdicts::Evidence;
-use super::since::OWN_DWELL_SINCE;
+use super::since::{DATABASES_SINCE, OWN_DWELL_SINCE};
 use super::{AskState, Ledger};
 use crate::domain::{GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName};
 use crate::health::Verdict;
 use crate::mutants::{self, Mutant};
 use crate::policy::{Decision, Facts, decide};
+use crate::switchover::State;
 
 impl Ledger {
     /// Returns the facts for a decision about `group`, or `None` if the group is unknown.
@@ -45,7 +46,8 @@ impl Ledger {
             frozen: state.frozen.as_ref(),
             target_drained: self.drained().get(&target.name),
             target_unstable: self.unstable(group, &target.name),
-            in_flight: self.in_flight(group),
+            target_lacks_data: self.against_fence(group, &target.name, None),
+            in_flight: self.in_flight(group) || self.is_starting_late(group),
             member_sites: self.member_sites(),
             two_sites_voted: two_sites_voted(
                 self,
@@ -72,6 +74,15 @@ impl Ledger {
 }
 
 impl Ledger {
+    /// Returns whether the group's switchover is stuck while its target has the lease and may yet
+    /// start. It then continues by itself, and another failover would only stop that target.
+    pub(crate) fn is_starting_late(&self, group: &GroupName) -> bool {
+        let stuck = self.last_switchover(group).filter(|it| it.stuck_in == Some(State::Activating));
+        let active = self.tenure(group).and_then(|tenure| tenure.active());
+        self.ruleset() >= DATABASES_SINCE
+            && stuck.zip(active).is_some_and(|(stuck, (_, epoch))| stuck.epoch == Some(epoch))
+    }
+
     /// Returns the number of sites that have an observer, including controllers.
     pub fn member_sites(&self) -> usize {
         let Some(config) = self.config() else { return 0 };

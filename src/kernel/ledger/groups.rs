@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use super::approval::ask::ApprovalKey;
+use super::database::state::{DatabaseKey, DatabaseStatus};
 use super::drill::state::DrillKey;
 use super::freeze::placed::{FreezeKey, Restriction};
 use super::outage::month::{Downtime, OutageKey};
@@ -79,6 +80,9 @@ pub struct GroupState {
     /// The earlier names of a renamed group, oldest first. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_names: Vec<GroupName>,
+    /// The state of the group's database. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<Arc<DatabaseStatus>>,
 }
 
 store! {
@@ -147,6 +151,7 @@ owners! {
         switchover: Option<SwitchoverId>, changed_at: Option<LedgerTime>, automatic: Vec<LedgerTime>,
         lag: Option<KnownLag>, delays: Vec<FailoverDelay>, home_well: Option<FailbackWait>
     }
+    database_mut(DatabaseKey) -> DatabaseFields { database: Option<Arc<DatabaseStatus>> }
     freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<Reason>, frozen_by: Option<Restriction> }
     approval_mut(ApprovalKey) -> ApprovalFields { ask: Option<AskId> }
     drill_mut(DrillKey) -> DrillFields { drilled: Option<WallTime>, scheduled: Option<WallTime> }

@@ -16,6 +16,7 @@ mod audit;
 mod author;
 mod command;
 mod command_reasons;
+mod database;
 mod dispatch;
 mod drill;
 mod envelope;
@@ -63,6 +64,7 @@ pub use approval::ask::{ApprovalRequest, AskState, Certifies};
 pub use audit::{Audit, AuditHead, AuditLine, AuditLink, AuditPage, AuditRecord};
 pub use author::{Attribution, ClientKey, RequestKey};
 pub use command::{Command, ConfigCommand};
+pub use database::state::{DatabaseStatus, Logged};
 pub use drill::command::DrillCommand;
 pub use drill::schedule::SCHEDULE;
 pub use drill::state::Drills;
@@ -99,10 +101,10 @@ pub use settings::words::{as_written, key_as_written};
 pub use shift::command::{ShiftCommand, ShiftControl, SteerCommand};
 pub use shift::state::Shifts;
 pub use since::{
-    ALARMS_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, GUARDS_SINCE, HEALTH_SINCE, INSIGHT_SINCE,
-    KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE, MEMBERS_SINCE, MONTHS_SINCE,
-    OPERATIONS_SINCE, PROPOSER_SINCE, REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE,
-    SAFE_CHANGES_SINCE, TOKENS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, GUARDS_SINCE, HEALTH_SINCE,
+    INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE, MEMBERS_SINCE,
+    MONTHS_SINCE, OPERATIONS_SINCE, PROPOSER_SINCE, REASONS_SINCE, RECONFIGURE_SINCE,
+    RESTORE_SINCE, SAFE_CHANGES_SINCE, TOKENS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use state::Ledger;

@@ -198,6 +198,8 @@ pub enum RefusalReason {
     Behind(Reason),
     /// Skipping the wait for a lagging target requires a limit on the accepted data loss.
     NoLossNamed,
+    /// A command about a database does not fit its state. Since ruleset 12.
+    Database(Reason),
     /// The `before` hook has not succeeded.
     NotPrepared,
     /// The plane has been active, so a rollback could lose its writes.
@@ -267,6 +269,8 @@ impl RefusalReason {
 /// A change that applying an entry caused. It informs the local controller and is never replicated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Applied {
+    /// The state of a group's database changed.
+    Database(GroupName),
     /// The configuration changed.
     Configured,
     /// The replacement of a controller may have started, advanced or ended.
@@ -423,7 +427,7 @@ impl Field for RefusalReason {
             Self::RenameHeld(group, why) => reasons::rename_held(&group, &why),
             Self::RenameExclusive(group) => reasons::rename_exclusive(&group),
             Self::TwoPersons(group) => reasons::two_persons(&group),
-            Self::Members(why) | Self::Proposer(why) => why.clone(),
+            Self::Members(why) | Self::Proposer(why) | Self::Database(why) => why.clone(),
             Self::NoSuchRule(rule) => reasons::no_such_rule(&rule),
         }
     }

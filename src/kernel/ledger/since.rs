@@ -93,3 +93,7 @@ pub const MAJORITY_TIME_SINCE: u32 = 12;
 /// First ruleset with alarms about drivers, secrets, and a controller's own identity and storage.
 /// From it on, failures on an excluded plane do not count as flapping.
 pub const OPERATIONS_SINCE: u32 = 12;
+
+/// First ruleset with databases, and in which a switchover checks the replication lag before it
+/// stops the source.
+pub const DATABASES_SINCE: u32 = 12;

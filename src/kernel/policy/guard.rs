@@ -41,6 +41,8 @@ pub struct Facts<'a> {
     pub target_drained: Option<&'a Reason>,
     /// Whether the target has reached the flap limit.
     pub target_unstable: bool,
+    /// Why the target lacks too much of the source's data, if it does.
+    pub target_lacks_data: Option<Reason>,
     /// Whether a switchover of the group is under way.
     pub in_flight: bool,
     /// Number of sites that have an observer, including controllers.
@@ -130,6 +132,8 @@ pub enum Hold {
     /// This service's checks have changed, and have not passed on the active plane since. Since
     /// ruleset 12.
     Unproven(ServiceName),
+    /// The target lacks more of the source's data than may be lost. Since ruleset 12.
+    TargetLacksData(Reason),
 }
 
 impl fmt::Display for Hold {
@@ -159,6 +163,7 @@ impl Field for Hold {
             Self::Asks => reasons::hold_asks(),
             Self::SharedDown(service) => reasons::hold_shared_down(&service),
             Self::Unproven(service) => reasons::hold_unproven(&service),
+            Self::TargetLacksData(why) => reasons::hold_target_lacks_data(&why),
             Self::Rule(rule, why) => reasons::hold_rule(&rule, &why),
         }
     }
@@ -186,6 +191,9 @@ impl Hold {
             Self::SharedDown(_) => "the shared dependency is up again, or an operator switches",
             Self::Unproven(_) => {
                 "the checks pass once (if they have a mistake, `biplane config apply` corrects it), or an operator switches"
+            }
+            Self::TargetLacksData(_) => {
+                "the target catches up, or an operator switches and accepts the loss (--accept-loss)"
             }
             Self::Rule(..) => {
                 "the rule allows it, or an operator switches and names it (--override)"
@@ -317,6 +325,7 @@ pub(super) fn target_holds(facts: &Facts<'_>) -> Vec<Hold> {
     if facts.target_unstable {
         holds.push(Hold::TargetUnstable);
     }
+    holds.extend(facts.target_lacks_data.clone().map(Hold::TargetLacksData));
     holds.extend(facts.shared_down.map(|service| Hold::SharedDown(service.clone())));
     let broken = facts.rules.iter();
     holds.extend(broken.map(|(rule, why)| Hold::Rule((*rule).clone(), why.clone())));

@@ -1,6 +1,7 @@
 //! Switchovers: the plan, steps and verification that follow a decision. A switchover is a saga
 //! whose state machine is a table.
 
+mod data_loss;
 mod failed_check;
 mod guards;
 mod hooks;
@@ -8,6 +9,7 @@ mod plan;
 mod record;
 mod table;
 
+pub use data_loss::DataLoss;
 pub use failed_check::FailedCheck;
 pub use guards::Guards;
 pub use hooks::{

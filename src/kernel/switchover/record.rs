@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::data_loss::DataLoss;
 use super::failed_check::FailedCheck;
 use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
@@ -160,6 +161,10 @@ pub struct Handover {
     /// The target's replication lag, as last measured before the source was fenced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known_lag: Option<KnownLag>,
+    /// For a database, the writes that were lost. It is set when the target gets the lease. Since
+    /// ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<DataLoss>,
     /// The loss of the source's writes that an operator has accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_loss: Option<AcceptedLoss>,

@@ -52,7 +52,7 @@ use crate::ledger::{
     limits as ledger_limits,
 };
 use crate::mutants::{self, Mutant};
-use crate::switchover::Switchover;
+use crate::switchover::{State, Switchover};
 
 /// Dispatches time, receipts and applied entries to the components that only a leader runs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -124,7 +124,9 @@ impl Leader {
         self.devices.wake(cx);
         let forgets = mutants::active(Mutant::M83AfterForgotten);
         let owes = |s: &Switchover| wants_after(&cx.ledger, s) && !forgets;
-        let goes_on = |s: &&Arc<Switchover>| !s.state.ended() || owes(s);
+        let goes_on = |s: &&Arc<Switchover>| {
+            !s.state.ended() || s.stuck_in == Some(State::Activating) || owes(s)
+        };
         let live = cx.ledger.switchovers().values().filter(goes_on).map(|s| s.id);
         live.for_each(|id| self.steps.wake(id));
         self.review_groups(cx);

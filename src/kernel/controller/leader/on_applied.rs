@@ -54,6 +54,10 @@ impl Leader {
                 self.devices.wake(cx);
                 self.steps.wake_group(&cx.ledger, &group);
             }
+            Applied::Database(group) => {
+                self.decisions.recheck_held(&cx.ledger);
+                self.steps.wake_group(&cx.ledger, &group);
+            }
             Applied::Waits(..) => self.devices.wake(cx),
             Applied::DeviceAsked(device, host, fences) => {
                 self.devices.on_asked(cx, out, (device, host), &fences);

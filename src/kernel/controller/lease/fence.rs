@@ -24,6 +24,8 @@ pub(crate) struct Fencing {
     waiting: BTreeMap<SwitchoverId, Moment>,
     /// When this leader first saw each switchover's target open, that is, allowed to run the group.
     opened: BTreeMap<SwitchoverId, Moment>,
+    /// When this leader first knew that the source of each database's switchover had stopped.
+    stopped: BTreeMap<SwitchoverId, Moment>,
     /// Switchovers for whose target this leader has requested a confirmation round since the source
     /// was proven to have stopped.
     asked: BTreeSet<SwitchoverId>,
@@ -44,6 +46,7 @@ impl Fencing {
         }
         self.waiting.remove(&id);
         self.opened.remove(&id);
+        self.stopped.remove(&id);
         self.asked.remove(&id);
     }
 
@@ -66,6 +69,12 @@ impl Fencing {
     /// first call.
     pub(crate) fn opened_at(&mut self, cx: &Context, id: SwitchoverId) -> Moment {
         *self.opened.entry(id).or_insert(cx.now)
+    }
+
+    /// Returns when this leader first knew that the source had stopped, and records the present
+    /// time on the first call.
+    pub(crate) fn stopped_at(&mut self, cx: &Context, id: SwitchoverId) -> Moment {
+        *self.stopped.entry(id).or_insert(cx.now)
     }
 
     /// Queues the switchovers whose wait is over.

@@ -2,8 +2,9 @@
 
 use crate::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
 use crate::ledger::{
-    ALARMS_SINCE, DRILLS_SINCE, DrillCommand, KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE,
-    MONTHS_SINCE, PROPOSER_SINCE, RequestKey, ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, DrillCommand, KINDS_SINCE, LEASES_SINCE,
+    MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE, RequestKey, ShiftCommand, TOKENS_SINCE,
+    WATCHED_SINCE,
 };
 
 /// Returns the ruleset that every member must support before this action can be logged.
@@ -32,6 +33,7 @@ pub(crate) fn required_ruleset(action: &Action) -> u32 {
         | Action::Return { .. }
         | Action::Certify { .. }
         | Action::RemoveHolder { .. } => LEASES_SINCE,
+        Action::Database { .. } | Action::Rejoin { .. } => DATABASES_SINCE,
         Action::RemoveGateway { .. } => WATCHED_SINCE,
         Action::Members { .. } => MEMBERS_SINCE,
         Action::Freeze { for_ms, abort, .. } if for_ms.is_some() || *abort => ALARMS_SINCE,
@@ -66,6 +68,8 @@ impl Action {
             | Self::Register { .. }
             | Self::Renew(_)
             | Self::Started { .. }
+            | Self::Database { .. }
+            | Self::Rejoin { .. }
             | Self::Return { .. }
             | Self::RemoveHolder { .. }
             | Self::RemoveGateway { .. }

@@ -375,6 +375,12 @@ fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Co
         Action::Return { holder, fences, after, resigns } => {
             Command::Return { request, holder, fences, after, resigns }
         }
+        Action::Database { holder, group, report } => {
+            Command::Database { request, holder, group, report }
+        }
+        Action::Rejoin { group, fork, reason } => {
+            Command::Rejoin { request, by, group, fork, reason }
+        }
         Action::RemoveHolder { name, reason } => {
             Command::RemoveHolder { request, by, name, reason }
         }

@@ -99,6 +99,9 @@ fn advice_on_holds(holds: &[Hold]) -> &'static str {
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetDrained(_))) {
         "allow the plane as a target again with `biplane undrain PLANE`; `biplane status` shows who excluded it. To \
              switch anyway: --forced --to PLANE"
+    } else if holds.iter().any(|hold| matches!(hold, Hold::TargetLacksData(_))) {
+        "wait until the standby has caught up; `biplane status` shows it. To switch anyway and lose the missing \
+         writes: --accept-loss TIME (or any)"
     } else if holds.contains(&Hold::InFlight) {
         "`biplane status` names the switchover; `biplane explain` with its id shows its progress"
     } else {
@@ -132,6 +135,7 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
             "wait until the target has caught up, or skip the wait with --accept-loss TIME (or any): the missing data is \
              lost"
         }
+        RefusalReason::Database(_) => "`biplane status` shows the state of each database",
         RefusalReason::NotPrepared => "`biplane explain last` shows the result of the hook",
         RefusalReason::NoWayBack(_) => {
             "let it continue, or switch to the plane that should be active (--forced)"

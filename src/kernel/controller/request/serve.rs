@@ -149,6 +149,8 @@ impl Controller {
                 | Action::Freeze { .. }
                 | Action::Register { .. }
                 | Action::Started { .. }
+                | Action::Database { .. }
+                | Action::Rejoin { .. }
                 | Action::Return { .. }
                 | Action::RemoveHolder { .. }
                 | Action::RemoveGateway { .. }

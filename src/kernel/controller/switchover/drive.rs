@@ -18,7 +18,8 @@ use crate::controller::question::standby::is_up_by_reports;
 use crate::controller::{Context, Sink, limits};
 use crate::domain::{Moment, QuestionId, Reason, reasons};
 use crate::health::Verdict;
-use crate::ledger::Evidence;
+use crate::lease::{MaxLoss, Proof};
+use crate::ledger::{Evidence, FenceProof};
 use crate::mutants::{self, Mutant};
 use crate::switchover::{Event, Hook, Kind, State, Switchover};
 
@@ -79,6 +80,9 @@ impl Driver<'_> {
             State::Paused if mutants::active(Mutant::M75PausedGoesOn) => {
                 self.steps.advance(self.out, id, Event::Resume, Reason::default());
             }
+            State::Stuck if self.cx.ledger.is_starting_late(&switchover.group) => {
+                self.route_if_started(switchover);
+            }
             State::Paused | State::Undone | State::Stuck | State::Overtaken => {}
         }
     }
@@ -91,6 +95,11 @@ impl Driver<'_> {
             true => Event::Fence,
             false => Event::Route,
         };
+        let Switchover { group, to, handover, .. } = switchover;
+        if let Some(why) = self.cx.ledger.against_fence(group, to, handover.accepted_loss) {
+            let why = reasons::hold_target_lacks_data(&why);
+            return self.steps.advance(self.out, id, Event::Abandon, why);
+        }
         if switchover.kind == Kind::Forced {
             return self.steps.advance(self.out, id, event, Reason::default());
         }
@@ -150,7 +159,8 @@ impl Driver<'_> {
         }
         match (self.confirm_target(switchover, proof.is_ok()), proof) {
             (TargetHealth::Up(question), Ok(proof)) => {
-                match self.hooks.catch_up(self.cx, self.out, switchover, proof.fence) {
+                let database = self.cx.ledger.database(group).is_some();
+                match self.catch_up(switchover, proof) {
                     CatchUp::Near => {
                         self.steps.advance_with(
                             self.out,
@@ -162,7 +172,7 @@ impl Driver<'_> {
                         );
                     }
                     CatchUp::Waiting(why) => self.fencing.note_no_active_plane(self.cx, id, why),
-                    CatchUp::Late(why) if switchover.graceful() => {
+                    CatchUp::Late(why) if switchover.graceful() || database => {
                         self.go_back_or_wait(switchover, why);
                     }
                     CatchUp::Late(why) => self.fencing.note_no_active_plane(self.cx, id, why),
@@ -171,6 +181,33 @@ impl Driver<'_> {
             (TargetHealth::Up(_) | TargetHealth::Waiting, _) => {}
             (TargetHealth::NotUp(why), _) => self.go_back_or_wait(switchover, why),
         }
+    }
+
+    /// Returns whether the target has enough of the data of the source, which has stopped.
+    fn catch_up(&mut self, switchover: &Arc<Switchover>, proof: FenceProof) -> CatchUp {
+        let Switchover { id, group, to, .. } = &**switchover;
+        let ledger = &self.cx.ledger;
+        let Some((settings, _)) = ledger.database(group) else {
+            return self.hooks.catch_up(self.cx, self.out, switchover, proof.fence);
+        };
+        let since = self.fencing.stopped_at(self.cx, *id);
+        let Some(why) = ledger.against_promotion(switchover) else {
+            // An agent that has confirmed its stop soon reports the final position, and the standby
+            // may reach it. A short wait then loses nothing.
+            let lossless =
+                ledger.data_loss(group, to).is_some_and(|it| it.is_within(MaxLoss::None));
+            let due = since + limits::FINAL_POSITION_WAIT;
+            if lossless || proof.proof != Proof::Accounted || self.cx.now >= due {
+                return CatchUp::Near;
+            }
+            self.fencing.wait_until(*id, due);
+            return CatchUp::Waiting(reasons::database_loss_unknown(&to));
+        };
+        if self.cx.now < since + settings.within {
+            self.fencing.wait_until(*id, since + settings.within);
+            return CatchUp::Waiting(why);
+        }
+        CatchUp::Late(reasons::database_catch_up_timed_out(&settings.within, &why))
     }
 
     /// Returns the votes' verdict on the target, and requests a new round if none is open. Votes on
@@ -222,15 +259,26 @@ impl Driver<'_> {
         self.fencing.note_no_active_plane(self.cx, *id, why);
     }
 
+    /// Changes the route if a holder on the target runs the service. Returns whether one does.
+    fn route_if_started(&mut self, switchover: &Switchover) -> bool {
+        let Switchover { id, group, to, epoch, .. } = switchover;
+        let lease = self.cx.ledger.tenure(group).zip(*epoch);
+        let runs = lease.is_some_and(|(tenure, epoch)| tenure.acting(to, epoch).1 > 0);
+        if runs {
+            self.steps.advance(self.out, *id, Event::Route, Reason::default());
+        }
+        runs
+    }
+
     /// Waits for a holder on the target to start the service, then changes the route. If none
     /// starts in time, the switchover is stuck.
     fn drive_activating(&mut self, switchover: &Arc<Switchover>) {
         let Switchover { id, group, to, epoch, .. } = &**switchover;
         let (Some(tenure), Some(epoch)) = (self.cx.ledger.tenure(group), *epoch) else { return };
-        let (seats, acting) = tenure.acting(to, epoch);
-        if acting > 0 {
-            return self.steps.advance(self.out, *id, Event::Route, Reason::default());
+        if self.route_if_started(switchover) {
+            return;
         }
+        let (seats, _) = tenure.acting(to, epoch);
         let exclusive = self.cx.ledger.config().and_then(|c| c.groups.get(group)?.exclusive);
         let start = exclusive.map_or(limits::RECEIPT_LOST, |exclusive| exclusive.start);
         let due = self.fencing.opened_at(self.cx, *id) + start;

@@ -102,8 +102,9 @@ impl RunningHooks {
         if let Some(fence) = closed.and_then(|tenure| tenure.fence_standing()) {
             return reasons::closed_by_restore(&group, &fence.plane);
         }
-        let behind = cx.ledger.caught_up(switchover).is_err()
-            && self.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
+        let measured = cx.ledger.database(group).is_some()
+            || self.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
+        let behind = measured && cx.ledger.caught_up(switchover).is_err();
         let unsaid = cx.ledger.tenure(group).is_some_and(|tenure| tenure.keeps())
             && waits.fence_proof(cx, group).is_err();
         let way_out = if unsaid {

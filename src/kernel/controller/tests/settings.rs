@@ -125,6 +125,8 @@ fn shop(mode: Mode, web: ServiceName) -> Group {
         abort: None,
         two_persons: false,
         renamed_from: None,
+        database: None,
+        follows: None,
         shared: Vec::new(),
     }
 }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::super::entry::LeaseEntry;
 use super::super::renewal::{Renewal, RenewalReply};
 use crate::domain::{Epoch, GroupName, Moment, PlaneName, named};
+use crate::lease::database::{DatabaseReport, DatabaseState, PeerReply, PeerRequest};
 use crate::lease::renewal::Unwell;
 
 /// Delay before an agent resends an unanswered request to the controllers, or retries a failed
@@ -29,6 +30,16 @@ named! {
         Fence = "fence",
         /// Checks the health of the running service.
         Check = "check",
+        /// Makes a database server a standby of the other plane's.
+        Follow = "follow",
+        /// Makes a primary wait for its standby at each commit.
+        Synchronous = "synchronous",
+        /// Ends a primary's wait for its standby.
+        Asynchronous = "asynchronous",
+        /// Prints a database server's state. It runs for `ReadState`, beside the other hooks.
+        State = "state",
+        /// Writes a drill's test row. The runtime runs it, beside the other hooks.
+        Mark = "mark",
     }
 }
 
@@ -89,6 +100,25 @@ pub enum AgentInput {
     /// A request to shut down. The agent stops its services, and `Agent::is_over` tells when the
     /// process may exit.
     Leave,
+    /// Like `Leave`, but a database's primary keeps running for the agent's next process.
+    HandOver,
+    /// The result of `ReadState`.
+    StateRead {
+        group: GroupName,
+        state: DatabaseState,
+    },
+    /// The log has accepted a `Report`. A refusal needs no input, because the report is repeated.
+    Reported {
+        group: GroupName,
+        report: Box<DatabaseReport>,
+    },
+    /// The reply to `AskPeer`. The runtime has verified its signature.
+    PeerReplied(Box<PeerReply>),
+    /// The test rows of the current drill that the primary has.
+    Marked {
+        group: GroupName,
+        marks: BTreeSet<Epoch>,
+    },
     /// The write that `Keep` requested is durable.
     Kept {
         group: GroupName,
@@ -122,9 +152,15 @@ pub enum AgentOutput {
         epoch: Option<Epoch>,
         /// A human-readable reason for running the hook.
         reason: &'static str,
-        /// The deadline.
+        /// The deadline. Each renewal postpones that of `activate`.
         by: Moment,
     },
+    /// Read the state of the group's database. The runtime must always answer, with `StateRead`.
+    ReadState { group: GroupName },
+    /// Report the group's database to the controllers.
+    Report { group: GroupName, report: Box<DatabaseReport> },
+    /// Send this request to the other plane's agent.
+    AskPeer(Box<PeerRequest>),
     /// Kill the group's running hook and everything that it started.
     Kill { group: GroupName },
     /// Write durably that epochs up to `epoch` must never be held again.

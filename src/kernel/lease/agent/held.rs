@@ -14,6 +14,7 @@ use super::super::hold::{HeldLease, HolderAction, Phase};
 use super::super::limits::STANDBY_RENEW_FACTOR;
 use super::super::renewal::{Holder, Renewal};
 use super::super::terms::Terms;
+use super::database::Server;
 use super::exchange::{AgentOutput, CheckRule, HookKind, RETRY_INTERVAL};
 use super::watch::WatchdogState;
 use crate::domain::{Epoch, GroupName, Moment, PlaneName};
@@ -29,6 +30,9 @@ pub(super) struct AgentGroup {
     /// Whether the initial `fence` hook was requested again because the group got a new lease, and
     /// not because the agent started.
     pub(super) anew: bool,
+    /// Whether the initial `fence` hook was requested again because the database accepts writes
+    /// without a lease.
+    pub(super) unleased: bool,
     /// `LeaseEntry::since` in the last lease table. `None` before the first table, and `Some(None)`
     /// if the group had no lease.
     pub(super) since: Option<Option<u64>>,
@@ -69,6 +73,8 @@ pub(super) struct AgentGroup {
     pub(super) is_well: Option<bool>,
     /// Whether a watchdog covers the service while it runs.
     pub(super) watched: bool,
+    /// The database server on this host, if the group has one.
+    pub(super) server: Option<Server>,
 }
 
 impl AgentGroup {
@@ -89,6 +95,7 @@ impl AgentGroup {
             entry: None,
             cleared: false,
             anew: false,
+            unleased: false,
             since: None,
             seated: false,
             known: false,
@@ -109,6 +116,7 @@ impl AgentGroup {
             check_at: Moment::ZERO,
             is_well: None,
             watched: false,
+            server: None,
         }
     }
 
@@ -135,6 +143,16 @@ impl AgentGroup {
                 _ => self.hold.told(u64::MAX),
             }
             self.hold.passed(entry.epoch);
+            if let (Some(server), Some(database)) = (&mut self.server, &entry.database) {
+                let revoked = entry.fence.is_some();
+                self.hold.outdate(if revoked { entry.epoch } else { entry.epoch.previous() });
+                if database.adopted {
+                    self.hold.keep_promises_until(server.started + database.promise);
+                }
+                if self.entry.as_ref() != Some(entry) {
+                    server.on_new_entry();
+                }
+            }
             // Every change of epoch follows a fence, which may have dropped this agent's
             // registration. The agent may not have seen that fence, so it registers again.
             self.seated &= self.entry.as_ref().is_some_and(|old| old.epoch == entry.epoch);
@@ -148,8 +166,14 @@ impl AgentGroup {
         now: Moment,
         out: &mut VecDeque<AgentOutput>,
     ) {
-        if self.hook.is_some_and(|(_, by)| by <= now) && !std::mem::replace(&mut self.killed, true)
-        {
+        if self.hook.is_some_and(|(_, by)| by <= now) {
+            self.kill_hook(group, out);
+        }
+    }
+
+    /// Kills the running hook, once.
+    pub(super) fn kill_hook(&mut self, group: &GroupName, out: &mut VecDeque<AgentOutput>) {
+        if self.hook.is_some() && !std::mem::replace(&mut self.killed, true) {
             out.push_back(AgentOutput::Kill { group: group.clone() });
         }
     }
@@ -174,7 +198,11 @@ impl AgentGroup {
         let free = self.hook.is_none() && self.not_before <= now;
         if !self.cleared {
             if free {
-                let why = if self.anew { "its lease begins" } else { "the agent starts" };
+                let why = match () {
+                    () if self.unleased => "it runs without a lease",
+                    () if self.anew => "its lease begins",
+                    () => "the agent starts",
+                };
                 self.run(group, (HookKind::Fence, None), why, now + patience, out);
             }
             return;
@@ -185,18 +213,26 @@ impl AgentGroup {
                     self.stop_by = by;
                     self.acts = None;
                     self.unwell = self.unwell.take().filter(|_| self.hold.has_given_up());
-                    if self.hook.is_some() && !std::mem::replace(&mut self.killed, true) {
-                        out.push_back(AgentOutput::Kill { group: group.clone() });
-                    }
+                    self.kill_hook(group, out);
                 }
             }
             // Do not start the service until the watchdog can cover it.
-            Phase::Stopped {} if free && self.is_covered(watch, now) => {
+            Phase::Stopped {}
+                if free && self.is_covered(watch, now) && self.database_may_start() =>
+            {
                 if let Some(HolderAction::Start { epoch, by }) = self.hold.order(now) {
                     self.run(group, (HookKind::Activate, Some(epoch)), "it may act", by, out);
+                    // Recovery may take long, so the hook is killed only when the lease ends.
+                    self.hook = Some((HookKind::Activate, Moment::NEVER));
                 }
             }
-            Phase::Stopped {} | Phase::Stopping { .. } => {}
+            // After a database has ended by itself, another hook may still be running.
+            Phase::Stopping { .. } => {
+                if !matches!(self.hook, Some((HookKind::Deactivate | HookKind::Fence, _))) {
+                    self.kill_hook(group, out);
+                }
+            }
+            Phase::Stopped {} => {}
         }
         if let Phase::Stopping { epoch } = self.hold.phase()
             && self.hook.is_none()
@@ -252,7 +288,7 @@ impl AgentGroup {
         self.run(group, (hook, Some(epoch)), reason, by, out);
     }
 
-    fn run(
+    pub(super) fn run(
         &mut self,
         group: &GroupName,
         (hook, epoch): (HookKind, Option<Epoch>),
@@ -267,6 +303,9 @@ impl AgentGroup {
     pub(super) fn hook_ended(&mut self, hook: HookKind, well: bool, now: Moment) {
         if self.hook.take().is_none_or(|(running, _)| running != hook) {
             return;
+        }
+        if let Some(server) = &mut self.server {
+            server.on_hook_end(hook, well, now);
         }
         match (hook, well) {
             (HookKind::Activate, true) => {
@@ -284,7 +323,10 @@ impl AgentGroup {
                 self.stop_by = self.hold.ends().unwrap_or(now);
                 self.in_good_order = false;
             }
-            (HookKind::Fence, true) if !self.cleared => self.cleared = true,
+            (HookKind::Fence, true) if !self.cleared => {
+                self.cleared = true;
+                self.unleased = false;
+            }
             (HookKind::Deactivate | HookKind::Fence, true) => {
                 if let Phase::Stopping { epoch } = self.hold.phase()
                     && self.hold.gave_up(epoch)
@@ -305,6 +347,14 @@ impl AgentGroup {
             // The graceful stop failed, so use `fence` next.
             (HookKind::Deactivate, false) => self.in_good_order = false,
             (HookKind::Fence, false) => self.not_before = now + RETRY_INTERVAL,
+            (
+                HookKind::Follow
+                | HookKind::Synchronous
+                | HookKind::Asynchronous
+                | HookKind::State
+                | HookKind::Mark,
+                _,
+            ) => {}
         }
     }
 
@@ -328,6 +378,10 @@ impl AgentGroup {
     /// lose the earlier reports when they drop a registration.
     pub(super) fn on_registered(&mut self) {
         self.seated = true;
+        if self.server.is_some() {
+            // Writes wait for the first grant.
+            self.renewed_at = None;
+        }
         let epoch = self.entry.as_ref().map(|entry| entry.epoch);
         match self.hold.phase() {
             Phase::Acting { epoch } if self.is_well == Some(false) => {
@@ -368,7 +422,7 @@ impl AgentGroup {
     }
 
     pub(super) fn due(&self, plane: &PlaneName, now: Moment) -> Moment {
-        let mut due = self.hold.due();
+        let mut due = self.hold.due().min(self.database_due(now));
         if let Some((_, by)) = self.hook.filter(|_| !self.killed) {
             due = due.min(by);
         }

@@ -31,6 +31,9 @@ impl AgentGroup {
         // renewal intervals.
         let patience = entry.length + entry.renew * (2 * STANDBY_RENEW_FACTOR);
         let lapsed = |since: Moment, for_long: Duration| now.since(since) > for_long;
+        if let Some(problem) = self.database_problem(now) {
+            return Some(problem);
+        }
         match self.hold.phase() {
             _ if !self.cleared => Some("the previous instance has not stopped yet"),
             Phase::Acting { .. } if self.is_well == Some(false) => Some("its check fails"),

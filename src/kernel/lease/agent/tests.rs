@@ -181,6 +181,11 @@ impl Bench {
             }
             AgentOutput::Disarm => self.disarmed += 1,
             AgentOutput::Keep { .. } => {}
+            AgentOutput::ReadState { .. }
+            | AgentOutput::Report { .. }
+            | AgentOutput::AskPeer(_) => {
+                panic!("this group has no database")
+            }
             _ if !self.controllers_reachable => {}
             AgentOutput::Register(asked) => {
                 self.index += 1;

@@ -37,7 +37,10 @@ enum Guarantee {
     None,
     Given(MaxLoss),
     /// Still binding, until the log accepts a report whose `seq` is greater than `after`.
-    Withdrawn { limit: MaxLoss, after: u64 },
+    Withdrawn {
+        limit: MaxLoss,
+        after: u64,
+    },
 }
 
 /// Tracks the standby's progress during one epoch of the primary, and decides on the guarantee.
@@ -54,7 +57,8 @@ pub(crate) struct Guarantor {
 
 impl Guarantor {
     pub(crate) const fn new(epoch: Epoch) -> Self {
-        let (history, pending) = (String::new(), VecDeque::new());
+        let history = String::new();
+        let pending = VecDeque::new();
         Self { epoch, history, pending, covered: None, guarantee: Guarantee::None }
     }
 
@@ -82,6 +86,10 @@ impl Guarantor {
         }
     }
 
+    pub(crate) const fn is_withdrawing(&self) -> bool {
+        matches!(self.guarantee, Guarantee::Withdrawn { .. })
+    }
+
     /// Returns the time by which the primary must have stopped to keep the guarantee.
     pub(crate) fn deadline(&self) -> Moment {
         match (self.binding(), self.covered) {
@@ -98,12 +106,17 @@ impl Guarantor {
             self.pending.clear();
         }
         if !state.synchronous {
-            self.pending.iter_mut().chain(&mut self.covered).for_each(|it| it.synchronous = false);
+            self.commits_may_not_wait();
         }
         if self.pending.len() >= POSITIONS {
             self.pending = self.pending.iter().copied().step_by(2).collect();
         }
         self.pending.push_back(Sample { at, position, synchronous: state.synchronous });
+    }
+
+    /// Records that the primary may acknowledge commits without the standby from now on.
+    pub(crate) fn commits_may_not_wait(&mut self) {
+        self.pending.iter_mut().chain(&mut self.covered).for_each(|it| it.synchronous = false);
     }
 
     /// Records the state of the standby.

@@ -26,3 +26,5 @@ pub use peer::{PeerReply, PeerRequest};
 pub use report::{DatabaseReport, ReplicationReport};
 pub use settings::{Database, EngineKind, MaxLoss, Rejoin};
 pub use state::{DatabaseRole, DatabaseState, Fork};
+
+crate::domain::text_fields!(DatabaseRole, MaxLoss);

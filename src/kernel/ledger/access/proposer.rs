@@ -58,6 +58,7 @@ fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::Acknowledge { request, by, .. }
         | Command::RemoveGateway { request, by, .. }
         | Command::RemoveHolder { request, by, .. }
+        | Command::Rejoin { request, by, .. }
         | Command::AbortDrill { request, by, .. }
         | Command::Certify { request, by, .. } => Some((*request, by)),
         Command::Members(MemberCommand::Step { .. } | MemberCommand::Release { .. })
@@ -88,6 +89,7 @@ fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::Compared { .. }
         | Command::Register { .. }
         | Command::Started { .. }
+        | Command::Database { .. }
         | Command::Return { .. }
         | Command::ForgetSeats { .. }
         | Command::Dissolve { .. }

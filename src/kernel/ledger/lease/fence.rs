@@ -16,6 +16,9 @@ use crate::lease::{
 };
 use crate::ledger::approval::apply::void_certificates;
 use crate::ledger::author::shortened;
+use crate::ledger::database::apply::{
+    agent_registered, check_only_agent, configure_databases, lease_began,
+};
 use crate::ledger::lease::state::LeaseStore;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
@@ -39,7 +42,8 @@ impl Ledger {
         let entry = |(group, tenure): (&GroupName, &Arc<GroupLease>)| {
             let exclusive = self.config().and_then(|config| config.groups.get(group)?.exclusive);
             let timeout = exclusive.map_or(Duration::ZERO, |exclusive| exclusive.timeout);
-            (group.clone(), LeaseEntry::new(tenure, timeout))
+            let database = self.database_entry(group).map(Box::new);
+            (group.clone(), LeaseEntry { database, ..LeaseEntry::new(tenure, timeout) })
         };
         self.tenures().iter().map(entry).collect()
     }
@@ -86,6 +90,9 @@ pub(crate) fn register(
                 return Err(RefusalReason::NoSuchGroup(group.clone()));
             }
             let seat = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
+            if !gateway {
+                check_only_agent(ledger, &group, &seat, after)?;
+            }
             change_lease(&mut ledger.leases, entry, &group, |tenure| {
                 let taken = tenure.register(seat.clone(), (host.clone(), after), index);
                 if gateway {
@@ -93,7 +100,11 @@ pub(crate) fn register(
                 }
                 buried |= tenure.buried().any(|(_, since)| since == index);
                 taken
-            })
+            })?;
+            if !gateway {
+                agent_registered(ledger, entry, &group, &seat);
+            }
+            Ok(())
         });
         match taken.filter_map(Result::err).last() {
             Some(why) => drop(refused.insert(group.clone(), why)),
@@ -303,6 +314,7 @@ pub(crate) fn open_plane(
     })?;
     ledger.routing.revise(entry.index);
     void_certificates(ledger, entry, group);
+    lease_began(ledger, entry, group);
     let how = match proof {
         Proof::Waited => reasons::leases_expired(),
         Proof::Accounted => reasons::holders_accounted_for(),
@@ -371,6 +383,7 @@ pub(crate) fn configure_leases(
         tenures.insert(name.clone(), Arc::new(tenure));
         entry.applied.push(Applied::Lease(name.clone()));
     }
+    configure_databases(ledger, new);
     let holds = |name: &GroupName| new.groups.get(name).is_some_and(|g| g.exclusive.is_some());
     let gone = |name: &&GroupName| !holds(name);
     let gone: Vec<GroupName> = ledger.tenures().keys().filter(gone).cloned().collect();

@@ -12,11 +12,11 @@ use crate::domain::{
 };
 use crate::drill::{AbortRule, RegularDrill};
 use crate::health::Service;
-use crate::lease::Exclusive;
+use crate::lease::{Database, Exclusive};
 use crate::ledger::alarm::format::Format;
 use crate::ledger::since::{
-    ALARMS_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, KINDS_SINCE, LEASES_SINCE,
-    MONTHS_SINCE, SAFE_CHANGES_SINCE, WATCHED_SINCE, WITNESS_SINCE,
+    ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, KINDS_SINCE,
+    LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, WATCHED_SINCE, WITNESS_SINCE,
 };
 use crate::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
 use crate::schedule::ScheduleSpec;
@@ -128,6 +128,12 @@ pub struct Group {
     /// The earlier name of the group, whose state it takes over. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renamed_from: Option<GroupName>,
+    /// The database that the exclusive group runs. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<Box<Database>>,
+    /// The group whose plane this one always moves to. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows: Option<GroupName>,
 }
 
 /// A version of the PROXY protocol, which sends the client's address in a header at the start of a
@@ -397,6 +403,8 @@ impl Cluster {
         let newest = if links { EVIDENCE_SINCE } else { newest };
         let renames = self.groups.values().any(|group| group.renamed_from.is_some());
         let newest = if renames { SAFE_CHANGES_SINCE } else { newest };
+        let stateful = |group: &Group| group.database.is_some() || group.follows.is_some();
+        let newest = if self.groups.values().any(stateful) { DATABASES_SINCE } else { newest };
         probes.max(alarms).max(witness).max(leases).max(drills).max(newest)
     }
 

@@ -273,6 +273,8 @@ fn group(group: &Group) -> Value {
         shared,
         two_persons,
         renamed_from,
+        database,
+        follows,
     } = group;
     let out_when = match out_when {
         OutWhen::AnyCritical => json!("any_critical"),
@@ -296,6 +298,8 @@ fn group(group: &Group) -> Value {
     put(&mut words, "shared", (!shared.is_empty()).then(|| json!(shared)));
     put(&mut words, "two_persons", two_persons.then(|| json!(true)));
     put(&mut words, "renamed_from", renamed_from.as_ref().map(|name| json!(name)));
+    put(&mut words, "database", database.as_ref().map(|database| json!(database)));
+    put(&mut words, "follows", follows.as_ref().map(|name| json!(name)));
     words
 }
 

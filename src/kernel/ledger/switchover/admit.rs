@@ -18,7 +18,7 @@ use crate::ledger::guard::rules::known_rules;
 use crate::ledger::{Evidence, KINDS_SINCE, Ledger, RefusalReason};
 use crate::mutants::{self, Mutant};
 use crate::policy::{Hold, WhenBothDown};
-use crate::switchover::{Kind, State, Switchover, forced_skips};
+use crate::switchover::{AcceptedLoss, Kind, State, Switchover, forced_skips};
 
 /// The way in which an operator requests a switchover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub(crate) fn fail_on_first(against: Vec<RefusalReason>) -> Result<(), RefusalRe
 impl Ledger {
     /// Returns all obstacles to starting or proposing a switchover.
     pub fn against_switch(&self, command: &SwitchCommand, by: Authorization) -> Vec<RefusalReason> {
-        let SwitchCommand { moved, kind, overrides, .. } = command;
+        let SwitchCommand { moved, kind, accept_loss, overrides, .. } = command;
         let mut against = Vec::new();
         match by {
             Authorization::One if self.takes_two(&moved.group) => {
@@ -54,7 +54,7 @@ impl Ledger {
             }
         }
         against.extend(against_proposer(self, command).map(RefusalReason::Proposer));
-        against.extend(against_move(self, moved, *kind));
+        against.extend(against_move(self, moved, *kind, *accept_loss));
         against.extend(against_rules(self, moved, overrides));
         against
     }
@@ -160,12 +160,17 @@ pub(crate) fn admit_home(
     by: &str,
     cause: Reason,
 ) -> Result<Switchover, RefusalReason> {
-    fail_on_first(against_move(ledger, moved, kind))?;
+    fail_on_first(against_move(ledger, moved, kind, None))?;
     wanted_switchover(ledger, moved, kind, by, cause)
 }
 
 /// Returns the obstacles to a move, apart from the safety rules.
-fn against_move(ledger: &Ledger, moved: &Move, kind: Kind) -> Vec<RefusalReason> {
+fn against_move(
+    ledger: &Ledger,
+    moved: &Move,
+    kind: Kind,
+    accepted: Option<AcceptedLoss>,
+) -> Vec<RefusalReason> {
     let Move { group, to, .. } = moved;
     let Some(config) = ledger.config() else { return vec![RefusalReason::NotConfigured] };
     let Some(route) = ledger.routes().get(group) else {
@@ -183,6 +188,9 @@ fn against_move(ledger: &Ledger, moved: &Move, kind: Kind) -> Vec<RefusalReason>
     let mut held = |hold| against.push(RefusalReason::Held(vec![hold]));
     if ledger.in_flight(group) && !(forced && waits_for_holders(ledger, group)) {
         held(Hold::InFlight);
+    }
+    if let Some(why) = ledger.against_fence(group, to, accepted) {
+        held(Hold::TargetLacksData(why));
     }
     if kind == Kind::Planned {
         let any = mutants::active(Mutant::M76PlannedToDrained);

@@ -219,6 +219,9 @@ pub(super) fn take_step(
         Event::Fence => {
             check_prepared(ledger, &switchover)?;
             check_route(ledger, &switchover, question)?;
+            if let Some(why) = ledger.against_fence(group, to, switchover.handover.accepted_loss) {
+                return Err(RefusalReason::Behind(why));
+            }
             fence_group(ledger, entry, group)?;
             note_ballots(ledger, id, question, group);
             let known = ledger.known_lag(group).filter(|known| known.plane == *to).cloned();
@@ -228,8 +231,12 @@ pub(super) fn take_step(
             check_target(ledger, &switchover, question)?;
             ledger.caught_up(&switchover)?;
             let unsaid = missing_stop_reports(ledger, group, proof);
+            let data = ledger.data_loss(group, to);
             let epoch = open_plane(ledger, entry, group, to, proof)?;
-            ledger.switchovers.change(id, |s| s.skipped.extend(unsaid));
+            ledger.switchovers.change(id, |s| {
+                s.skipped.extend(unsaid);
+                s.handover.data = data;
+            });
             // Do not update the health votes here: the record keeps those that decided the
             // switchover.
             ledger.switchovers.change(id, |s| s.epoch = Some(epoch));

@@ -25,6 +25,9 @@ impl Ledger {
     /// Checks, as far as the log shows, that the target's data is close enough to what the source
     /// wrote before it was fenced.
     pub fn caught_up(&self, switchover: &Switchover) -> Result<(), RefusalReason> {
+        if let Some(why) = self.against_promotion(switchover) {
+            return Err(RefusalReason::Behind(why));
+        }
         let Some(replication) = self.hooks(switchover).and_then(|hooks| hooks.replication.as_ref())
         else {
             return Ok(());

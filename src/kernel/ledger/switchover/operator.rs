@@ -158,7 +158,8 @@ fn skip(
 /// Returns whether a switchover waits for replication. An operator can skip only that wait, never
 /// the wait for leases.
 fn catches_up(ledger: &Ledger, switchover: &Switchover) -> bool {
-    ledger.hooks(switchover).is_some_and(|hooks| hooks.replication.is_some())
+    ledger.database(&switchover.group).is_some()
+        || ledger.hooks(switchover).is_some_and(|hooks| hooks.replication.is_some())
 }
 
 /// Returns the event that retries the step in which a switchover is stuck.

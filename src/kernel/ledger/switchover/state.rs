@@ -26,6 +26,20 @@ impl SwitchoverStore {
         self.change(id, |s| s.impact.connections_lost = Some(connections));
     }
 
+    /// Records how many transactions only the old primary had, and where they were saved.
+    pub(crate) fn note_transactions_lost(
+        &mut self,
+        id: SwitchoverId,
+        count: u64,
+        saved: Option<String>,
+    ) {
+        self.change(id, |s| {
+            let data = s.handover.data.get_or_insert_default();
+            data.transactions = Some(count);
+            data.saved = saved;
+        });
+    }
+
     pub(super) fn change(&mut self, id: SwitchoverId, how: impl FnOnce(&mut Switchover)) {
         let switchovers = Arc::make_mut(&mut self.switchovers);
         if let Some(switchover) = switchovers.get_mut(&id) {

@@ -312,6 +312,8 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Register { .. } => "register",
         Command::Started { .. } => "started",
         Command::Return { .. } => "return",
+        Command::Database { .. } => "database",
+        Command::Rejoin { .. } => "rejoin",
         Command::RemoveHolder { .. } => "remove-holder",
         Command::ForgetSeats { .. } => "forget-seats",
         Command::Dissolve { .. } => "dissolve",

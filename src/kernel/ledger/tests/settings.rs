@@ -25,6 +25,8 @@ pub(super) fn settings(services: &[&str]) -> Group {
         abort: None,
         two_persons: false,
         renamed_from: None,
+        database: None,
+        follows: None,
         shared: Vec::new(),
     }
 }

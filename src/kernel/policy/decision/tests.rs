@@ -42,6 +42,7 @@ fn outage(policy: &Policy) -> Facts<'_> {
         frozen: None,
         target_drained: None,
         target_unstable: false,
+        target_lacks_data: None,
         in_flight: false,
         member_sites: 3,
         two_sites_voted: true,

@@ -9,6 +9,7 @@ mod access;
 mod alarm;
 mod approval;
 mod comparison;
+mod database;
 mod drill;
 mod entry;
 mod evacuation;
@@ -35,6 +36,7 @@ pub use access::*;
 pub use alarm::*;
 pub use approval::*;
 pub use comparison::*;
+pub use database::*;
 pub use drill::*;
 pub use entry::Entry;
 pub use evacuation::*;
@@ -64,6 +66,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     alarm::ENTRIES,
     approval::ENTRIES,
     comparison::ENTRIES,
+    database::ENTRIES,
     drill::ENTRIES,
     evacuation::ENTRIES,
     failover::ENTRIES,

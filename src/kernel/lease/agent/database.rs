@@ -1,0 +1,329 @@
+//! The agent's work for a group with a database: it reads the server's state, keeps the standby
+//! following, and keeps the primary within its guarantee (see `lease::database`).
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::exchange::{AgentOutput, HookKind};
+use super::held::AgentGroup;
+use super::reports::Reporter;
+use crate::domain::{Epoch, GroupName, Moment};
+use crate::lease::database::{DatabaseRole, DatabaseState, Guarantor};
+use crate::lease::hold::Phase;
+
+/// Time between two readings of the server's state, and between two requests to the other agent.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Time between two readings while a switchover waits for positions.
+const POLL_INTERVAL_FENCED: Duration = Duration::from_millis(100);
+/// Delay before `follow`, `synchronous` or `asynchronous` runs again.
+const STEP_RETRY: Duration = Duration::from_secs(1);
+/// Delay before `follow` runs again on a server that waits for permission to discard a fork.
+const FORK_RETRY: Duration = Duration::from_secs(10);
+/// Timeout for turning synchronous commits on or off.
+const SYNCHRONOUS_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time that the controllers get to fail over from a crashed primary before it is restarted. The
+/// restart withdraws the guarantee, which would block the failover.
+const RESTART_DELAY: Duration = Duration::from_secs(10);
+/// Time for which a server on the standby plane may be stopped before its agent reports it as
+/// unhealthy. A switchover stops the old primary, which is no failure.
+const STOPPED_STANDBY_GRACE: Duration = Duration::from_secs(30);
+
+/// An agent's knowledge of one database server.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Server {
+    /// The time at which this process started.
+    pub(super) started: Moment,
+    pub(super) state: DatabaseState,
+    /// The time at which the reading of `state` began.
+    read_at: Option<Moment>,
+    /// The time at which the reading in progress began.
+    reading: Option<Moment>,
+    /// The end of the last hook that may have changed the server's role.
+    role_changed_at: Moment,
+    /// The end of the last hook that turned synchronous commits on or off.
+    commits_changed_at: Moment,
+    /// The log index of the group's current fence, and the time since which this agent has known of
+    /// it and run nothing.
+    quiet: Option<(u64, Moment)>,
+    pub(super) guarantor: Option<Guarantor>,
+    /// The time at which the controllers last granted a renewal.
+    pub(super) granted_at: Option<Moment>,
+    pub(super) ask_at: Moment,
+    /// Whether `follow` has succeeded since the lease table last changed.
+    followed: bool,
+    /// The earliest time for the next `follow`, `synchronous` or `asynchronous`.
+    step_at: Moment,
+    /// If the primary has ended by itself, the earliest time to start it again.
+    restart_at: Option<Moment>,
+    /// The last time at which the server had no reason to be a standby, or was one.
+    in_order_at: Moment,
+    pub(super) marks: BTreeSet<Epoch>,
+    pub(super) reporter: Reporter,
+}
+
+impl Server {
+    pub(super) fn new(key: String, now: Moment) -> Self {
+        Self { started: now, in_order_at: now, reporter: Reporter::new(key), ..Self::default() }
+    }
+
+    /// Called when the group's entry in the lease table has changed.
+    pub(super) const fn on_new_entry(&mut self) {
+        self.followed = false;
+        self.step_at = Moment::ZERO;
+    }
+
+    pub(super) fn on_hook_end(&mut self, hook: HookKind, succeeded: bool, now: Moment) {
+        match hook {
+            HookKind::Synchronous | HookKind::Asynchronous => {
+                self.commits_changed_at = now;
+                self.step_at = if succeeded { now } else { now + STEP_RETRY };
+            }
+            HookKind::Follow => {
+                self.role_changed_at = now;
+                self.followed = succeeded;
+                let forked = self.state.role == DatabaseRole::Forked;
+                self.step_at = now + if forked { FORK_RETRY } else { STEP_RETRY };
+            }
+            HookKind::Activate | HookKind::Deactivate | HookKind::Fence => {
+                self.role_changed_at = now;
+                self.step_at = now;
+            }
+            HookKind::Check | HookKind::State | HookKind::Mark => {}
+        }
+    }
+
+    pub(super) const fn has_been_read(&self) -> bool {
+        self.read_at.is_some()
+    }
+
+    /// Returns the log index of the current fence, if `state` was read after all writes had stopped
+    /// for it.
+    pub(super) fn fence_of_state(&self) -> Option<u64> {
+        self.quiet.filter(|(_, since)| self.read_at >= Some(*since)).map(|(index, _)| index)
+    }
+
+    /// Returns whether `state` was read after the last change of the commit mode.
+    fn knows_commit_mode(&self, running: Option<HookKind>) -> bool {
+        !matches!(running, Some(HookKind::Synchronous | HookKind::Asynchronous))
+            && self.read_at >= Some(self.commits_changed_at)
+    }
+
+    /// Returns the server's role, unless a hook may have changed it since it was read.
+    fn role(&self, running: Option<HookKind>) -> Option<DatabaseRole> {
+        use HookKind::{Activate, Deactivate, Fence, Follow};
+        let changing = matches!(running, Some(Activate | Deactivate | Fence | Follow));
+        (!changing && self.read_at >= Some(self.role_changed_at)).then_some(self.state.role)
+    }
+
+    fn read_due(&self) -> Moment {
+        let Some(last) = self.read_at else { return Moment::ZERO };
+        let quiet_since = self.quiet.map_or(Moment::ZERO, |(_, since)| since);
+        if last < self.role_changed_at.max(self.commits_changed_at).max(quiet_since) {
+            return Moment::ZERO;
+        }
+        last + if self.quiet.is_some() { POLL_INTERVAL_FENCED } else { POLL_INTERVAL }
+    }
+}
+
+impl AgentGroup {
+    fn running_hook(&self) -> Option<HookKind> {
+        self.hook.map(|(hook, _)| hook)
+    }
+
+    /// Records the result of `AgentOutput::ReadState`.
+    pub(super) fn on_state(&mut self, state: DatabaseState) {
+        let running = self.running_hook();
+        let Some(server) = &mut self.server else { return };
+        let Some(began) = server.reading.take() else { return };
+        server.read_at = Some(began);
+        server.state = state.bounded();
+        let acts = matches!(self.hold.phase(), Phase::Acting { .. });
+        if acts && server.role(running) == Some(DatabaseRole::Primary) {
+            let synchronous = server.state.synchronous && server.knows_commit_mode(running);
+            let state = DatabaseState { synchronous, ..server.state.clone() };
+            server.guarantor.iter_mut().for_each(|it| it.sample(began, &state));
+        }
+    }
+
+    /// Draws the conclusions from the server's state. It must precede `act`, which then starts or
+    /// stops the service.
+    pub(super) fn review_database(&mut self, now: Moment) {
+        let running = self.running_hook();
+        let Some(server) = &mut self.server else { return };
+        let role = server.role(running);
+        let seq = server.reporter.seq();
+        let database = self.entry.as_ref().and_then(|entry| entry.database.as_deref());
+        match self.hold.phase() {
+            Phase::Acting { epoch } => {
+                server.restart_at = None;
+                let guarantor = server.guarantor.get_or_insert_with(|| Guarantor::new(epoch));
+                match (role, self.entry.as_ref().zip(database)) {
+                    // A synchronous primary acknowledges nothing without the standby, however slow
+                    // it is.
+                    (Some(DatabaseRole::Unresponsive), _)
+                        if guarantor.deadline() == Moment::NEVER => {}
+                    (
+                        None
+                        | Some(
+                            DatabaseRole::Primary
+                            | DatabaseRole::Unresponsive
+                            | DatabaseRole::Unknown,
+                        ),
+                        settings,
+                    ) => match settings {
+                        Some((entry, database)) => {
+                            guarantor.review(database.max_loss, entry.length, seq, now);
+                        }
+                        None => guarantor.withdraw(seq),
+                    },
+                    (Some(_), _) => {
+                        let waits = guarantor.binding().is_some();
+                        server.restart_at = Some(if waits { now + RESTART_DELAY } else { now });
+                        self.hold.failed();
+                        self.stop_by = self.hold.ends().unwrap_or(now);
+                        self.in_good_order = false;
+                        self.acts = None;
+                    }
+                }
+            }
+            Phase::Stopped {} => {
+                if server.guarantor.take_if(|it| self.hold.is_fenced(it.epoch())).is_some() {
+                    server.restart_at = None;
+                }
+                server.guarantor.take_if(|it| it.binding().is_none());
+                // A restarted primary writes past the time that the guarantee allows.
+                let has_lease = self.hold.granted_until().is_some_and(|ends| ends > now);
+                if has_lease && server.restart_at.is_none_or(|at| at <= now) {
+                    server.guarantor.iter_mut().for_each(|it| it.withdraw(seq));
+                }
+                let adopted = database.is_some_and(|database| database.adopted);
+                if adopted && self.cleared && role == Some(DatabaseRole::Primary) {
+                    self.cleared = false;
+                    self.unleased = true;
+                }
+            }
+            Phase::Starting { .. } | Phase::Stopping { .. } => {}
+        }
+        self.hold.set_deadline(server.guarantor.as_ref().map_or(Moment::NEVER, |it| it.deadline()));
+    }
+
+    /// Returns whether a database's server may be started or promoted, given a lease.
+    pub(super) fn database_may_start(&self) -> bool {
+        let Some(server) = &self.server else { return true };
+        // Once the older epochs are on disk, not even the agent's next process renews them for the
+        // other plane.
+        self.kept >= self.hold.fenced() && server.guarantor.is_none()
+    }
+
+    /// Reads the server's state, and runs the hooks that only a database has.
+    pub(super) fn tend_database(
+        &mut self,
+        group: &GroupName,
+        now: Moment,
+        out: &mut VecDeque<AgentOutput>,
+    ) {
+        let idle = self.cleared && self.hold.phase() == (Phase::Stopped {});
+        let fence = self.entry.as_ref().and_then(|entry| entry.fence.as_ref());
+        let fence = fence.filter(|_| idle).map(|fence| fence.index);
+        let stands_by = idle && self.stands_by();
+        let Some(server) = &mut self.server else { return };
+        if server.quiet.map(|(index, _)| index) != fence {
+            server.quiet = fence.map(|index| (index, now));
+        }
+        let replicates =
+            matches!(server.state.role, DatabaseRole::Standby | DatabaseRole::Rejoining);
+        if replicates || !stands_by {
+            server.in_order_at = now;
+        }
+        if server.reading.is_none() && server.read_due() <= now {
+            server.reading = Some(now);
+            out.push_back(AgentOutput::ReadState { group: group.clone() });
+        }
+        let step_due = server.step_at <= now;
+        match self.running_hook() {
+            Some(HookKind::Follow) if !stands_by => self.kill_hook(group, out),
+            None if step_due && stands_by && self.must_follow() => {
+                let epoch = self.entry.as_ref().map(|entry| entry.epoch);
+                self.run(group, (HookKind::Follow, epoch), "it stands by", Moment::NEVER, out);
+            }
+            None if step_due => self.change_commit_mode(group, now, out),
+            Some(_) | None => {}
+        }
+    }
+
+    /// Returns whether the other plane has the lease of an adopted database, or had it last.
+    fn stands_by(&self) -> bool {
+        let Some(entry) = &self.entry else { return false };
+        let last = entry.plane.as_ref().or_else(|| entry.fence.as_ref().map(|it| &it.plane));
+        entry.database.as_ref().is_some_and(|database| database.adopted)
+            && last.is_some_and(|plane| plane != self.hold.plane())
+            && !self.hold.is_leaving()
+    }
+
+    fn must_follow(&self) -> bool {
+        let (Some(server), Some(entry)) = (&self.server, &self.entry) else { return false };
+        match server.role(None) {
+            None => false,
+            Some(DatabaseRole::Stopped) => true,
+            // During a switchover there is no primary to follow.
+            Some(_) if entry.fence.is_some() => false,
+            Some(DatabaseRole::Standby) => !server.followed || !server.state.streaming,
+            Some(_) => true,
+        }
+    }
+
+    fn change_commit_mode(
+        &mut self,
+        group: &GroupName,
+        now: Moment,
+        out: &mut VecDeque<AgentOutput>,
+    ) {
+        let Phase::Acting { epoch } = self.hold.phase() else { return };
+        let (Some(server), Some(entry)) = (&mut self.server, &self.entry) else { return };
+        if server.role(None) != Some(DatabaseRole::Primary) || !server.knows_commit_mode(None) {
+            return;
+        }
+        let (Some(guarantor), Some(database)) = (&mut server.guarantor, &entry.database) else {
+            return;
+        };
+        let waits = server.state.synchronous;
+        let wanted = guarantor.wants_synchronous(database.max_loss, entry.length, waits, now);
+        let (hook, reason) = match (waits, wanted) {
+            (false, true) => (HookKind::Synchronous, "the standby has caught up"),
+            (true, false) => (HookKind::Asynchronous, "no failover relies on the standby"),
+            _ => return,
+        };
+        guarantor.commits_may_not_wait();
+        self.run(group, (hook, Some(epoch)), reason, now + SYNCHRONOUS_TIMEOUT, out);
+    }
+
+    /// Returns why the database makes this plane unhealthy, if it does.
+    pub(super) fn database_problem(&self, now: Moment) -> Option<&'static str> {
+        let server = self.server.as_ref()?;
+        let fenced = self.entry.as_ref().is_some_and(|entry| entry.fence.is_some());
+        match (self.hold.phase(), server.state.role) {
+            (Phase::Acting { .. }, DatabaseRole::Unresponsive) => {
+                Some("the database does not answer")
+            }
+            (Phase::Stopped {}, _) if server.restart_at.is_some() && !fenced => {
+                Some("the database has stopped by itself")
+            }
+            (Phase::Stopped {}, DatabaseRole::Forked) => {
+                Some("the database has transactions that the primary lacks")
+            }
+            (Phase::Stopped {}, _) if now.since(server.in_order_at) > STOPPED_STANDBY_GRACE => {
+                Some("the database does not run as a standby")
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the time of the next reading. All other work for the database is checked as often.
+    pub(super) fn database_due(&self, now: Moment) -> Moment {
+        let Some(server) = &self.server else { return Moment::NEVER };
+        let read = if server.reading.is_some() { now + POLL_INTERVAL } else { server.read_due() };
+        if server.ask_at > now { read.min(server.ask_at) } else { read }
+    }
+}

@@ -1,0 +1,61 @@
+//! The exchange between the two agents of a database. The primary's agent learns the standby's
+//! position. With `on_loss = "peer"`, it also gets its lease renewed while no controller answers.
+
+use super::Agent;
+use super::database::POLL_INTERVAL;
+use super::held::AgentGroup;
+use crate::domain::Moment;
+use crate::lease::database::{PeerReply, PeerRequest};
+use crate::lease::hold::Phase;
+use crate::lease::renewal::{Holder, Renewal};
+
+/// Number of renewal intervals without a controller's grant after which the other agent is asked.
+/// Its promise delays a promotion, so it is not asked for while the controllers answer.
+const MISSED_RENEWALS: u32 = 2;
+
+impl Agent {
+    /// Answers the other plane's agent. `now` must be read after the request has arrived. Returns
+    /// `None` if this agent has no database in that group.
+    pub fn answer_peer(&mut self, request: PeerRequest, now: Moment) -> Option<PeerReply> {
+        let held = self.groups.get_mut(&request.group)?;
+        let state = held.server.as_ref()?.state.clone();
+        let promised = request.renewal.as_ref().is_some_and(|renewal| held.promise(renewal, now));
+        Some(PeerReply { request, promised, state })
+    }
+}
+
+impl AgentGroup {
+    fn promise(&mut self, renewal: &Renewal, now: Moment) -> bool {
+        let Some(entry) = &self.entry else { return false };
+        let Some(database) = entry.database.as_ref().filter(|it| it.peer) else { return false };
+        // `promise` outlasts only a lease that is no longer than the one in this entry.
+        let covered = renewal.lease <= entry.length && !renewal.keep;
+        covered && self.cleared && self.hold.promise(renewal, now + database.promise)
+    }
+
+    /// Returns the request to send to the other agent now, if one is due.
+    pub(super) fn peer_request(&mut self, holder: &Holder, now: Moment) -> Option<PeerRequest> {
+        let (Phase::Starting { epoch } | Phase::Acting { epoch }) = self.hold.phase() else {
+            return None;
+        };
+        let entry = self.entry.as_ref()?;
+        let database = entry.database.as_ref()?;
+        let server = self.server.as_mut().filter(|server| server.ask_at <= now)?;
+        server.ask_at = now + POLL_INTERVAL;
+        let missed = entry.renew * MISSED_RENEWALS;
+        let alone = database.peer && server.granted_at.is_none_or(|at| now.since(at) > missed);
+        let renewal = if alone { self.hold.renew(epoch, now) } else { None };
+        let group = self.hold.group().clone();
+        Some(PeerRequest { holder: holder.clone(), group, epoch, renewal })
+    }
+
+    pub(super) fn on_peer_reply(&mut self, reply: &PeerReply, now: Moment) {
+        let guarantor = self.server.as_mut().and_then(|server| server.guarantor.as_mut());
+        if let Some(guarantor) = guarantor.filter(|it| it.epoch() == reply.request.epoch) {
+            guarantor.compare(&reply.state);
+        }
+        if let Some(renewal) = reply.request.renewal.as_ref().filter(|_| reply.promised) {
+            self.hold.extended(renewal, now);
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Decides when an agent reports its database to the controllers. Each report is a log entry, so
+//! positions and lag are reported only as often as a decision or an operator needs them.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::exchange::RETRY_INTERVAL;
+use super::held::AgentGroup;
+use crate::domain::Moment;
+use crate::lease::database::{DatabaseReport, DatabaseState, ReplicationReport};
+
+/// Minimum time between two reports that differ only in lag or progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+/// Time after which a report is sent although nothing has changed.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The last report of one database.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Reporter {
+    /// The agent's public key.
+    key: String,
+    sent: Option<(DatabaseReport, Moment)>,
+    accepted: bool,
+}
+
+impl Reporter {
+    pub(super) const fn new(key: String) -> Self {
+        Self { key, sent: None, accepted: false }
+    }
+
+    /// Returns the sequence number of the last report, or 0.
+    pub(super) fn seq(&self) -> u64 {
+        self.sent.as_ref().map_or(0, |(report, _)| report.seq)
+    }
+
+    fn is_due(&self, next: &DatabaseReport, now: Moment) -> bool {
+        let Some((last, at)) = &self.sent else { return true };
+        let progress = |report: &DatabaseReport| {
+            let lag = report.replication.as_ref().and_then(|it| it.lag_ms);
+            (report.state.note.clone(), lag.map(|ms| ms / 1_000))
+        };
+        let interval = if essentials(last) != essentials(next) {
+            Duration::ZERO
+        } else if !self.accepted {
+            RETRY_INTERVAL
+        } else if progress(last) != progress(next) {
+            PROGRESS_INTERVAL
+        } else {
+            REFRESH_INTERVAL
+        };
+        now.since(*at) >= interval
+    }
+}
+
+/// Returns the part of a report on which the controllers' decisions depend.
+fn essentials(report: &DatabaseReport) -> DatabaseReport {
+    let position = report.state.position.filter(|_| report.fence.is_some());
+    let state = DatabaseState { position, note: None, ..report.state.clone() };
+    let replication = report.replication.clone();
+    let replication =
+        replication.map(|it| ReplicationReport { position: 0, lag_ms: None, age_ms: None, ..it });
+    DatabaseReport { seq: 0, state, replication, ..report.clone() }
+}
+
+impl AgentGroup {
+    /// Returns the report to send now, if one is due.
+    pub(super) fn database_report(&mut self, now: Moment) -> Option<DatabaseReport> {
+        let server = self.server.as_mut()?;
+        let entry = self.entry.as_ref().filter(|entry| entry.database.is_some())?;
+        let guarantor = server.guarantor.as_ref();
+        let guarantor = guarantor.filter(|it| self.seated && !self.hold.is_fenced(it.epoch()));
+        if entry.database.as_ref().is_some_and(|database| database.drill.is_none()) {
+            server.marks.clear();
+        }
+        let report = DatabaseReport {
+            seq: server.reporter.seq() + 1,
+            plane: self.hold.plane().clone(),
+            state: server.state.clone(),
+            fence: server.fence_of_state(),
+            replication: guarantor.map(|it| it.report(now)),
+            key: server.reporter.key.clone(),
+            marks: server.marks.clone(),
+        };
+        if !server.has_been_read() || !server.reporter.is_due(&report, now) {
+            return None;
+        }
+        server.reporter.sent = Some((report.clone(), now));
+        server.reporter.accepted = false;
+        Some(report)
+    }
+
+    /// Records that the log has accepted `report`.
+    pub(super) fn on_report_accepted(&mut self, report: &DatabaseReport) {
+        let Some(server) = &mut self.server else { return };
+        server.guarantor.iter_mut().for_each(|it| it.accepted(report));
+        // Between distant or busy sites, the reply can come after the report was repeated.
+        let same = |(last, _): &(DatabaseReport, Moment)| essentials(last) == essentials(report);
+        let released = server.guarantor.as_ref().is_none_or(|it| !it.is_withdrawing());
+        server.reporter.accepted |= released && server.reporter.sent.as_ref().is_some_and(same);
+    }
+}

@@ -1,0 +1,102 @@
+//! Passes a running primary from one process of an agent to the next, so that a restart of the
+//! agent does not stop the database.
+//!
+//! The next process inherits the end of the lease, on the same host's clock. Its registration names
+//! its predecessor, so every fence waits for it instead.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::Agent;
+use super::database::Server;
+use super::held::AgentGroup;
+use crate::domain::{Epoch, GroupName, Moment};
+use crate::lease::database::{Guarantor, MaxLoss};
+use crate::lease::entry::LeaseEntry;
+use crate::lease::hold::Phase;
+
+/// The lease of a database that may be accepting writes. The runtime stores it for the guard and
+/// for the agent's next process. Its times are valid only until the host reboots.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeaseRecord {
+    epoch: Epoch,
+    /// The end of the granted lease.
+    ends: Moment,
+    /// The time that `fence` needs.
+    stop: Duration,
+    /// Present if the primary has started and is not being stopped.
+    guarantor: Option<Guarantor>,
+    /// The end of the lease, or the earlier time that the guarantee sets.
+    stopped_by: Moment,
+}
+
+impl LeaseRecord {
+    /// Returns the time at which `fence` must begin, unless the record is renewed.
+    pub fn stop_at(&self) -> Moment {
+        let stop = u64::try_from(self.stop.as_micros()).unwrap_or(u64::MAX);
+        Moment::from_micros(self.stopped_by.as_micros().saturating_sub(stop))
+    }
+
+    /// Returns the time by which all writes must have stopped.
+    pub const fn stopped_by(&self) -> Moment {
+        self.stopped_by
+    }
+}
+
+/// What a new process knows about one of its databases.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DatabaseSetup {
+    /// The agent's public key, for `DatabaseReport::key`.
+    pub key: String,
+    /// The last entry that an earlier process had. With it, the agent works without controllers.
+    pub entry: Option<LeaseEntry>,
+    /// The last record of an earlier process since the host booted.
+    pub record: Option<LeaseRecord>,
+}
+
+impl Agent {
+    /// Returns the record of a group's database, or `None` if it accepts no writes. It must be
+    /// stored before the outputs of the same input are carried out.
+    pub fn lease_record(&self, group: &GroupName) -> Option<LeaseRecord> {
+        let held = self.groups.get(group)?;
+        let server = held.server.as_ref()?;
+        let (epoch, runs) = match held.hold.phase() {
+            Phase::Stopped {} => return None,
+            Phase::Acting { epoch } => (epoch, true),
+            Phase::Starting { epoch } | Phase::Stopping { epoch } => (epoch, false),
+        };
+        let database = held.entry.as_ref().and_then(|entry| entry.database.as_ref());
+        let max_loss = database.map_or(MaxLoss::None, |database| database.max_loss);
+        let guarantor = server.guarantor.as_ref().filter(|_| runs);
+        Some(LeaseRecord {
+            epoch,
+            ends: held.hold.granted_until().unwrap_or_default(),
+            stop: held.hold.stop_time(),
+            guarantor: guarantor.map(|it| it.for_successor(max_loss)),
+            stopped_by: held.hold.ends().unwrap_or_default(),
+        })
+    }
+}
+
+impl AgentGroup {
+    /// Gives a new group its database, and adopts the primary if its lease still lasts.
+    pub(super) fn set_up_database(&mut self, setup: DatabaseSetup, now: Moment) {
+        let DatabaseSetup { key, entry, record } = setup;
+        let mut server = Server::new(key, now);
+        if let Some(record) = record
+            && record.guarantor.is_some()
+            && now < record.stop_at()
+            && !self.hold.is_fenced(record.epoch)
+        {
+            self.hold.adopt(record.epoch, record.ends, record.stop);
+            self.cleared = true;
+            server.guarantor = record.guarantor;
+        }
+        self.server = Some(server);
+        if entry.is_some() {
+            let plane = self.hold.plane().clone();
+            self.follow(entry, &plane, now);
+        }
+    }
+}

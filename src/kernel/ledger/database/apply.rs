@@ -1,0 +1,224 @@
+//! Applies the agents' reports about their databases, and an operator's permission to rejoin.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::state::{DatabaseKey, DatabaseStatus, Logged};
+use crate::domain::{GroupName, PlaneName, reasons};
+use crate::lease::limits::{DATABASE_TEXT, MARKS};
+use crate::lease::{
+    DatabaseReport, DatabaseRole, Fork, GroupLease, Holder, RegisteredHolder, RegistrationState,
+    Rejoin, Run, TenureError,
+};
+use crate::ledger::author::shortened;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, Cluster, EventKind, Outcome, RefusalReason};
+
+/// Changes the state of a group's database, and tells its agents if that concerns them.
+fn change(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    group: &GroupName,
+    how: impl FnOnce(&mut DatabaseStatus),
+) {
+    let before = ledger.database_entry(group);
+    let state = ledger.groups.database_mut(group, DatabaseKey(()));
+    let Some(status) = state.and_then(|state| state.database.as_mut()) else { return };
+    how(Arc::make_mut(status));
+    if ledger.database_entry(group) != before {
+        ledger.routing.revise(entry.index);
+    }
+    entry.applied.push(Applied::Database(group.clone()));
+}
+
+/// Gives each database of a new configuration its state, and drops that of removed ones.
+pub(crate) fn configure_databases(ledger: &mut Ledger, new: &Cluster) {
+    for (name, group) in &new.groups {
+        let terms = group.database.as_ref().and(group.exclusive).map(|it| it.terms);
+        if terms.is_none() && ledger.groups().get(name).is_none_or(|it| it.database.is_none()) {
+            continue;
+        }
+        let Some(state) = ledger.groups.database_mut(name, DatabaseKey(())) else { continue };
+        *state.database = terms.map(|terms| {
+            let mut status = Arc::unwrap_or_clone(state.database.take().unwrap_or_default());
+            status.promise = status.promise.max(terms.wait());
+            Arc::new(status)
+        });
+    }
+}
+
+/// Checks that a database's plane has no other agent. Only one agent's promise not to promote can
+/// speak for the plane.
+pub(crate) fn check_only_agent(
+    ledger: &Ledger,
+    group: &GroupName,
+    seat: &RegisteredHolder,
+    after: &BTreeSet<Run>,
+) -> Result<(), RefusalReason> {
+    let Some(tenure) = ledger.database(group).and(ledger.tenure(group)) else { return Ok(()) };
+    let rival = tenure.seats().iter().find(|(other, known)| {
+        other.plane == seat.plane
+            && other.holder != seat.holder
+            && !known.gateway
+            && known.standing == (RegistrationState::Live {})
+            && !after.contains(&other.holder.run)
+    });
+    rival.map_or(Ok(()), |(other, _)| {
+        Err(RefusalReason::Lease(TenureError::SecondAgent { other: other.holder.name.clone() }))
+    })
+}
+
+/// Ends the guarantee of an agent's earlier process. The new one may start the primary again
+/// without knowing of it.
+pub(crate) fn agent_registered(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    group: &GroupName,
+    seat: &RegisteredHolder,
+) {
+    let active = ledger.tenure(group).and_then(GroupLease::active);
+    if active.is_some_and(|(plane, _)| *plane == seat.plane) && ledger.database(group).is_some() {
+        change(ledger, entry, group, |status| {
+            if let Some(it) = status.replication.as_mut().filter(|it| it.holder != seat.holder) {
+                it.report.guarantee = None;
+            }
+        });
+    }
+}
+
+/// Forgets the last primary's reports about its standby, because a plane has got a new lease.
+pub(crate) fn lease_began(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) {
+    if ledger.database(group).is_some() {
+        change(ledger, entry, group, |status| {
+            status.replication = None;
+            status.discard = None;
+        });
+    }
+}
+
+/// Records an agent's report.
+pub(crate) fn report(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    holder: &Holder,
+    group: GroupName,
+    mut report: DatabaseReport,
+) -> Outcome {
+    if let Err(why) = check_report(ledger, holder, &group, &report) {
+        return Outcome::Leases { refused: BTreeMap::from([(group, why)]) };
+    }
+    report.state = report.state.bounded();
+    report.marks = report.marks.into_iter().take(MARKS).collect();
+    for text in report.replication.iter_mut().map(|it| &mut it.history).chain([&mut report.key]) {
+        if text.len() > DATABASE_TEXT {
+            text.clear();
+        }
+    }
+    if let Some(fork) = &report.state.fork {
+        note_fork(ledger, entry, &group, &report.plane, fork);
+    }
+    let automatic = ledger.database(&group).is_some_and(|(it, _)| it.rejoin == Rejoin::Auto);
+    let (at, wall) = (ledger.time, ledger.wall);
+    change(ledger, entry, &group, |status| {
+        if let Some(replication) = report.replication.clone() {
+            status.adopted |= report.state.role == DatabaseRole::Primary;
+            status.replication =
+                Some(Logged { report: replication, holder: holder.clone(), at, wall });
+        }
+        // Transactions that could not be counted may be a whole other database.
+        if let Some(fork) = &report.state.fork
+            && automatic
+            && report.state.role == DatabaseRole::Forked
+            && fork.transactions.is_some()
+        {
+            status.discard = Some(fork.id.clone());
+        }
+        let plane = report.plane.clone();
+        status.servers.insert(plane, Logged { report, holder: holder.clone(), at, wall });
+    });
+    Outcome::Leases { refused: BTreeMap::new() }
+}
+
+fn check_report(
+    ledger: &Ledger,
+    holder: &Holder,
+    group: &GroupName,
+    report: &DatabaseReport,
+) -> Result<(), RefusalReason> {
+    let (Some((_, status)), Some(tenure)) = (ledger.database(group), ledger.tenure(group)) else {
+        return Err(RefusalReason::Database(reasons::database_missing(&group)));
+    };
+    let plane = &report.plane;
+    if ledger.settings.plane_index(plane).is_none() {
+        return Err(RefusalReason::NoSuchPlane(plane.clone()));
+    }
+    let is_registered = |holder: &Holder| {
+        let seat = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
+        tenure.seats().get(&seat).is_some_and(|it| it.standing == RegistrationState::Live {})
+    };
+    // An agent that has confirmed its stop is no longer registered, but still reports.
+    let superseded = status.servers.get(plane).is_some_and(|last| {
+        if last.holder == *holder {
+            last.report.seq >= report.seq
+        } else {
+            is_registered(&last.holder)
+        }
+    });
+    if superseded {
+        return Err(RefusalReason::Lease(TenureError::OldReport {}));
+    }
+    match &report.replication {
+        // A guarantee cannot be withdrawn once a failover may rely on it.
+        Some(it) if tenure.active() != Some((plane, it.epoch)) => {
+            Err(RefusalReason::Lease(TenureError::NotActive { epoch: it.epoch }))
+        }
+        Some(_) if !is_registered(holder) => Err(RefusalReason::Lease(TenureError::Unknown {})),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Adds the exact loss to the switchover that last moved the database away from `plane`.
+fn note_fork(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    group: &GroupName,
+    plane: &PlaneName,
+    fork: &Fork,
+) {
+    let Some(transactions) = fork.transactions else { return };
+    let moves = ledger.switchovers().values().rev().filter(|it| it.group == *group);
+    let mut moves = moves.filter_map(|it| Some((it.id, &it.from, it.handover.data.as_ref()?)));
+    let Some((id, from, data)) = moves.next() else { return };
+    if from != plane || data.transactions.is_some() {
+        return;
+    }
+    ledger.switchovers.note_transactions_lost(id, transactions, fork.saved.clone());
+    if transactions > 0 {
+        let text = reasons::database_transactions_lost(&id, &transactions, &plane, &fork.saved);
+        ledger.emit(entry, EventKind::Switchover, Some(group.clone()), text);
+    }
+}
+
+/// Lets the server that reported the fork `fork` discard its transactions.
+pub(crate) fn rejoin(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    by: &str,
+    group: &GroupName,
+    fork: String,
+    reason: String,
+) -> Result<(), RefusalReason> {
+    let missing = || RefusalReason::Database(reasons::database_missing(&group));
+    let (settings, status) = ledger.database(group).ok_or_else(missing)?;
+    let forked = status.servers.iter().find(|(_, it)| {
+        let state = &it.report.state;
+        state.role == DatabaseRole::Forked && state.fork.as_ref().is_some_and(|it| it.id == fork)
+    });
+    let Some((plane, _)) = forked else {
+        return Err(RefusalReason::Database(reasons::database_no_such_fork(&settings.name)));
+    };
+    let text = reasons::database_rejoin_allowed(&by, &settings.name, &plane, &shortened(reason));
+    change(ledger, entry, group, |status| status.discard = Some(fork));
+    ledger.emit(entry, EventKind::Lease, Some(group.clone()), text);
+    Ok(())
+}

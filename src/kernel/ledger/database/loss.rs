@@ -1,0 +1,149 @@
+//! Works out from the log what moving a database would lose. This module only reads the ledger.
+//!
+//! A *fence* is the revocation of a plane's lease by a log entry. A *guarantee* is the limit on
+//! lost writes that the primary's agent has logged (see `lease::database`).
+
+use std::time::Duration;
+
+use super::state::DatabaseStatus;
+use crate::domain::{GroupName, PlaneName, Reason, reasons, whole_ms};
+use crate::lease::{DatabaseRole, Fence, GroupLease, MaxLoss};
+use crate::ledger::{DATABASES_SINCE, Ledger};
+use crate::switchover::{AcceptedLoss, DataLoss, Switchover};
+
+/// The lag, in milliseconds, up to which a standby probably has every write of a primary that has
+/// hung or crashed. It is the age that the standby's last known position normally has.
+const POLLING_LAG_MS: u64 = 1_000;
+
+impl Ledger {
+    /// Returns what the group's database would lose if `to` were promoted now, or `None` if the
+    /// group has no database.
+    pub fn data_loss(&self, group: &GroupName, to: &PlaneName) -> Option<DataLoss> {
+        let (_, status) = self.database(group)?;
+        let tenure = self.tenure(group)?;
+        let proven = tenure.fence_standing().is_some_and(|fence| has_all(status, fence, to));
+        if proven || !status.adopted || had_last_lease(tenure, to) {
+            return Some(DataLoss { bound: Some(MaxLoss::None), ..DataLoss::default() });
+        }
+        let Some(logged) = &status.replication else { return Some(DataLoss::default()) };
+        let replication = &logged.report;
+        let follows = status.server(to).is_some_and(|server| {
+            server.role == DatabaseRole::Standby && server.history == replication.history
+        });
+        // While the primary runs, the standby's logged position is older than the primary's report.
+        let intact = tenure.fence_standing().is_none_or(|fence| {
+            status.servers.get(to).is_some_and(|it| {
+                it.report.fence == Some(fence.index)
+                    && it.report.state.covers(&replication.history, replication.position)
+            })
+        });
+        if !follows || !intact {
+            return Some(DataLoss::default());
+        }
+        // Without a guarantee, the primary may have been writing until its lease ended, and may do
+        // so for one more lease if the standby's agent has renewed it.
+        let unguarded = replication.age_ms.map(|age| {
+            MaxLoss::AtMost(Duration::from_millis(age) + self.time.since(logged.at) + tenure.wait())
+        });
+        let bound = replication.guarantee.or(unguarded);
+        let estimate_ms = replication.lag_ms.filter(|_| bound != Some(MaxLoss::None));
+        Some(DataLoss { bound, estimate_ms, ..DataLoss::default() })
+    }
+
+    /// Returns why the group's running service must not be stopped for a move to `to`: the target
+    /// lacks more data than the settings and `accepted` allow.
+    pub fn against_fence(
+        &self,
+        group: &GroupName,
+        to: &PlaneName,
+        accepted: Option<AcceptedLoss>,
+    ) -> Option<Reason> {
+        let tenure = self.tenure(group).filter(|_| self.ruleset() >= DATABASES_SINCE)?;
+        let (from, _) = tenure.active().filter(|(active, _)| *active != to)?;
+        let Some((settings, status)) = self.database(group) else {
+            return self.against_fence_by_hook(group, to, accepted);
+        };
+        let role = |plane| status.server(plane).map(|server| server.role);
+        if !status.adopted {
+            // No agent promotes a server yet, so the lease can only move to where the primary is.
+            let misplaced = role(to) == Some(DatabaseRole::Primary)
+                && role(from) == Some(DatabaseRole::Standby);
+            let stays = self.routes().get(group).is_some_and(|route| route.plane == *to);
+            return (!misplaced && !stays)
+                .then(|| reasons::database_not_adopted(&settings.name, &from));
+        }
+        let loss = self.data_loss(group, to)?;
+        let replication = status.replication.as_ref().map(|logged| &logged.report);
+        let guaranteed = replication.is_some_and(|it| it.guarantee.is_some());
+        // The fence takes nothing from users here, and yields the final position as a proof.
+        let halted = matches!(role(from), Some(DatabaseRole::Unresponsive | DatabaseRole::Stopped))
+            && loss.estimate_ms.is_some_and(|lag| lag <= POLLING_LAG_MS);
+        if (guaranteed && loss.is_within(settings.max_loss)) || halted || loss.is_accepted(accepted)
+        {
+            return None;
+        }
+        Some(match (role(to), loss.estimate_ms) {
+            (None, _) => reasons::database_target_silent(&settings.name, &to),
+            (Some(DatabaseRole::Standby), Some(lag)) => {
+                reasons::database_target_behind(&settings.name, &to, &lag, &settings.max_loss)
+            }
+            (Some(DatabaseRole::Standby), None) => {
+                reasons::database_target_not_following(&settings.name, &to, &from)
+            }
+            (Some(role), _) => reasons::database_target_no_standby(&settings.name, &to, &role),
+        })
+    }
+
+    /// Like `against_fence`, for a group with a `replication` program. A smaller lag may still
+    /// shrink to `max_lag` once the source has stopped.
+    fn against_fence_by_hook(
+        &self,
+        group: &GroupName,
+        to: &PlaneName,
+        accepted: Option<AcceptedLoss>,
+    ) -> Option<Reason> {
+        let settings = self.settings.group(group)?.hooks.replication.as_ref()?;
+        let lag = self.known_lag(group).filter(|known| known.plane == *to)?.lag_ms;
+        let accepted = accepted.is_some_and(|loss| loss.covers(Some(lag)));
+        (lag > whole_ms(settings.max_lag + settings.within) && !accepted)
+            .then(|| reasons::lag_blocks_fence(&to, &lag, &settings.max_lag))
+    }
+
+    /// Returns why a switchover must not promote its fenced group's standby yet. A planned move may
+    /// lose nothing, and a failover at most `max_loss`.
+    pub(crate) fn against_promotion(&self, switchover: &Switchover) -> Option<Reason> {
+        let Switchover { group, to, handover, .. } = switchover;
+        let (settings, _) = self.database(group)?;
+        let loss = self.data_loss(group, to)?;
+        let limit = if switchover.graceful() { MaxLoss::None } else { settings.max_loss };
+        if loss.is_within(limit) || loss.is_accepted(handover.accepted_loss) {
+            return None;
+        }
+        Some(match loss.bound {
+            Some(bound) => reasons::database_may_lose(&to, &bound),
+            None => reasons::database_loss_unknown(&to),
+        })
+    }
+}
+
+/// Returns whether `plane` is the last that could write. It can always resume.
+fn had_last_lease(tenure: &GroupLease, plane: &PlaneName) -> bool {
+    match tenure.fence_standing() {
+        // After a restore, the log does not know which plane was last.
+        Some(fence) => fence.plane == *plane && fence.restored.is_none(),
+        None => tenure.active().is_some_and(|(active, _)| active == plane),
+    }
+}
+
+/// Returns whether `to` has reached the final position of the fenced plane.
+fn has_all(status: &DatabaseStatus, fence: &Fence, to: &PlaneName) -> bool {
+    let after_fence = |plane| {
+        let report = &status.servers.get(plane)?.report;
+        let still = matches!(report.state.role, DatabaseRole::Stopped | DatabaseRole::Standby);
+        (still && report.fence == Some(fence.index)).then_some(&report.state)
+    };
+    let (Some(source), Some(target)) = (after_fence(&fence.plane), after_fence(to)) else {
+        return false;
+    };
+    fence.plane != *to && source.position.is_some_and(|last| target.covers(&source.history, last))
+}

@@ -1,0 +1,5 @@
+//! The databases of exclusive groups: their agents' reports, and what a switchover would lose.
+
+pub(super) mod apply;
+pub(super) mod loss;
+pub(super) mod state;

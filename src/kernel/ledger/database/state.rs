@@ -1,0 +1,75 @@
+//! The replicated state of a group's database.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, LedgerTime, PlaneName, WallTime};
+use crate::lease::{
+    Database, DatabaseEntry, DatabaseReport, DatabaseState, Holder, ReplicationReport,
+};
+use crate::ledger::Ledger;
+
+/// A report, with its author and the time at which it was logged.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Logged<T> {
+    pub report: T,
+    pub holder: Holder,
+    pub at: LedgerTime,
+    pub wall: WallTime,
+}
+
+/// What the log knows about a group's database. Since ruleset 12.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatabaseStatus {
+    /// The last report of each plane's agent.
+    pub servers: BTreeMap<PlaneName, Logged<DatabaseReport>>,
+    /// The standby's progress, from the last report that had it. It outlasts the primary, and ends
+    /// when a plane gets a new lease.
+    pub replication: Option<Logged<ReplicationReport>>,
+    /// See [`DatabaseEntry::adopted`].
+    pub adopted: bool,
+    /// See [`DatabaseEntry::promise`].
+    pub promise: Duration,
+    /// See [`DatabaseEntry::discard`].
+    pub discard: Option<String>,
+}
+
+impl DatabaseStatus {
+    /// Returns the last reported state of a plane's server.
+    pub fn server(&self, plane: &PlaneName) -> Option<&DatabaseState> {
+        Some(&self.servers.get(plane)?.report.state)
+    }
+}
+
+impl Ledger {
+    /// Returns the settings and the state of a group's database, or `None` if it has none.
+    pub fn database(&self, group: &GroupName) -> Option<(&Database, &DatabaseStatus)> {
+        let settings = self.settings.group(group)?.database.as_deref()?;
+        Some((settings, self.groups().get(group)?.database.as_deref()?))
+    }
+
+    /// Returns a database's part of the lease table.
+    pub(crate) fn database_entry(&self, group: &GroupName) -> Option<DatabaseEntry> {
+        let (settings, status) = self.database(group)?;
+        let keys = status.servers.iter().map(|(plane, it)| (plane.clone(), it.report.key.clone()));
+        Some(DatabaseEntry {
+            name: settings.name.clone(),
+            engine: settings.engine,
+            endpoints: settings.endpoints.clone(),
+            agents: settings.agents.clone(),
+            keys: keys.filter(|(_, key)| !key.is_empty()).collect(),
+            max_loss: settings.max_loss,
+            peer: settings.peer,
+            promise: status.promise,
+            adopted: status.adopted,
+            discard: status.discard.clone(),
+            drill: self.drills().live.get(group).map(ToString::to_string),
+        })
+    }
+}
+
+/// A key type that grants write access to the fields of `GroupState` that this directory's modules
+/// own.
+pub(crate) struct DatabaseKey(pub(super) ());
