@@ -39,7 +39,7 @@ RANDOM_LOSS = 5
 # Patroni without Biplane, for `compare`.
 RIVALS = ["patroni-default", "patroni-minimum"]
 POSTGRESQL = ["psycopg2"], ["pg_ctlcluster"]
-PATRONI = ["psycopg2"], ["pg_ctlcluster", "patroni", "etcd"]
+PATRONI = ["psycopg2"], ["pg_ctlcluster", "patroni", "patronictl", "etcd", "curl"]
 # The Python modules and the programs that each kind of lab needs.
 NEEDS = {"postgresql": POSTGRESQL, "mysql": (["pymysql"], ["mysqld", "mysqlbinlog"]), "patroni": PATRONI}
 NEEDS |= dict.fromkeys(RIVALS, (PATRONI[0], [*PATRONI[1], "haproxy"]))

@@ -9,17 +9,11 @@ from steps import run, until
 
 API_PORT, ETCD_PORT, ETCD_PEER_PORT = 8008, 2379, 2380
 QUICK_RECONNECT = {"wal_retrieve_retry_interval": "500ms"}
+PRE_PROMOTE = """sh -c 'curl -s -m 2 http://127.0.0.1:7470/may-act/orders | grep -Eq "phase.:.(starting|acting)"'"""
 
 
 class Members(postgresql.Servers):
     """One Patroni member on each plane."""
-
-    def __init__(self, sites):
-        super().__init__(sites)
-        self.starters = {
-            plane: sites.write_starter(f"patroni-{plane}", *AS_POSTGRES, "patroni", self.home(plane) / "patroni.yml")
-            for plane in PLANES
-        }
 
     def start_etcd(self, site, members):
         """Starts a site's member of the etcd cluster that spans the sites `members`."""
@@ -64,7 +58,7 @@ class Members(postgresql.Servers):
         (home / "patroni.yml").write_text(json.dumps(settings, indent=1))
 
     def start_patroni(self, plane):
-        run(*inside(plane), self.starters[plane])
+        self.sites.start(f"patroni-{plane}", plane, *AS_POSTGRES, "patroni", self.home(plane) / "patroni.yml")
 
     def start_both(self):
         self.start_patroni("east")
@@ -83,14 +77,17 @@ class Engine(Members):
             self.start_etcd(plane, [plane])
             self.write_settings(plane, f"orders-{plane}", {"loop_wait": 2, **dynamic})
         self.start_both()
+        self.query("east", f"CREATE ROLE biplane LOGIN SUPERUSER PASSWORD '{PASSWORD}'")
+        for plane in PLANES:
+            edit = ["patronictl", "-c", self.home(plane) / "patroni.yml", "edit-config", "--force", "--apply", "-"]
+            run(*inside(plane), *edit, input=json.dumps({"postgresql": {"pre_promote": PRE_PROMOTE}}))
 
     def boot(self, plane):
-        """Only the agent starts Patroni."""
         self.start_etcd(plane, [plane])
+        self.start_patroni(plane)
 
     def agent_keys(self, plane):
-        return f"""login = {{ user = "postgres", password = {{ file = "{self.password_file}" }} }}
+        return f"""login = {{ user = "biplane", password = {{ file = "{self.password_file}" }} }}
 api = ["http://127.0.0.1:{API_PORT}"]
 config = "{self.home(plane)}/patroni.yml"
-start = ["{self.starters[plane]}"]
 """

@@ -20,10 +20,12 @@ AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups
 PARAMETERS = {
     "shared_buffers": "32MB",
     "wal_keep_size": "1GB",
+    "wal_log_hints": "on",
+    "wal_retrieve_retry_interval": "1s",
     # This kind of memory ends with the lab's IPC namespace, also after a kill.
     "dynamic_shared_memory_type": "sysv",
 }
-ACCESS = ["local all all trust", "host all all 0.0.0.0/0 scram-sha-256", "host replication all 0.0.0.0/0 scram-sha-256"]
+ACCESS = ["local all all trust", "host postgres,replication all 0.0.0.0/0 scram-sha-256"]
 SCHEMA = f"""
 CREATE ROLE app LOGIN PASSWORD '{PASSWORD}';
 -- The standby's local job fails twenty times a second.
@@ -141,7 +143,7 @@ class Engine(Servers):
         self.tool(plane, "pg_ctl", "start", "--timeout=200", "--log", self.home(plane) / "server.log")
 
     def create(self):
-        self.tool("east", "initdb", "--no-sync", "--data-checksums", "--auth=trust")
+        self.tool("east", "initdb", "--no-sync", "--auth=trust")
         (self.home("east") / "data/pg_hba.conf").write_text("\n".join(ACCESS) + "\n")
         self.configure("east", PARAMETERS | {"listen_addresses": "*", "unix_socket_directories": self.home("east")})
         self.start("east")
