@@ -1,22 +1,132 @@
-//! PLACEHOLDER.
-#![allow(unused, unreachable_pub)]
+//! The engine for MySQL 8.0.26 and later, with one server on each plane and replication by GTID.
+//!
+//! The option file has `super_read_only = ON`, so a server starts fenced, and only `activate` opens
+//! it. A history is the UUID of the server that writes, and a position is a number of transactions.
+//!
+//! - `state`, `fence`, `promote`, `follow`, `semisync`, `mark`, `preflight`: the steps.
+//! - `fork` and `clone`: saving and discarding the transactions that the primary lacks.
+//! - `session`, `snapshot`, `gtid`: talking to a server.
+//! - `process`, `record`: the server's process, and what outlives it.
+
+mod clone;
+mod fence;
+mod follow;
+mod fork;
+mod gtid;
+mod mark;
+mod preflight;
+mod process;
+mod promote;
+mod record;
+mod semisync;
+mod session;
+mod settings;
+mod snapshot;
+mod state;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
 use biplane_kernel::domain::Epoch;
 use biplane_kernel::lease::DatabaseState;
-use crate::engine::*;
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MysqlSettings {}
+
+use self::fence::Haste;
+use self::record::RecordFile;
+use self::session::{Failure, Purpose, Session};
+pub use self::settings::{LocalServer, MysqlSettings, Start};
+use crate::engine::{Engine, EngineContext, EngineError, Finding, Topology};
+
+/// The pause between two looks at something that a step waits for.
+const POLL: Duration = Duration::from_millis(20);
+
+/// Controls one MySQL server.
 #[derive(Debug)]
-pub(crate) struct Mysql;
-impl Mysql { pub(crate) fn new(_: MysqlSettings, _: EngineContext) -> Self { Self } }
-#[async_trait::async_trait]
+pub(crate) struct Mysql {
+    settings: MysqlSettings,
+    directory: PathBuf,
+    record: RecordFile,
+    watch: tokio::sync::Mutex<state::Watch>,
+    progress: Progress,
+}
+
+impl Mysql {
+    pub(crate) fn new(settings: MysqlSettings, context: EngineContext) -> Self {
+        Self {
+            settings,
+            record: RecordFile::new(&context.directory),
+            directory: context.directory,
+            watch: tokio::sync::Mutex::default(),
+            progress: Progress::default(),
+        }
+    }
+
+    async fn connect(&self, purpose: Purpose) -> Result<Session, Failure> {
+        Session::local(&self.settings.login, &self.settings.local, purpose).await
+    }
+}
+
+#[async_trait]
 impl Engine for Mysql {
-    async fn state(&self) -> DatabaseState { unimplemented!() }
-    async fn fence(&self) -> Result<(), EngineError> { unimplemented!() }
-    async fn deactivate(&self) -> Result<(), EngineError> { unimplemented!() }
-    async fn activate(&self, _: &Topology) -> Result<(), EngineError> { unimplemented!() }
-    async fn follow(&self, _: &Topology, _: Option<&str>) -> Result<(), EngineError> { unimplemented!() }
-    async fn set_synchronous(&self, _: bool) -> Result<(), EngineError> { unimplemented!() }
-    async fn mark(&self, _: &str, _: Epoch) -> Result<BTreeSet<Epoch>, EngineError> { unimplemented!() }
-    async fn preflight(&self, _: &Topology) -> Vec<Finding> { unimplemented!() }
+    async fn state(&self) -> DatabaseState {
+        self.read_state().await.bounded()
+    }
+
+    async fn fence(&self) -> Result<(), EngineError> {
+        self.stop_writes(Haste::FENCE).await
+    }
+
+    async fn deactivate(&self) -> Result<(), EngineError> {
+        self.stop_writes(Haste::DEACTIVATE).await
+    }
+
+    async fn activate(&self, _: &Topology) -> Result<(), EngineError> {
+        let _clear = ClearOnDrop(&self.progress);
+        self.promote().await
+    }
+
+    async fn follow(&self, topology: &Topology, discard: Option<&str>) -> Result<(), EngineError> {
+        let _clear = ClearOnDrop(&self.progress);
+        self.become_standby(&topology.other, discard).await
+    }
+
+    async fn set_synchronous(&self, on: bool) -> Result<(), EngineError> {
+        let session = &mut self.begin_step().await?;
+        if on { semisync::turn_on(session).await } else { semisync::turn_off(session).await }
+    }
+
+    async fn mark(&self, drill: &str, epoch: Epoch) -> Result<BTreeSet<Epoch>, EngineError> {
+        mark::write(&mut self.connect(Purpose::Client).await?, drill, epoch).await
+    }
+
+    async fn preflight(&self, topology: &Topology) -> Vec<Finding> {
+        preflight::run(self, topology).await
+    }
+}
+
+/// The activity of the running step, for the `note` of the state.
+#[derive(Debug, Default)]
+struct Progress(Mutex<Option<String>>);
+
+impl Progress {
+    fn set(&self, text: impl Into<String>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(text.into());
+    }
+
+    fn get(&self) -> Option<String> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+/// Clears the progress when a step ends or is dropped.
+struct ClearOnDrop<'a>(&'a Progress);
+
+impl Drop for ClearOnDrop<'_> {
+    fn drop(&mut self) {
+        *self.0.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
 }

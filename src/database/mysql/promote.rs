@@ -1,0 +1,80 @@
+//! Makes the server the primary.
+
+use tokio::time::sleep;
+
+use super::record::Phase;
+use super::session::Session;
+use super::snapshot::Snapshot;
+use super::{Mysql, POLL, semisync};
+use crate::engine::EngineError;
+
+impl Mysql {
+    pub(super) async fn promote(&self) -> Result<(), EngineError> {
+        if matches!(self.record.read()?.phase, Phase::Cloning { .. }) {
+            let text = "the server is being cloned, and its data is incomplete: \
+                 let it finish while the other server is the primary";
+            return Err(EngineError(text.to_owned()));
+        }
+        let session = &mut self.start_step().await?;
+        let snapshot = Snapshot::read(session).await?;
+        self.remember(&snapshot)?;
+        if !snapshot.is_writable {
+            semisync::release(session).await?;
+        }
+        if snapshot.channel.is_some() {
+            self.apply_relay_log(session).await?;
+        }
+        self.record.update(|record| record.is_promoting = true)?;
+        if snapshot.channel.is_some() {
+            // With its channel, this server would fetch the old primary's lost writes on its return.
+            detach(session).await?;
+        }
+        self.record.update(|record| {
+            (record.source, record.fork, record.phase) = (None, None, Phase::Settled);
+        })?;
+        if !snapshot.is_writable {
+            session.run("SET GLOBAL read_only = OFF").await?;
+        }
+        Ok(())
+    }
+
+    /// Stops receiving, and waits until every complete transaction in the relay log is applied.
+    async fn apply_relay_log(&self, session: &mut Session) -> Result<(), EngineError> {
+        session.run("STOP REPLICA IO_THREAD").await?;
+        let mut has_started = false;
+        loop {
+            let snapshot = Snapshot::read(session).await?;
+            let Some(channel) = &snapshot.channel else { return Ok(()) };
+            let left = channel.received.minus(&snapshot.executed).count();
+            if left == 0 {
+                return Ok(());
+            }
+            self.progress.set(format!("applying the relay log; transactions left: {left}"));
+            if channel.is_applying() {
+                sleep(POLL).await;
+            } else if has_started {
+                let stopped = || "the applier was stopped: see SHOW REPLICA STATUS".to_owned();
+                return Err(EngineError(channel.applier_error().unwrap_or_else(stopped)));
+            } else {
+                session.run("START REPLICA SQL_THREAD").await?;
+                has_started = true;
+            }
+        }
+    }
+}
+
+/// Removes the replication channel and its relay log.
+pub(super) async fn detach(session: &mut Session) -> Result<(), EngineError> {
+    // If the relay log ends within a transaction, STOP REPLICA waits a minute for the rest. A
+    // killed applier rolls that transaction back at once.
+    let query = "SELECT PROCESSLIST_ID AS id FROM performance_schema.threads \
+         WHERE NAME IN ('thread/sql/replica_sql', 'thread/sql/slave_sql')";
+    for applier in session.rows(query).await? {
+        session.kill(applier.number("id")).await?;
+    }
+    while !session.rows(query).await?.is_empty() {
+        sleep(POLL / 4).await;
+    }
+    session.run("STOP REPLICA").await?;
+    Ok(session.run("RESET REPLICA ALL").await?)
+}
