@@ -1,22 +1,156 @@
-//! PLACEHOLDER.
-#![allow(unused, unreachable_pub)]
+//! The engine for one PostgreSQL server at each site, with physical streaming replication.
+//! `docs/guides/postgresql.md` describes it for users.
+//!
+//! The steps:
+//! - `state`, `stop`, `promote`, `follow`, `synchronous`, `mark`, `preflight`: one step each.
+//! - `fork`, `rejoin`: the parts of `follow` that count lost transactions, and discard them.
+//!
+//! Their parts:
+//! - `layout`, `files`, `configuration`: the server's programs and files.
+//! - `process`, `start`: its processes.
+//! - `control`, `timeline`, `wal`: what its data directory says about its history.
+//! - `session`, `primary`, `conninfo`: connections, of the agent and of PostgreSQL's own tools.
+//! - `record`: what the engine must remember when the agent is killed.
+
+mod configuration;
+mod conninfo;
+mod control;
+mod files;
+mod follow;
+mod fork;
+mod layout;
+pub(crate) mod mark;
+mod preflight;
+mod primary;
+mod process;
+mod promote;
+mod record;
+mod rejoin;
+mod session;
+mod start;
+mod state;
+mod stop;
+mod synchronous;
+#[cfg(test)]
+mod tests;
+pub(crate) mod timeline;
+mod wal;
+
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
 use biplane_kernel::domain::Epoch;
 use biplane_kernel::lease::DatabaseState;
-use crate::engine::*;
+use tokio::sync::Mutex;
+
+use self::record::Records;
+use self::state::Observer;
+use crate::engine::{Engine, EngineContext, EngineError, Finding, Topology};
+use crate::login::Login;
+
+type Result<T, E = EngineError> = std::result::Result<T, E>;
+
+/// The time between two looks at something that a switchover waits for.
+const POLL: Duration = Duration::from_millis(10);
+
+/// The settings of a PostgreSQL server in `agent.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PostgresqlSettings {}
+pub struct PostgresqlSettings {
+    /// A superuser that exists on both servers.
+    pub login: Login,
+    pub data_dir: PathBuf,
+    /// The systemd unit that runs the server. Without one, the agent starts `postgres` itself.
+    pub unit: Option<String>,
+    /// The directory with PostgreSQL's programs, if it is not in a usual place.
+    pub bin_dir: Option<PathBuf>,
+    /// `postgresql.conf`, if it is neither in `data_dir` nor where Debian keeps it.
+    pub config_file: Option<PathBuf>,
+    /// The database to which the agent connects, and in which drills write their rows.
+    pub database: String,
+}
+
+impl PostgresqlSettings {
+    /// The default of `database`.
+    pub const DATABASE: &str = "postgres";
+}
+
+/// The server of this host. Each step adds its methods in its own module.
 #[derive(Debug)]
-pub(crate) struct Postgresql;
-impl Postgresql { pub(crate) fn new(_: PostgresqlSettings, _: EngineContext) -> Self { Self } }
-#[async_trait::async_trait]
+struct Server {
+    settings: PostgresqlSettings,
+    records: Records,
+    observer: Mutex<Observer>,
+    /// Held while `synchronous_standby_names` changes.
+    changing_synchronous: Mutex<()>,
+}
+
+impl Server {
+    fn data_dir(&self) -> &Path {
+        &self.settings.data_dir
+    }
+
+    /// Returns the path of a file in the data directory.
+    fn file(&self, name: impl AsRef<Path>) -> PathBuf {
+        self.settings.data_dir.join(name)
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Postgresql(Arc<Server>);
+
+impl Postgresql {
+    pub(crate) fn new(mut settings: PostgresqlSettings, context: EngineContext) -> Self {
+        // PostgreSQL's programs run in another working directory than the agent.
+        let optional = settings.bin_dir.iter_mut().chain(&mut settings.config_file);
+        let mut directory = context.directory;
+        for path in optional.chain([&mut settings.data_dir, &mut directory]) {
+            if let Ok(absolute) = std::path::absolute(&path) {
+                *path = absolute;
+            }
+        }
+        Self(Arc::new(Server {
+            settings,
+            records: Records::new(directory),
+            observer: Mutex::default(),
+            changing_synchronous: Mutex::default(),
+        }))
+    }
+}
+
+#[async_trait]
 impl Engine for Postgresql {
-    async fn state(&self) -> DatabaseState { unimplemented!() }
-    async fn fence(&self) -> Result<(), EngineError> { unimplemented!() }
-    async fn deactivate(&self) -> Result<(), EngineError> { unimplemented!() }
-    async fn activate(&self, _: &Topology) -> Result<(), EngineError> { unimplemented!() }
-    async fn follow(&self, _: &Topology, _: Option<&str>) -> Result<(), EngineError> { unimplemented!() }
-    async fn set_synchronous(&self, _: bool) -> Result<(), EngineError> { unimplemented!() }
-    async fn mark(&self, _: &str, _: Epoch) -> Result<BTreeSet<Epoch>, EngineError> { unimplemented!() }
-    async fn preflight(&self, _: &Topology) -> Vec<Finding> { unimplemented!() }
+    async fn state(&self) -> DatabaseState {
+        self.0.state().await
+    }
+
+    async fn fence(&self) -> Result<()> {
+        self.0.fence().await
+    }
+
+    async fn deactivate(&self) -> Result<()> {
+        self.0.deactivate().await
+    }
+
+    async fn activate(&self, _: &Topology) -> Result<()> {
+        self.0.activate().await
+    }
+
+    async fn follow(&self, topology: &Topology, discard: Option<&str>) -> Result<()> {
+        self.0.follow(topology, discard).await
+    }
+
+    async fn set_synchronous(&self, on: bool) -> Result<()> {
+        self.0.set_synchronous(on).await
+    }
+
+    async fn mark(&self, drill: &str, epoch: Epoch) -> Result<BTreeSet<Epoch>> {
+        self.0.mark(drill, epoch).await
+    }
+
+    async fn preflight(&self, topology: &Topology) -> Vec<Finding> {
+        self.0.preflight(topology).await
+    }
 }

@@ -1,0 +1,194 @@
+//! Makes the server a standby of the other plane's server.
+
+use std::time::Duration;
+
+use biplane_kernel::domain::Address;
+use tokio::time::{Instant, sleep};
+
+use super::primary::Primary;
+use super::process::Phase;
+use super::record::{Comparison, Flag, Rejoin, Remedy};
+use super::session::{Session, failure};
+use super::synchronous::STANDBY_NAME;
+use super::timeline::{Relation, history_file_name};
+use super::{POLL, Result, Server, files};
+use crate::engine::{EngineError, Topology};
+
+/// Time in which a PostgreSQL standby with nothing to replay must begin to stream.
+const STREAM_TIME: Duration = Duration::from_secs(12);
+
+/// Time that PostgreSQL gets for a clean shutdown before a rewind.
+const STANDBY_SHUTDOWN_TIME: Duration = Duration::from_secs(60);
+
+/// Time between two connections to a standby that does not stream yet.
+const WAKE_INTERVAL: Duration = Duration::from_millis(500);
+
+impl Server {
+    pub(super) async fn follow(&self, topology: &Topology, discard: Option<&str>) -> Result<()> {
+        if self.records.is_set(Flag::Promoting)? {
+            // A promotion cannot be called off.
+            self.halt().await?;
+            self.records.clear(Flag::Promoting)?;
+        }
+        let rejoin = self.records.load::<Rejoin>()?;
+        let whole = rejoin.is_none() && !self.is_empty()?;
+        let standby = whole && self.has_standby_data()?;
+        let primary = match self.primary_at(&topology.other).await {
+            Ok(primary) => primary,
+            Err(why) if standby => return self.stand_by_alone(&topology.other, why).await,
+            Err(why) => return Err(why),
+        };
+        if !whole {
+            self.resume_rejoin(topology, &primary, rejoin).await?;
+        } else if !(standby && self.runs_behind(&primary).await?) {
+            if standby {
+                self.shut_down(STANDBY_SHUTDOWN_TIME).await?;
+            } else {
+                self.halt().await?;
+            }
+            self.reconcile(topology, &primary, standby, discard).await?;
+        }
+        self.stream_from(&primary).await
+    }
+
+    /// Keeps a standby running while no primary can be reached.
+    async fn stand_by_alone(&self, other: &Address, why: EngineError) -> Result<()> {
+        if self.records.load::<Comparison>()?.is_some_and(|comparison| comparison.waits) {
+            return Err(why);
+        }
+        if self.postmaster()?.is_some() {
+            let session = self.wait_until_ready().await?;
+            let ours = session.setting("primary_conninfo").await?.contains(STANDBY_NAME);
+            if !ours && self.progress(&session).await?.streaming {
+                // Its own login works, and ours may not.
+                return Err(why);
+            }
+        }
+        self.start_standby(other).await.map(drop)
+    }
+
+    /// Returns whether a standby runs, and has nothing that the primary lacks.
+    async fn runs_behind(&self, primary: &Primary) -> Result<bool> {
+        if self.postmaster()?.is_none_or(|postmaster| postmaster.phase == Phase::Stopping) {
+            return Ok(false);
+        }
+        let own = self.progress(&self.wait_until_ready().await?).await?;
+        Ok(own.standby
+            && match own.lineage.relation_to(&primary.lineage) {
+                // The primary is asked again, because it has written more since.
+                Relation::Same => own.position <= self.primary_at(&primary.address).await?.position,
+                Relation::Ancestor(end) => own.position <= end,
+                Relation::Diverged(_) | Relation::Unrelated => false,
+            })
+    }
+
+    /// Removes from a stopped server what the primary lacks, if that is allowed.
+    async fn reconcile(
+        &self,
+        topology: &Topology,
+        primary: &Primary,
+        standby: bool,
+        discard: Option<&str>,
+    ) -> Result<()> {
+        let Some(comparison) = self.compare(primary, standby).await? else { return Ok(()) };
+        if comparison.waits && discard != Some(&comparison.fork.id) {
+            let what = match comparison.fork.transactions {
+                Some(1) => "1 transaction".to_owned(),
+                Some(count) => format!("{count} transactions"),
+                None => "an unknown number of transactions".to_owned(),
+            };
+            return Err(EngineError(format!(
+                "this server has {what} that the primary lacks: `biplane database rejoin` lets it \
+                 discard them"
+            )));
+        }
+        if comparison.remedy != Remedy::Nothing {
+            return self.begin_rejoin(topology, primary, &comparison.remedy).await;
+        }
+        // With this file, a promotion never reuses the number of the primary's timeline.
+        if !primary.history.is_empty() {
+            let path = self.file("pg_wal").join(history_file_name(primary.lineage.current.number));
+            let (history, owner) = (primary.history.as_bytes(), Some(self.owner()?));
+            files::write_with_mode(&path, history, owner, self.file_mode())?;
+        }
+        Ok(())
+    }
+
+    /// Points the server at `other`, and starts or reloads it. A reload restarts only the WAL
+    /// receiver, and only if its settings have changed.
+    pub(super) async fn start_standby(&self, other: &Address) -> Result<Session> {
+        self.write_standby_signal()?;
+        let conninfo = self.conninfo(other, STANDBY_NAME, self.data_dir(), self.owner()?)?;
+        self.configure(&[
+            ("primary_conninfo", &conninfo),
+            ("recovery_target_timeline", "latest"),
+            ("hot_standby", "on"),
+        ])?;
+        self.stop_waiting_for_standby()?;
+        self.start().await?;
+        self.wait_until_ready().await
+    }
+
+    async fn stream_from(&self, primary: &Primary) -> Result<()> {
+        if self.postmaster()?.is_some() {
+            let conninfo = self.wait_until_ready().await?.setting("primary_conninfo").await?;
+            if !conninfo.contains(STANDBY_NAME) {
+                // Do not replace a login that works with one that does not.
+                self.try_replication(&self.programs()?, &primary.address).await?;
+            }
+        }
+        let mut session = self.start_standby(&primary.address).await?;
+        self.tidy_slots(&session, primary).await?;
+        self.save_own_files()?;
+        let (mut deadline, mut last) = (Instant::now() + STREAM_TIME, None);
+        let mut connected = Instant::now();
+        loop {
+            // Up to version 15, the postmaster can sleep through the request for a new WAL
+            // receiver. A connection wakes it.
+            if connected.elapsed() > WAKE_INTERVAL {
+                (session, connected) = (self.connect_local().await?, Instant::now());
+            }
+            let own = self.progress(&session).await?;
+            // A receiver also says that it streams just before the primary refuses it.
+            let sql = format!(
+                "SELECT FROM pg_stat_replication WHERE application_name = '{STANDBY_NAME}' \
+                 AND flush_lsn IS NOT NULL"
+            );
+            let listed = !primary.session.rows(&sql).await?.is_empty();
+            if own.streaming && listed && own.lineage == primary.lineage {
+                return Ok(());
+            }
+            let reached = Some((own.position, own.backlog));
+            if std::mem::replace(&mut last, reached) != reached {
+                deadline = Instant::now() + STREAM_TIME;
+            }
+            if Instant::now() < deadline {
+                sleep(POLL * 5).await;
+            } else if own.position < primary.oldest {
+                return Err(EngineError(format!(
+                    "the primary no longer has the WAL that this standby needs: raise \
+                     wal_keep_size, stop the standby, and empty {} to get a fresh copy",
+                    self.data_dir().display()
+                )));
+            } else {
+                self.try_replication(&self.programs()?, &primary.address).await?;
+                return Err(EngineError(
+                    "the standby does not stream: see PostgreSQL's log".into(),
+                ));
+            }
+        }
+    }
+
+    /// Handles slots from before a switchover, which stay on the server that had them. A standby
+    /// cannot stream through a missing slot, and an unused one keeps WAL until the disk is full.
+    async fn tidy_slots(&self, session: &Session, primary: &Primary) -> Result<()> {
+        let slot = session.setting("primary_slot_name").await?;
+        if !slot.is_empty() && !primary.has_slot(&slot).await? {
+            self.configure(&[("primary_slot_name", "")])?;
+            self.reload()?;
+        }
+        let sql = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
+                    WHERE slot_name::text = $1 AND slot_type = 'physical' AND NOT active";
+        session.client.execute(sql, &[&primary.former_slot]).await.map(drop).map_err(failure)
+    }
+}

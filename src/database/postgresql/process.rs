@@ -1,0 +1,140 @@
+//! Finds and signals the server's processes.
+//!
+//! A process belongs to the server if it runs one of PostgreSQL's programs and works in the data
+//! directory. Unlike the number in `postmaster.pid`, this also finds the sessions of a dead
+//! postmaster and a server that is just starting, and never a process that has reused a number.
+
+use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use rustix::io::Errno;
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open, pidfd_send_signal};
+
+use super::{Result, Server, files};
+
+/// The names of the server's processes. `setpriv` is about to become `postgres`.
+pub(super) const SERVER: &[&str] = &["postgres", "postmaster", "setpriv"];
+
+/// The names of the programs that replace the data.
+pub(super) const COPIERS: &[&str] = &["pg_rewind", "pg_basebackup"];
+
+/// The content of a running postmaster's `postmaster.pid`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Postmaster {
+    pub(super) pid: Pid,
+    pub(super) port: u16,
+    /// The first directory with a Unix socket, or empty.
+    pub(super) socket_dir: String,
+    /// The first of `listen_addresses`, or empty.
+    pub(super) listen: String,
+    pub(super) phase: Phase,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    Starting,
+    Ready,
+    /// A standby with `hot_standby = off`.
+    Closed,
+    Stopping,
+}
+
+impl Postmaster {
+    /// Parses the file. A server in single-user mode writes a negative number, and is no
+    /// postmaster.
+    fn parse(text: &str) -> Option<Self> {
+        let line = |index: usize| text.lines().nth(index).unwrap_or_default().trim();
+        Some(Self {
+            pid: parse_pid(line(0))?,
+            port: line(3).parse().unwrap_or_default(),
+            socket_dir: line(4).to_owned(),
+            listen: line(5).to_owned(),
+            phase: match line(7) {
+                "ready" => Phase::Ready,
+                "standby" => Phase::Closed,
+                "stopping" => Phase::Stopping,
+                _ => Phase::Starting,
+            },
+        })
+    }
+}
+
+fn parse_pid(text: &str) -> Option<Pid> {
+    Pid::from_raw(text.parse().ok().filter(|number| *number > 0)?)
+}
+
+impl Server {
+    /// Returns the postmaster, if it runs.
+    pub(super) fn postmaster(&self) -> Result<Option<Postmaster>> {
+        Ok(self.pid_file()?.filter(|postmaster| self.owns(postmaster.pid, SERVER)))
+    }
+
+    fn pid_file(&self) -> Result<Option<Postmaster>> {
+        Ok(files::read_text(&self.file("postmaster.pid"))?.as_deref().and_then(Postmaster::parse))
+    }
+
+    /// Returns the living processes with one of `names` that work in the data directory.
+    pub(super) fn processes(&self, names: &[&str]) -> Result<Vec<Pid>> {
+        // If the directory cannot be read, finding nothing would prove nothing.
+        files::exists(&self.file("postmaster.pid"))?;
+        let all = files::names(Path::new("/proc"))?;
+        let all = all.iter().filter_map(|name| parse_pid(name));
+        Ok(all.filter(|pid| self.owns(*pid, names)).collect())
+    }
+
+    fn owns(&self, pid: Pid, names: &[&str]) -> bool {
+        let process = Path::new("/proc").join(pid.as_raw_nonzero().to_string());
+        let stat = std::fs::read_to_string(process.join("stat")).unwrap_or_default();
+        let fields = stat.split_once('(').and_then(|(_, rest)| rest.rsplit_once(") "));
+        let Some((_, rest)) = fields.filter(|(name, _)| names.contains(name)) else { return false };
+        let Ok(data_dir) = self.data_dir().metadata() else { return false };
+        match process.join("cwd").metadata() {
+            Ok(cwd) => (cwd.dev(), cwd.ino()) == (data_dir.dev(), data_dir.ino()),
+            // Root without CAP_SYS_PTRACE, as in a container, cannot see the working directory.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                let mut fields = rest.split(' ');
+                let lives = fields.next() != Some("Z");
+                let family = [Some(pid), fields.next().and_then(parse_pid)];
+                let postmaster = self.pid_file().ok().flatten();
+                lives
+                    && process.metadata().is_ok_and(|it| it.uid() == data_dir.uid())
+                    && postmaster.is_some_and(|it| family.contains(&Some(it.pid)))
+            }
+            Err(_) => false,
+        }
+    }
+
+    /// Signals a process, unless it has ended. Callers wait for the effect, and report its absence.
+    pub(super) fn signal(&self, pid: Pid, names: &[&str], signal: Signal) {
+        // The descriptor pins the process, so its number cannot be reused after the check.
+        let pinned = pidfd_open(pid, PidfdFlags::empty());
+        if !self.owns(pid, names) {
+            return;
+        }
+        let sent = match pinned {
+            Ok(process) => pidfd_send_signal(process, signal),
+            Err(Errno::SRCH) => Ok(()),
+            Err(_) => kill_process(pid, signal),
+        };
+        if let Some(error) = sent.err().filter(|error| *error != Errno::SRCH) {
+            tracing::warn!(%error, ?pid, "cannot signal a process of PostgreSQL");
+        }
+    }
+
+    /// Makes a running server read its configuration files.
+    pub(super) fn reload(&self) -> Result<()> {
+        if let Some(postmaster) = self.postmaster()? {
+            self.signal(postmaster.pid, SERVER, Signal::HUP);
+        }
+        Ok(())
+    }
+
+    /// Returns the WAL segment that recovery is reading, from the title of its process.
+    pub(super) fn recovering_segment(&self) -> Option<String> {
+        self.processes(SERVER).ok()?.into_iter().find_map(|pid| {
+            let title = std::fs::read_to_string(format!("/proc/{}/cmdline", pid.as_raw_nonzero()));
+            Some(title.ok()?.split_once("startup recovering ")?.1.get(..24)?.to_owned())
+        })
+    }
+}

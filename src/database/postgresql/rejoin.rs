@@ -1,0 +1,207 @@
+//! Replaces the server's data with the primary's, by `pg_rewind` or else by `pg_basebackup`.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, chown};
+use std::path::{Path, PathBuf};
+
+use super::control::ClusterState;
+use super::layout::Programs;
+use super::primary::Primary;
+use super::process::COPIERS;
+use super::record::{Comparison, Rejoin, Remedy, Stage};
+use super::session::host_of;
+use super::{Result, Server, files};
+use crate::engine::{EngineError, Topology};
+use crate::tool;
+
+impl Server {
+    /// Discards what a stopped server has beyond the primary's history.
+    pub(super) async fn begin_rejoin(
+        &self,
+        topology: &Topology,
+        primary: &Primary,
+        remedy: &Remedy,
+    ) -> Result<()> {
+        let programs = self.programs_of(primary.major)?;
+        self.try_replication(&programs, &primary.address).await?;
+        self.save_own_files()?;
+        let mut rejoin = self.plan()?;
+        if let Remedy::SetAside(path) = remedy {
+            self.check_movable(&rejoin)?;
+            rejoin.aside = Some(path.clone());
+        }
+        if *remedy == Remedy::Rewind {
+            // These two may be interrupted: the server could still resume as it was.
+            self.finish_crash_recovery(&programs).await?;
+            // pg_rewind reads the primary's timeline from its last checkpoint.
+            primary.session.run("CHECKPOINT").await?;
+            self.advance(&mut rejoin, Stage::Rewinding)?;
+            match self.rewind(&programs, primary).await {
+                Ok(()) => self.advance(&mut rejoin, Stage::Rewound)?,
+                Err(error) => tracing::warn!(%error, "cannot rewind; making a fresh copy"),
+            }
+        }
+        self.resume_rejoin(topology, primary, Some(rejoin)).await
+    }
+
+    /// Continues until the server runs as a consistent standby. Without a record, the data
+    /// directory is empty. An interrupted rewind cannot be repeated, so it ends in a copy.
+    pub(super) async fn resume_rejoin(
+        &self,
+        topology: &Topology,
+        primary: &Primary,
+        rejoin: Option<Rejoin>,
+    ) -> Result<()> {
+        let mut rejoin = rejoin.map_or_else(|| self.plan(), Ok)?;
+        if rejoin.stage == Stage::Rewound && !self.is_empty()? {
+            match self.reach_consistency(topology).await {
+                // If the server runs, its data is not the problem.
+                Err(error) if self.postmaster()?.is_none() => {
+                    tracing::warn!(%error, "the rewound server did not start; making a fresh copy");
+                }
+                result => return result,
+            }
+        }
+        if rejoin.stage != Stage::Copied || self.is_empty()? {
+            self.copy(primary, &mut rejoin).await?;
+        }
+        self.reach_consistency(topology).await
+    }
+
+    fn plan(&self) -> Result<Rejoin> {
+        let links = self.file("pg_tblspc");
+        let target = |link: PathBuf| link.is_symlink().then(|| link.canonicalize().ok())?;
+        let names = files::names(&links)?;
+        Ok(Rejoin {
+            stage: Stage::Copying,
+            aside: None,
+            wal_dir: target(self.file("pg_wal")),
+            tablespaces: names.iter().filter_map(|name| target(links.join(name))).collect(),
+        })
+    }
+
+    /// Refuses to set aside a data directory that one rename does not move completely.
+    fn check_movable(&self, rejoin: &Rejoin) -> Result<()> {
+        let device = |path: &Path| path.metadata().map(|metadata| metadata.dev()).ok();
+        let mounted = device(self.data_dir()) != device(&self.file(".."));
+        if mounted || rejoin.wal_dir.is_some() || !rejoin.tablespaces.is_empty() {
+            return Err(EngineError(format!(
+                "cannot set {} aside, because it is a mount point or links to other directories: \
+                 move its files and theirs elsewhere, and the agent makes a fresh copy",
+                self.data_dir().display()
+            )));
+        }
+        Ok(())
+    }
+
+    fn advance(&self, rejoin: &mut Rejoin, stage: Stage) -> Result<()> {
+        rejoin.stage = stage;
+        self.records.store(rejoin)?;
+        match self.records.load::<Comparison>()? {
+            Some(comparison) => self.records.store(&Comparison { waits: false, ..comparison }),
+            None => Ok(()),
+        }
+    }
+
+    /// Gives a crashed primary the clean shutdown that `pg_rewind` needs. In single-user mode, no
+    /// client can connect.
+    async fn finish_crash_recovery(&self, programs: &Programs) -> Result<()> {
+        if self.control_file()?.state() == ClusterState::ShutDown || self.has_standby_data()? {
+            return Ok(());
+        }
+        files::remove(&self.file("standby.signal"))?;
+        let mut postgres = programs.command("postgres");
+        postgres.arg("--single").args(self.server_arguments()).current_dir(self.data_dir());
+        // Its checkpoint must not recycle the WAL that pg_rewind reads.
+        postgres.args(["-c", "wal_keep_size=1000000000", "template1"]);
+        if let Err(error) = tool::output(&mut postgres).await {
+            tracing::warn!(%error, "crash recovery failed");
+        }
+        Ok(())
+    }
+
+    async fn rewind(&self, programs: &Programs, primary: &Primary) -> Result<()> {
+        let login = self.tool_login(&primary.address, programs.owner)?;
+        let mut rewind = programs.command("pg_rewind");
+        rewind.args(["--no-ensure-shutdown", "--source-server", &login.conninfo]);
+        rewind.arg("--target-pgdata").arg(self.data_dir()).current_dir(self.data_dir());
+        tool::output(&mut rewind).await?;
+        // pg_rewind succeeds without doing anything if both timelines have the same number.
+        let label = files::read_text(&self.file("backup_label"))?.unwrap_or_default();
+        let first = label.split_once("(file ").and_then(|(_, rest)| rest.get(8..24));
+        let first = first.ok_or_else(|| EngineError("pg_rewind saw no fork".into()))?;
+        if !files::names(&self.file("pg_wal"))?.iter().any(|name| name.get(8..) == Some(first)) {
+            return Err(EngineError(
+                "the WAL that recovery needs is gone: raise wal_keep_size".into(),
+            ));
+        }
+        Ok(())
+    }
+
+    async fn copy(&self, primary: &Primary, rejoin: &mut Rejoin) -> Result<()> {
+        let programs = self.programs_of(primary.major)?;
+        // Nothing is deleted unless a copy can follow.
+        self.try_replication(&programs, &primary.address).await?;
+        self.advance(rejoin, Stage::Copying)?;
+        self.halt().await?;
+        // An agent that was killed leaves its tool running.
+        self.end_processes(COPIERS).await?;
+        let directory = self.data_dir().canonicalize().unwrap_or_else(|_| self.data_dir().into());
+        if let Some(aside) = &rejoin.aside
+            && !files::exists(aside)?
+        {
+            let moved = std::fs::rename(&directory, aside).and_then(|()| files::sync_parent(aside));
+            moved.map_err(files::cannot("rename", &directory))?;
+        }
+        if !files::exists(&directory)? {
+            let created = DirBuilder::new().mode(0o700).create(&directory);
+            let owner = programs.owner;
+            let owned = created.and_then(|()| chown(&directory, Some(owner.uid), None));
+            owned.map_err(files::cannot("create", &directory))?;
+        }
+        // The server refuses a directory that others can enter, and pg_basebackup keeps its mode.
+        let restrict = directory.metadata().and_then(|metadata| {
+            let mode = if metadata.permissions().mode() & 0o777 == 0o750 { 0o750 } else { 0o700 };
+            std::fs::set_permissions(&directory, std::fs::Permissions::from_mode(mode))
+        });
+        restrict.map_err(files::cannot("change the mode of", &directory))?;
+        for path in rejoin.wal_dir.iter().chain([&directory]) {
+            remove_entries(&programs, path, "").await?;
+        }
+        for path in &rejoin.tablespaces {
+            remove_entries(&programs, path, &format!("PG_{}_", primary.major)).await?;
+        }
+        let login = self.tool_login(&primary.address, programs.owner)?;
+        let mut backup = programs.command("pg_basebackup");
+        backup.args(["--no-password", "--checkpoint=fast", "--wal-method=stream", "--no-manifest"]);
+        backup.args(["--dbname", &login.conninfo, "--pgdata"]).arg(&directory);
+        if let Some(wal_dir) = &rejoin.wal_dir {
+            backup.arg("--waldir").arg(wal_dir);
+        }
+        tool::output(backup.current_dir(&directory)).await?;
+        self.advance(rejoin, Stage::Copied)
+    }
+
+    /// Starts the server on the new data. It accepts connections once that is consistent.
+    async fn reach_consistency(&self, topology: &Topology) -> Result<()> {
+        if self.postmaster()?.is_none() {
+            if !self.restore_own_files()? && self.outside_config_file().is_none() {
+                // The only configuration is the primary's, which names the primary's address.
+                let listen = format!("localhost, {}", host_of(&topology.own));
+                let port = topology.own.port().to_string();
+                self.configure(&[("listen_addresses", &listen), ("port", &port)])?;
+            }
+            self.configure(&[("primary_slot_name", "")])?;
+        }
+        self.start_standby(&topology.other).await?;
+        self.records.forget::<Rejoin>()
+    }
+}
+
+/// Deletes the entries of a directory whose names begin with `prefix`. The data's owner does that,
+/// because that user can choose where the links in the data directory lead.
+async fn remove_entries(programs: &Programs, directory: &Path, prefix: &str) -> Result<()> {
+    let names = files::names(directory)?;
+    let paths = names.iter().filter(|name| name.starts_with(prefix)).map(|it| directory.join(it));
+    tool::output(programs.as_owner("rm").args(["-rf", "--"]).args(paths)).await.map(drop)
+}

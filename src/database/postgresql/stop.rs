@@ -1,0 +1,108 @@
+//! Stops the server: at once for a fence, or so that the standby receives everything.
+
+use std::time::Duration;
+
+use rustix::process::Signal;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::control::{ClusterState, ControlFile};
+use super::process::SERVER;
+use super::record::Flag;
+use super::{POLL, Result, Server, files};
+use crate::engine::EngineError;
+use crate::tool;
+
+/// Time that PostgreSQL's immediate shutdown gets before its processes are killed.
+const QUIT_TIME: Duration = Duration::from_millis(250);
+
+/// Time after which a fence of PostgreSQL has failed.
+const FENCE_TIME: Duration = Duration::from_millis(900);
+
+/// Time that a planned stop of PostgreSQL waits for a checkpoint, while writes continue.
+const CHECKPOINT_TIME: Duration = Duration::from_secs(1);
+
+/// Time that a planned stop of PostgreSQL waits for the clean shutdown, before it fences.
+const SHUTDOWN_TIME: Duration = Duration::from_secs(2);
+
+impl Server {
+    pub(super) async fn fence(&self) -> Result<()> {
+        if self.is_spared() { Ok(()) } else { self.halt().await }
+    }
+
+    pub(super) async fn deactivate(&self) -> Result<()> {
+        if self.is_spared() {
+            return Ok(());
+        }
+        // This leaves little for the shutdown's own checkpoint, during which writes fail.
+        let checkpoint = async { self.connect_local().await?.run("CHECKPOINT").await };
+        if let Ok(Err(error)) = timeout(CHECKPOINT_TIME, checkpoint).await {
+            tracing::debug!(%error, "no checkpoint before the shutdown");
+        }
+        self.shut_down(SHUTDOWN_TIME).await
+    }
+
+    /// Returns whether the server certainly is a standby, and stays one.
+    fn is_spared(&self) -> bool {
+        let in_recovery = |file: ControlFile| file.state() != ClusterState::InProduction;
+        self.records.is_set(Flag::Promoting) == Ok(false)
+            && files::exists(&self.file("promote")) == Ok(false)
+            && files::exists(&self.file("standby.signal")) == Ok(true)
+            && self.control_file().is_ok_and(in_recovery)
+    }
+
+    /// Asks for a fast shutdown, and halts the server if that takes longer than `patience`. It
+    /// hangs, for example, while the link to the standby is cut.
+    pub(super) async fn shut_down(&self, patience: Duration) -> Result<()> {
+        if let Some(postmaster) = self.postmaster()? {
+            self.signal(postmaster.pid, SERVER, Signal::INT);
+            let deadline = Instant::now() + patience;
+            while self.postmaster()?.is_some() && Instant::now() < deadline {
+                sleep(POLL).await;
+            }
+        }
+        self.halt().await
+    }
+
+    /// Ends every process of the server, and makes sure that systemd starts no new one.
+    pub(super) async fn halt(&self) -> Result<()> {
+        let Some(unit) = &self.settings.unit else { return self.end_processes(SERVER).await };
+        let stop = timeout(FENCE_TIME, systemctl("stop", unit));
+        let (ended, stopped) = tokio::join!(self.end_processes(SERVER), stop);
+        ended?;
+        stopped.map_err(|_| {
+            EngineError(format!("systemd has not stopped {unit} yet: see `systemctl status`"))
+        })??;
+        // A start that was under way may have produced a process in the meantime.
+        self.end_processes(SERVER).await
+    }
+
+    /// Ends the processes with one of `names`, and waits until they are gone.
+    pub(super) async fn end_processes(&self, names: &[&str]) -> Result<()> {
+        let began = Instant::now();
+        let mut signal = Some(Signal::QUIT).filter(|_| names == SERVER);
+        let mut late = false;
+        loop {
+            let processes = self.processes(names)?;
+            let Some(first) = processes.first() else { return Ok(()) };
+            if late {
+                return Err(EngineError(format!(
+                    "process {} of PostgreSQL has not ended after SIGKILL: check the disk of {}",
+                    first.as_raw_nonzero(),
+                    self.data_dir().display()
+                )));
+            }
+            if names != SERVER || began.elapsed() >= QUIT_TIME {
+                late = began.elapsed() >= FENCE_TIME;
+                signal = Some(Signal::KILL);
+            }
+            if let Some(signal) = signal.take() {
+                processes.iter().for_each(|pid| self.signal(*pid, names, signal));
+            }
+            sleep(POLL).await;
+        }
+    }
+}
+
+pub(super) async fn systemctl(verb: &str, unit: &str) -> Result<String> {
+    tool::output(tool::command("systemctl").args(["--no-ask-password", verb, "--", unit])).await
+}
