@@ -1,22 +1,119 @@
-//! PLACEHOLDER.
-#![allow(unused, unreachable_pub)]
+//! The Patroni engine. Each site has its own Patroni cluster, and this engine decides only whether
+//! that is the primary cluster or a standby cluster. Elections, restarts and rewinds stay Patroni's.
+//!
+//! - `api`, `server`, `miss`: clients for a member's REST API and its PostgreSQL.
+//! - `dynamic`, `dcs`: the site's role in Patroni's dynamic configuration.
+//! - `state`, `fence`, `activate`, `follow`, `preflight`: the engine's steps.
+//! - `progress`, `salvage`, `record`: finding, saving and remembering a fork.
+
+mod activate;
+mod api;
+mod dcs;
+mod dynamic;
+mod fence;
+mod follow;
+mod miss;
+mod preflight;
+mod progress;
+mod record;
+mod salvage;
+mod server;
+mod settings;
+mod state;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
-use biplane_kernel::domain::Epoch;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use biplane_kernel::domain::{Address, Epoch};
 use biplane_kernel::lease::DatabaseState;
-use crate::engine::*;
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PatroniSettings {}
+
+use self::api::Api;
+use self::record::{LastPrimary, Record, Rejoin};
+use self::server::Server;
+pub use self::settings::{ApiUrl, ApiUrlError, PatroniSettings};
+use self::state::Member;
+use crate::engine::{Engine, EngineContext, EngineError, Finding, Topology};
+
+/// The time between two looks at a site that is changing.
+const POLL: Duration = Duration::from_millis(100);
+/// The time for a drill's test row.
+const MARK_TIMEOUT: Duration = Duration::from_secs(10);
+
+const NO_SYNCHRONOUS: &str = "max_loss = \"none\" does not work with Patroni, which manages \
+    synchronous_standby_names for the members of its own cluster";
+
 #[derive(Debug)]
-pub(crate) struct Patroni;
-impl Patroni { pub(crate) fn new(_: PatroniSettings, _: EngineContext) -> Self { Self } }
-#[async_trait::async_trait]
+pub(crate) struct Patroni {
+    settings: PatroniSettings,
+    context: EngineContext,
+    /// Never empty.
+    members: Vec<Member>,
+    /// Set from the site's promotion until it is a standby again.
+    last_primary: Record<LastPrimary>,
+    rejoin: Record<Rejoin>,
+}
+
+impl Patroni {
+    pub(crate) fn new(settings: PatroniSettings, context: EngineContext) -> Self {
+        let member = |url: &ApiUrl| Member {
+            api: Api::new(url, &settings),
+            server: Server::new(&url.host, settings.port, &settings.login),
+        };
+        Self {
+            members: settings.api.iter().map(member).collect(),
+            last_primary: Record::new(context.directory.join("last-primary.json")),
+            rejoin: Record::new(context.directory.join("rejoin.json")),
+            settings,
+            context,
+        }
+    }
+}
+
+fn host_and_port(address: &Address) -> (String, u16) {
+    let endpoint = address.endpoint();
+    (endpoint.host, endpoint.port)
+}
+
+#[async_trait]
 impl Engine for Patroni {
-    async fn state(&self) -> DatabaseState { unimplemented!() }
-    async fn fence(&self) -> Result<(), EngineError> { unimplemented!() }
-    async fn deactivate(&self) -> Result<(), EngineError> { unimplemented!() }
-    async fn activate(&self, _: &Topology) -> Result<(), EngineError> { unimplemented!() }
-    async fn follow(&self, _: &Topology, _: Option<&str>) -> Result<(), EngineError> { unimplemented!() }
-    async fn set_synchronous(&self, _: bool) -> Result<(), EngineError> { unimplemented!() }
-    async fn mark(&self, _: &str, _: Epoch) -> Result<BTreeSet<Epoch>, EngineError> { unimplemented!() }
-    async fn preflight(&self, _: &Topology) -> Vec<Finding> { unimplemented!() }
+    async fn state(&self) -> DatabaseState {
+        self.site_state().await
+    }
+
+    async fn fence(&self) -> Result<(), EngineError> {
+        self.fence_site().await
+    }
+
+    async fn deactivate(&self) -> Result<(), EngineError> {
+        self.checkpoint().await;
+        self.fence_site().await
+    }
+
+    async fn activate(&self, topology: &Topology) -> Result<(), EngineError> {
+        self.promote(topology).await
+    }
+
+    async fn follow(&self, topology: &Topology, discard: Option<&str>) -> Result<(), EngineError> {
+        self.follow_other(topology, discard).await
+    }
+
+    async fn set_synchronous(&self, on: bool) -> Result<(), EngineError> {
+        if on { Err(EngineError(format!("{NO_SYNCHRONOUS}; set it to a time"))) } else { Ok(()) }
+    }
+
+    async fn mark(&self, drill: &str, epoch: Epoch) -> Result<BTreeSet<Epoch>, EngineError> {
+        let looks = self.look_at_all().await;
+        let Some(primary) = looks.iter().find(|look| look.is_primary()) else {
+            return Err(EngineError("no member of this site is a primary".to_owned()));
+        };
+        let server = &primary.member.server;
+        miss::within(MARK_TIMEOUT, server.mark(drill, epoch)).await.map_err(miss::of(server))
+    }
+
+    async fn preflight(&self, topology: &Topology) -> Vec<Finding> {
+        self.check(topology).await
+    }
 }

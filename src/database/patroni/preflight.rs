@@ -1,0 +1,184 @@
+//! Checks whether the site could be switched, and could rejoin.
+
+use std::time::Duration;
+
+use biplane_kernel::lease::MaxLoss;
+
+use super::dynamic::{Dynamic, Mode};
+use super::miss::{Miss, within};
+use super::server::{Server, missed};
+use super::state::{Look, furthest};
+use super::{NO_SYNCHRONOUS, Patroni, host_and_port};
+use crate::engine::Severity::{self, Error, Warning};
+use crate::engine::{Finding, Topology};
+use crate::tool;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Default)]
+struct Findings(Vec<Finding>);
+
+impl Findings {
+    fn pass(&mut self, text: impl Into<String>) {
+        self.fail(Severity::Ok, text, "");
+    }
+
+    fn fail(&mut self, severity: Severity, text: impl Into<String>, advice: &str) {
+        self.0.push(Finding { severity, text: text.into(), advice: advice.to_owned() });
+    }
+}
+
+/// The settings of PostgreSQL that matter here.
+struct Parameters {
+    major: i32,
+    superuser: bool,
+    can_rewind: bool,
+    retry_ms: i32,
+    keep_mb: i32,
+}
+
+async fn parameters(server: &Server) -> Result<Parameters, Miss> {
+    let query = "SELECT current_setting('server_version_num')::int / 10000,
+        current_setting('is_superuser')::bool,
+        current_setting('wal_log_hints')::bool OR current_setting('data_checksums')::bool,
+        (SELECT setting::int FROM pg_settings WHERE name = 'wal_retrieve_retry_interval'),
+        coalesce((SELECT setting::int FROM pg_settings WHERE name = 'wal_keep_size'), 0)";
+    let row = server.connect().await?.query_one(query, &[]).await.map_err(missed)?;
+    Ok(Parameters {
+        major: row.try_get(0).map_err(missed)?,
+        superuser: row.try_get(1).map_err(missed)?,
+        can_rewind: row.try_get(2).map_err(missed)?,
+        retry_ms: row.try_get(3).map_err(missed)?,
+        keep_mb: row.try_get(4).map_err(missed)?,
+    })
+}
+
+impl Patroni {
+    pub(super) async fn check(&self, topology: &Topology) -> Vec<Finding> {
+        let mut found = Findings::default();
+        if topology.max_loss == MaxLoss::None {
+            found.fail(Error, NO_SYNCHRONOUS, "set `max_loss` to a time");
+        }
+        let looks = self.look_at_all().await;
+        let mut config = None;
+        for look in &looks {
+            let api = &look.member.api;
+            match api.wake().await {
+                Ok(read) => {
+                    found.pass(format!("{api} accepts changes"));
+                    config = Some(read);
+                }
+                Err(miss) => found.fail(Error, format!("{api} {miss}"), "check `api`"),
+            }
+            self.check_server(&look.member.server, &mut found).await;
+        }
+        if let Some(config) = &config {
+            self.check_config(config, &looks, &mut found).await;
+        }
+        self.check_endpoints(topology, &looks, &mut found).await;
+        found.0
+    }
+
+    async fn check_server(&self, server: &Server, found: &mut Findings) {
+        let it = match within(TIMEOUT, parameters(server)).await {
+            Ok(parameters) => parameters,
+            Err(miss) => {
+                let advice = "check `login`, `port` and pg_hba.conf";
+                return found.fail(Error, format!("{server} {miss}"), advice);
+            }
+        };
+        let before = found.0.len();
+        let mut unless = |holds: bool, severity, text: &str, advice| {
+            if !holds {
+                found.fail(severity, format!("{server} {text}"), advice);
+            }
+        };
+        unless(it.major >= 13, Error, "is older than version 13", "upgrade PostgreSQL");
+        unless(it.superuser, Error, "has no superuser of that name", "make `login` a superuser");
+        let advice = "set wal_log_hints to on";
+        unless(it.can_rewind, Error, "cannot be rewound after a failover", advice);
+        let advice = "set wal_retrieve_retry_interval to 500ms, or planned switchovers wait for it";
+        unless(it.retry_ms <= 1_000, Warning, "is slow to reconnect", advice);
+        let advice = "raise wal_keep_size to the WAL of the longest outage, and to at least 1GB";
+        unless(it.keep_mb >= 1_024, Warning, "keeps little WAL for the other site", advice);
+        let waldump = tool::output(tool::command(self.waldump(it.major)).arg("--version")).await;
+        let advice = "install it on this host, or set `bin_dir`; else a fork cannot be counted";
+        let matches = waldump.is_ok_and(|text| text.contains(&format!(") {}", it.major)));
+        unless(matches, Warning, "needs the pg_waldump of its version", advice);
+        if found.0.len() == before {
+            found.pass(format!("{server} has the settings for a switchover and a rejoin"));
+        }
+    }
+
+    async fn check_config(&self, config: &Dynamic, looks: &[Look<'_>], found: &mut Findings) {
+        if config.is_on("pause") {
+            found.fail(Error, "Patroni is paused, and promotes nothing", "run `patronictl resume`");
+        }
+        match looks.iter().find(|look| look.leads()) {
+            Some(leader) if config.mode() == Mode::Standby && !leader.streams() => {
+                let text = "the standby leader does not stream from the other site";
+                found.fail(Error, text, "read the log of its PostgreSQL");
+            }
+            Some(leader) => found.pass(format!("{} is the leader", leader.member.api)),
+            None => found.fail(Error, "no member in `api` is the leader", "list every member"),
+        }
+        if let Ok((_, api)) = self.config().await
+            && let Ok(size) = api.cluster_size().await
+            && size > self.members.len()
+        {
+            let text = format!("the cluster has {size} members, and `api` has {}", looks.len());
+            found.fail(Error, text, "list every member, or a fence cannot check them all");
+        }
+        if !config.get("standby_cluster", "primary_slot_name").is_null() {
+            let text = "with primary_slot_name, Patroni may not read the last WAL of a fenced site";
+            found.fail(Warning, text, "remove it from standby_cluster, and raise wal_keep_size");
+        }
+        let asks = config.get("postgresql", "pre_promote").as_str();
+        if asks.is_some_and(|command| command.contains("/may-act/")) {
+            found.pass("each member asks the agent before it promotes");
+        } else if self.members.len() > 1 || self.settings.start.is_empty() {
+            let text = "after a power loss, Patroni would accept writes without a lease";
+            let advice = "set postgresql.pre_promote as docs/guides/patroni.md shows";
+            found.fail(Error, text, advice);
+        } else if tool::output(tool::command("systemctl").args(["is-enabled", "patroni"]))
+            .await
+            .is_ok_and(|answer| answer.trim() == "enabled")
+        {
+            let text = "Patroni starts at boot, and would accept writes without a lease";
+            found.fail(Error, text, "run `systemctl disable patroni`");
+        }
+        if self.settings.config.is_none() {
+            let text = "while no member's Patroni runs, the agent cannot confirm a fence";
+            found.fail(Warning, text, "set `config` to Patroni's configuration file");
+        } else {
+            match self.config_by_ctl().await {
+                Ok(read) if read.mode() == config.mode() => found.pass("patronictl reads the DCS"),
+                Ok(_) => found.fail(Error, "patronictl reads another cluster", "check `config`"),
+                Err(error) => found.fail(Error, error.0, "check `config` and `patronictl`"),
+            }
+        }
+    }
+
+    async fn check_endpoints(&self, topology: &Topology, looks: &[Look<'_>], found: &mut Findings) {
+        let Some((_, own)) = furthest(looks) else { return };
+        let mut primaries = 0;
+        for endpoint in [&topology.own, &topology.other] {
+            let (host, port) = host_and_port(endpoint);
+            let server = Server::new(&host, port, &self.settings.login);
+            let advice = "each of `endpoints` must lead to the leader of its site";
+            match server.read(TIMEOUT).await {
+                Ok(it) if it.progress.as_ref().is_some_and(|it| it.beyond(own).is_none()) => {
+                    found.fail(Error, format!("{server} has another database"), advice);
+                }
+                Ok(it) => primaries += usize::from(it.is_primary),
+                Err(miss) => return found.fail(Error, format!("{server} {miss}"), advice),
+            }
+        }
+        if primaries == 1 {
+            found.pass("one of the endpoints is a primary, and the other a standby");
+        } else {
+            let advice = "one site must be a standby cluster, and each endpoint its site's leader";
+            found.fail(Error, format!("{primaries} of the endpoints are primaries"), advice);
+        }
+    }
+}

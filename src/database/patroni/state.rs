@@ -1,0 +1,180 @@
+//! Derives the state of the site from those of its members.
+
+use std::time::Duration;
+
+use biplane_kernel::lease::{DatabaseRole, DatabaseState};
+use futures_util::StreamExt as _;
+use futures_util::future::{join_all, select_ok};
+use futures_util::stream::FuturesUnordered;
+
+use super::Patroni;
+use super::api::{Api, Status};
+use super::dynamic::Mode;
+use super::miss::{Miss, within};
+use super::progress::Progress;
+use super::record::{LastPrimary, Stage};
+use super::server::{Reading, Server};
+
+/// The time for which a member's Patroni and PostgreSQL are each waited for.
+pub(super) const LOOK_TIMEOUT: Duration = Duration::from_millis(900);
+
+#[derive(Debug)]
+pub(super) struct Member {
+    pub(super) api: Api,
+    pub(super) server: Server,
+}
+
+/// The answers of one member.
+#[derive(Debug)]
+pub(super) struct Look<'a> {
+    pub(super) member: &'a Member,
+    pub(super) patroni: Result<Status, Miss>,
+    pub(super) postgres: Result<Reading, Miss>,
+}
+
+impl Member {
+    pub(super) async fn look(&self) -> Look<'_> {
+        let status = within(LOOK_TIMEOUT, self.api.status());
+        let (patroni, postgres) = tokio::join!(status, self.server.read(LOOK_TIMEOUT));
+        Look { member: self, patroni, postgres }
+    }
+}
+
+impl Look<'_> {
+    pub(super) fn is_primary(&self) -> bool {
+        self.postgres.as_ref().is_ok_and(|it| it.is_primary)
+    }
+
+    pub(super) fn leads(&self) -> bool {
+        self.patroni.as_ref().is_ok_and(|it| it.leads)
+    }
+
+    pub(super) fn streams(&self) -> bool {
+        self.postgres.as_ref().is_ok_and(|it| it.streaming)
+    }
+
+    pub(super) fn progress(&self) -> Option<&Progress> {
+        self.postgres.as_ref().ok()?.progress.as_ref()
+    }
+
+    pub(super) fn replayed(&self) -> Option<&Progress> {
+        self.postgres.as_ref().ok()?.replayed.as_ref()
+    }
+
+    /// Returns whether this member leads a site that follows another one.
+    pub(super) fn is_standby_leader(&self) -> bool {
+        self.patroni.as_ref().is_ok_and(|it| it.leads && it.role == "standby_leader")
+            && self.postgres.as_ref().is_ok_and(|it| !it.is_primary && !it.fenced)
+    }
+
+    fn problem(&self) -> Option<String> {
+        match (&self.patroni, &self.postgres) {
+            (Err(miss), _) => Some(format!("{} {miss}", self.member.api)),
+            (_, Err(miss @ Miss::Failed(_))) => Some(format!("{} {miss}", self.member.server)),
+            (Ok(status), Err(_)) => Some(format!("{} reports `{}`", self.member.api, status.state)),
+            (Ok(_), Ok(_)) => None,
+        }
+    }
+
+    fn state(&self, role: DatabaseRole) -> DatabaseState {
+        DatabaseState {
+            history: self.progress().map(Progress::history).unwrap_or_default(),
+            position: self.progress().map(|it| it.position),
+            streaming: role == DatabaseRole::Standby && self.streams(),
+            note: self.problem(),
+            ..DatabaseState::of_role(role)
+        }
+    }
+}
+
+/// Returns the member that has replayed the most WAL.
+pub(super) fn furthest<'a, 'b>(looks: &'a [Look<'b>]) -> Option<(&'a Look<'b>, &'a Progress)> {
+    let known = looks.iter().filter_map(|look| Some((look, look.replayed()?)));
+    known.max_by_key(|(_, progress)| (progress.lineage.current.number, progress.position))
+}
+
+/// Describes the first member that has a problem.
+pub(super) fn problem(looks: &[Look<'_>]) -> Option<String> {
+    looks.iter().find_map(Look::problem)
+}
+
+impl Patroni {
+    pub(super) async fn look_at_all(&self) -> Vec<Look<'_>> {
+        join_all(self.members.iter().map(Member::look)).await
+    }
+
+    /// Returns whether the members that answered have every write that the site acknowledged.
+    pub(super) fn has_all_writes(&self, looks: &[Look<'_>]) -> bool {
+        let last = self.last_primary.get().map(|it| it.member);
+        let was_last = |look: &Look<'_>| last == Some(look.member.api.url.to_string());
+        let answered = || looks.iter().filter(|look| look.progress().is_some());
+        answered().count() == self.members.len() || answered().any(was_last)
+    }
+
+    pub(super) fn remember_primary(&self, look: &Look<'_>) {
+        let Some(progress) = look.progress() else { return };
+        let member = look.member.api.url.to_string();
+        let last = LastPrimary { member, history: progress.history() };
+        if let Err(error) = self.last_primary.set(Some(&last)) {
+            tracing::warn!("{error}");
+        }
+    }
+
+    pub(super) async fn site_state(&self) -> DatabaseState {
+        let mut state = self.members_state().await;
+        let Some(rejoin) = self.rejoin.get().filter(|_| state.role != DatabaseRole::Primary) else {
+            return state;
+        };
+        match rejoin.stage {
+            Stage::Forked => state = DatabaseState { role: DatabaseRole::Forked, ..state },
+            Stage::Discarding => {
+                let note = Some("Patroni rewinds or copies the site".to_owned());
+                state = DatabaseState { note, ..DatabaseState::of_role(DatabaseRole::Rejoining) };
+            }
+            Stage::Done => {}
+        }
+        DatabaseState { fork: Some(rejoin.fork), ..state }
+    }
+
+    async fn members_state(&self) -> DatabaseState {
+        let mut pending: FuturesUnordered<_> = self.members.iter().map(Member::look).collect();
+        let mut looks = Vec::new();
+        // The leader's answer is enough, so a dead replica does not slow the samples down.
+        while let Some(look) = pending.next().await {
+            if look.is_primary() {
+                self.remember_primary(&look);
+                return look.state(DatabaseRole::Primary);
+            }
+            if look.is_standby_leader() && self.last_primary.get().is_none() {
+                return look.state(DatabaseRole::Standby);
+            }
+            looks.push(look);
+        }
+        let configs = self.members.iter().map(|it| Box::pin(it.api.cached_config()));
+        let mode = within(LOOK_TIMEOUT, select_ok(configs)).await.ok().map(|(it, _)| it.mode());
+        let refused = |look: &Look<'_>| {
+            matches!((&look.patroni, &look.postgres), (Err(Miss::Refused), Err(Miss::Refused)))
+        };
+        let failed = |look: &Look<'_>| matches!(look.postgres, Err(Miss::Failed(_)));
+        let role = if let Some(leader) = looks.iter().find(|look| look.is_standby_leader())
+            && mode == Some(Mode::Standby)
+        {
+            return leader.state(DatabaseRole::Standby);
+        } else if looks.iter().all(failed) {
+            DatabaseRole::Unknown
+        } else if looks.iter().all(refused) {
+            DatabaseRole::Stopped
+        } else if mode == Some(Mode::Fenced) {
+            if let Some((look, end)) = furthest(&looks).filter(|_| self.has_all_writes(&looks)) {
+                let position = Some(end.position);
+                return DatabaseState { position, ..look.state(DatabaseRole::Stopped) };
+            }
+            DatabaseRole::Stopped
+        } else {
+            // Patroni is restarting PostgreSQL or electing a leader, and must be left to it.
+            DatabaseRole::Unresponsive
+        };
+        let note = problem(&looks).unwrap_or_else(|| "Patroni is choosing a leader".to_owned());
+        DatabaseState { note: Some(note), ..DatabaseState::of_role(role) }
+    }
+}
