@@ -5,8 +5,9 @@ use std::net::IpAddr;
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 
-use biplane_edge::kernel_gate::limits::PASSES;
+use biplane_edge::kernel_gate::limits::{ALLOWED_SOURCES, PASSES};
 use biplane_edge::kernel_gate::{GateSettings, Pass, Protocol};
+use biplane_gateway::Network;
 use biplane_kernel::domain::{GroupName, PlaneName};
 
 use super::reader::Section;
@@ -77,8 +78,31 @@ fn read_pass(table: &Section<'_>, plane: Option<Option<&PlaneName>>) -> Option<P
     let port = table.scalar_or_none("port", write, |text| {
         text.parse::<NonZeroU16>().map_err(|_| format!("`{text}` is not a port"))
     });
+    let allow_from = read_allow_from(table);
     table.finish();
-    Some(Pass { way: (group?, plane?), protocol, address, port: port? })
+    Some(Pass { way: (group?, plane?), protocol, address, port: port?, allow_from })
+}
+
+fn read_allow_from(table: &Section<'_>) -> Vec<(IpAddr, u8)> {
+    let example = "a list of addresses or networks, for example [\"198.51.100.50\"]";
+    let list = table.list("allow_from", example);
+    if let Some(beyond) = list.get(ALLOWED_SOURCES) {
+        let what = format!("names {} networks; the limit is {ALLOWED_SOURCES}", list.len());
+        table.fault(&beyond.place, "allow_from", what, "combine them into larger networks");
+    }
+    let mut networks = Vec::new();
+    for item in list {
+        match item.value.parse::<Network>().map(|network| network.parts()) {
+            Ok((_, 0)) => {
+                let what = "lets every address pass, so the fence would block nothing".to_owned();
+                let write = "name only the other database host and the observers";
+                table.fault(&item.place, "allow_from", what, write);
+            }
+            Ok(network) => networks.push(network),
+            Err(why) => table.fault(&item.place, "allow_from", why, &format!("write {example}")),
+        }
+    }
+    networks
 }
 
 fn address(text: &str) -> Result<IpAddr, String> {
@@ -160,6 +184,20 @@ mod tests {
             let faults = read(text, plane).expect_err(says);
             assert!(faults.contains(says), "{faults}");
         }
+    }
+
+    #[test]
+    fn allow_from_takes_addresses_and_networks_but_not_everything() {
+        let with = |list: &str| {
+            let pass = "[[kernel_gate.passes]]\ngroup = 'db'\nport = 1";
+            read(&format!("{pass}\nallow_from = [{list}]"), Some("east"))
+        };
+        let gate = with("'192.0.2.7', '2001:db8::/32'").unwrap();
+        let expected = [("192.0.2.7", 32), ("2001:db8::", 32)];
+        assert_eq!(gate.passes[0].allow_from, expected.map(|(at, n)| (at.parse().unwrap(), n)));
+        assert!(with("'0.0.0.0/0'").unwrap_err().contains("would block nothing"));
+        assert!(with("'db.example'").unwrap_err().contains("not an IP address or a network"));
+        assert!(with(&"'192.0.2.7',".repeat(33)).unwrap_err().contains("the limit is 32"));
     }
 
     #[test]

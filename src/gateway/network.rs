@@ -19,6 +19,11 @@ impl Network {
         own.is_ipv4() == other.is_ipv4() && (wide(own) ^ wide(other)) & self.mask() == 0
     }
 
+    /// Returns the address and the prefix length.
+    pub const fn parts(&self) -> (IpAddr, u8) {
+        (self.address, self.bits)
+    }
+
     /// Returns the prefix mask for the output of [`wide`].
     fn mask(&self) -> u128 {
         u128::MAX.checked_shl(128 - u32::from(self.bits)).unwrap_or(0)

@@ -5,6 +5,9 @@ use std::time::Duration;
 /// Maximum number of passes (ports under the packet-filter fence) of one process. A further one is
 /// refused. The limit keeps the commands of a lease renewal short.
 pub const PASSES: usize = 64;
+/// Maximum number of networks in one pass's `allow_from`. More are refused. Each adds rules that
+/// the port's packets are compared with.
+pub const ALLOWED_SOURCES: usize = 32;
 /// Number of slots that the packet-filter fence has for each group on a plane. A slot tracks one
 /// lease renewal. One lets the packets of the current lease pass, and the others are for renewals
 /// whose responses may still arrive.

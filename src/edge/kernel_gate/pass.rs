@@ -28,6 +28,9 @@ pub struct Pass {
     /// `None` means any address of this host.
     pub address: Option<IpAddr>,
     pub port: NonZeroU16,
+    /// The networks whose connections to the port pass without a lease, each as an address and a
+    /// prefix length.
+    pub allow_from: Vec<(IpAddr, u8)>,
 }
 
 /// The settings of the packet-filter fence in a process's configuration file.

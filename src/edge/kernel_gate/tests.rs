@@ -43,7 +43,7 @@ fn renewal(seq: u64) -> Renewal {
 fn pass(address: Option<&str>) -> Pass {
     let address = address.map(|text| text.parse().expect("an address"));
     let port = NonZeroU16::new(5432).expect("a port");
-    Pass { way: way(), protocol: Protocol::Tcp, address, port }
+    Pass { way: way(), protocol: Protocol::Tcp, address, port, allow_from: Vec::new() }
 }
 
 /// A directory with a fake `nft`. The fake records its input in the file `said`, and fails while a
@@ -285,4 +285,25 @@ fn rules_filter_both_directions_at_each_relevant_hook() {
     assert!(input.contains("\ntcp dport 5432 goto way0") && output.starts_with(" priority"));
     assert!(output.contains("\ntcp sport 5432 goto way0") && !output.contains("dport"));
     assert!(own.ends_with("delete table inet old\n"));
+}
+
+#[test]
+fn allowed_sources_pass_in_both_directions_before_the_lease_is_looked_at() {
+    let networks = [("198.51.100.0", 24), ("2001:db8::7", 128)];
+    let allow_from = networks.map(|(address, bits)| (address.parse().unwrap(), bits)).to_vec();
+    let of = |address| {
+        text::make("t", &[(0, Pass { allow_from: allow_from.clone(), ..pass(address) })], &[])
+    };
+    let own = of(None);
+    for (port, client) in [("dport", "saddr"), ("sport", "daddr")] {
+        let rules = format!(
+            "tcp {port} 5432 ip {client} 198.51.100.0/24 accept\n\
+             tcp {port} 5432 ip6 {client} 2001:db8::7/128 accept\n\
+             tcp {port} 5432 goto way0"
+        );
+        assert!(own.contains(&rules), "{own}");
+    }
+    let store = of(Some("192.0.2.9"));
+    assert!(store.contains("ip daddr 192.0.2.9 tcp dport 5432 ip saddr 198.51.100.0/24 accept"));
+    assert!(!store.contains("ip6"), "{store}");
 }

@@ -77,7 +77,13 @@ pub(super) fn make(own: &str, passes: &[(WayIndex, Pass)], left: &[&str]) -> Str
             "chain {hook} {{\ntype filter hook {hook} priority filter; policy accept;"
         );
         for (way, pass) in passes {
-            for rule in rules(pass, hook) {
+            for (rule, client) in rules(pass, hook) {
+                // nft rejects a rule with addresses of both families.
+                let fits = |network| pass.address.is_none_or(|own| family(own) == family(network));
+                for (network, bits) in pass.allow_from.iter().filter(|(it, _)| fits(*it)) {
+                    let family = family(*network);
+                    let _ = writeln!(text, "{rule} {family} {client} {network}/{bits} accept");
+                }
                 let _ = writeln!(text, "{rule} goto way{way}");
             }
         }
@@ -91,21 +97,26 @@ pub(super) fn make(own: &str, passes: &[(WayIndex, Pass)], left: &[&str]) -> Str
 }
 
 /// Returns the nft match expressions for packets to and from a fenced port, at one netfilter hook
-/// (`input`, `forward` or `output`).
-fn rules(pass: &Pass, hook: &str) -> Vec<String> {
+/// (`input`, `forward` or `output`). Each comes with the field that holds the client's address.
+fn rules(pass: &Pass, hook: &str) -> Vec<(String, &'static str)> {
     let protocol = pass.protocol.as_str();
     let port = pass.port;
     match pass.address {
         Some(address) => {
-            let family = if matches!(address, IpAddr::V4(_)) { "ip" } else { "ip6" };
+            let family = family(address);
             let to = format!("{family} daddr {address} {protocol} dport {port}");
-            vec![to, format!("{family} saddr {address} {protocol} sport {port}")]
+            let from = format!("{family} saddr {address} {protocol} sport {port}");
+            vec![(to, "saddr"), (from, "daddr")]
         }
         // Without an address, match only this host's own traffic, not forwarded packets.
-        None if hook == "input" => vec![format!("{protocol} dport {port}")],
-        None if hook == "output" => vec![format!("{protocol} sport {port}")],
+        None if hook == "input" => vec![(format!("{protocol} dport {port}"), "saddr")],
+        None if hook == "output" => vec![(format!("{protocol} sport {port}"), "daddr")],
         None => Vec::new(),
     }
+}
+
+const fn family(address: IpAddr) -> &'static str {
+    if address.is_ipv4() { "ip" } else { "ip6" }
 }
 
 fn set(way: WayIndex, kind: &str, slot: usize) -> String {
