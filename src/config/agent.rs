@@ -1,7 +1,12 @@
 //! Parses `agent.toml`, the configuration of an agent that runs beside a service on a plane's host.
 
+mod databases;
+mod mysql;
+mod patroni;
+mod postgresql;
+
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,12 +14,17 @@ use biplane_edge::kernel_gate::GateSettings;
 use biplane_kernel::domain::{Address, GroupName, HolderName, HostName, PlaneName, labelled};
 use biplane_kernel::lease::CheckRule;
 
+pub use self::databases::AgentDatabase;
 use super::cluster::{named_sections, socket};
 use super::fault::Faults;
 use super::files::{LogSettings, path, read_controllers, read_log};
 use super::kernel_gate::read_kernel_gate;
 use super::limits;
 use super::reader::{Reader, Section};
+
+/// The default port of an agent with a database, at which the other plane's agent and the health
+/// checks reach it.
+pub(crate) const AGENT_PORT: u16 = 7470;
 
 /// The settings in `agent.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +43,8 @@ pub struct AgentSettings {
     pub token: PathBuf,
     /// The directory in which the agent records which epochs were fenced.
     pub data_dir: PathBuf,
-    /// The address of an HTTP endpoint at which applications ask whether they may be active.
+    /// The address of an HTTP endpoint at which applications ask whether they may be active. An
+    /// agent with a database always has one.
     pub listen: Option<SocketAddr>,
     /// The Unix socket for the same endpoint.
     pub socket: Option<PathBuf>,
@@ -45,8 +56,10 @@ pub struct AgentSettings {
     pub watchdog: Option<(PathBuf, Duration)>,
     /// The packet-filter fence: traffic that passes this host only while the agent holds a lease.
     pub kernel_gate: Option<GateSettings>,
-    /// The hooks of each group.
+    /// The hooks of each group. They are empty if a built-in engine runs the group.
     pub groups: BTreeMap<GroupName, Hooks>,
+    /// The databases, each under the name of its group.
+    pub databases: BTreeMap<GroupName, AgentDatabase>,
     pub log: LogSettings,
 }
 
@@ -77,6 +90,14 @@ pub struct Hooks {
     pub check: Vec<String>,
     /// How often `check` runs, and what its failure does.
     pub check_rule: Option<CheckRule>,
+    /// Prints a database's role and position as JSON. If empty, the group has no database.
+    pub state: Vec<String>,
+    /// Makes the database a standby of the other plane.
+    pub follow: Vec<String>,
+    /// Turns synchronous commits on or off. Only `max_loss = "none"` needs it.
+    pub synchronous: Vec<String>,
+    /// Writes a drill's mark into the database, and prints the marks that it holds.
+    pub mark: Vec<String>,
 }
 
 /// Parses `agent.toml`. `file` names it in errors, and relative paths are resolved against its
@@ -96,7 +117,10 @@ pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
         let kill_hooks_by =
             top.choice("kill_hooks_by", &KillHooksBy::ALL.map(|by| (by.as_str(), by)));
         let watchdog = read_watchdog(file, top);
-        let groups = read_groups(top);
+        let mut groups = read_groups(top);
+        let databases = databases::read(file, top, &mut groups);
+        let usual = SocketAddr::from((Ipv4Addr::UNSPECIFIED, AGENT_PORT));
+        let listen = listen.or_else(|| (!databases.is_empty()).then_some(usual));
         let kernel_gate = read_kernel_gate(top, Some(plane.as_ref()));
         check_pass_groups(top, kernel_gate.as_ref(), &groups);
         let log = read_log(top);
@@ -116,6 +140,7 @@ pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
             watchdog,
             kernel_gate,
             groups,
+            databases,
             log,
         })
     })
@@ -146,9 +171,11 @@ fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
     let check = program(section, "check", false);
     let every = section.time("check_interval", &limits::AGENT_CHECK_INTERVAL);
     let stops = section.choice("on_check_failure", &[("tell", false), ("stop", true)]);
+    let fall = section.number("check_failures", &limits::CHECK_FAILURES);
+    let fall = fall.and_then(|count| u32::try_from(count).ok()).unwrap_or(1);
     if check.is_empty() {
-        for key in ["check_interval", "on_check_failure"].into_iter().filter(|key| section.has(key))
-        {
+        let keys = ["check_interval", "check_failures", "on_check_failure"];
+        for key in keys.into_iter().filter(|key| section.has(key)) {
             let what = "has no effect without `check`".to_owned();
             section.fault(
                 &section.place_of(key),
@@ -159,7 +186,7 @@ fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
         }
         return (check, None);
     }
-    (check, Some(CheckRule { every, stops }))
+    (check, Some(CheckRule { every, stops, fall }))
 }
 
 fn read_groups(top: &Section<'_>) -> BTreeMap<GroupName, Hooks> {
@@ -172,15 +199,34 @@ fn read_groups(top: &Section<'_>) -> BTreeMap<GroupName, Hooks> {
             fence: program(&section, "fence", true),
             check,
             check_rule,
+            state: program(&section, "state", false),
+            follow: program(&section, "follow", false),
+            synchronous: program(&section, "synchronous", false),
+            mark: program(&section, "mark", false),
         };
+        check_database_hooks(&section, &hooks);
         section.finish();
         groups.insert(name.value, hooks);
     }
-    if !top.has("groups") {
+    if !top.has("groups") && !top.has("databases") {
         let what = "is missing: the agent has no group to run".to_owned();
-        top.fault(&top.place, "groups", what, "write [groups.NAME] with activate and fence");
+        let write = "write [groups.NAME] with activate and fence, or [databases.NAME]";
+        top.fault(&top.place, "groups", what, write);
     }
     groups
+}
+
+/// Requires `state` and `follow` of a group that has any of a database's hooks.
+fn check_database_hooks(section: &Section<'_>, hooks: &Hooks) {
+    let all = [&hooks.state, &hooks.follow, &hooks.synchronous, &hooks.mark];
+    if all.iter().all(|hook| hook.is_empty()) {
+        return;
+    }
+    for key in ["state", "follow"].into_iter().filter(|key| section.is_empty(key)) {
+        let what = "is missing: a database needs both `state` and `follow`".to_owned();
+        let write = "write a program and its arguments; see docs/guides/database-hooks.md";
+        section.fault(&section.place_of(key), key, what, write);
+    }
 }
 
 /// Rejects `kernel_gate` entries for groups that this agent does not run, because the agent would
@@ -235,12 +281,12 @@ mod tests {
         assert_eq!(plain.kill_hooks_by, KillHooksBy::Auto);
         let all = parsed(
             "kill_hooks_by = \"cgroup\"\nwatchdog = \"/dev/watchdog0\"\nwatchdog_timeout = \"7s\"",
-            "check = [\"/c\"]\non_check_failure = \"stop\"",
+            "check = [\"/c\"]\non_check_failure = \"stop\"\ncheck_failures = 3",
         )
         .expect("it is whole");
         assert_eq!(all.kill_hooks_by, KillHooksBy::Cgroup);
         assert_eq!(all.watchdog, Some((PathBuf::from("/dev/watchdog0"), Duration::from_secs(7))));
-        let rule = CheckRule { every: Duration::from_secs(10), stops: true };
+        let rule = CheckRule { every: Duration::from_secs(10), stops: true, fall: 3 };
         assert_eq!(all.groups.values().next().and_then(|hooks| hooks.check_rule), Some(rule));
         for (top, group, says) in [
             ("watchdog = \"/dev/watchdog0\"", "", "the timeout of the device"),

@@ -32,7 +32,7 @@ mod text;
 #[cfg(test)]
 mod tests;
 
-pub use agent::{AgentSettings, Hooks, KillHooksBy, parse_agent};
+pub use agent::{AgentDatabase, AgentSettings, Hooks, KillHooksBy, parse_agent};
 pub use client::{ClientSettings, Credential, parse_client};
 pub use cluster::{Checked, parse_cluster};
 pub use driver::{DriverSettings, parse_driver};

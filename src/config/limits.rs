@@ -97,6 +97,8 @@ times! {
     REPLICATION_LAG = "groups.replication.max_lag", Some(ms(0)), ms(0), ms(86_400_000);
     REPLICATION_WITHIN = "groups.replication.within", Some(ms(30_000)), ms(0), ms(86_400_000);
     REPLICATION_EVERY = "groups.replication.every", Some(ms(10_000)), ms(1000), ms(86_400_000);
+    MAX_LOSS = "databases.max_loss", Some(ms(10_000)), ms(2000), ms(3_600_000);
+    DATABASE_WITHIN = "databases.within", Some(ms(10_000)), ms(100), ms(86_400_000);
     NOTIFY_TIMEOUT = "notify.timeout", Some(ms(10_000)), ms(100), ms(60_000);
     NOTIFY_ALIVE = "notify.alive", None, ms(1000), ms(86_400_000);
     PULL_OVERLAP = "node.pull.overlap", Some(ms(3000)), ms(0), ms(60_000);
@@ -154,6 +156,7 @@ numbers! {
     AUDIT_MIB = "node.audit_mib", Some(1024), 0, 1_048_576;
     JOURNAL_MIB = "node.journal_mib", Some(64), 0, 65_536;
     BACKUPS_KEPT = "node.backup.keep", Some(24), 1, 10_000;
+    CHECK_FAILURES = "agent.groups.check_failures", Some(1), 1, 100;
     GATEWAY_CONNECTIONS = "gateway.connections", Some(10_000), 1, 1_000_000;
     ALLOWED_NETWORKS = "node.allow", None, 1, 100;
     SECONDARIES = "node.secondaries", None, 0, 32;

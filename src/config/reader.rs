@@ -35,6 +35,8 @@ pub(super) struct Reader {
     idle: RefCell<Vec<Fault>>,
     /// The byte offsets of the line feeds.
     breaks: Vec<usize>,
+    /// The contents of a table that the file implies but does not have.
+    empty: DeTable<'static>,
 }
 
 impl Reader {
@@ -109,6 +111,11 @@ impl<'a> Section<'a> {
     fn new(reader: &'a Reader, path: String, place: Range<usize>, table: &'a DeTable<'a>) -> Self {
         let known = RefCell::new(BTreeSet::new());
         Self { reader, path, place, table, known, open: false }
+    }
+
+    /// Returns an empty table that this one implies. Its errors point at this one.
+    pub(super) fn implied(&self, path: String) -> Self {
+        Self::new(self.reader, path, self.place.clone(), &self.reader.empty)
     }
 
     pub(super) fn path_of(&self, key: &str) -> String {

@@ -5,6 +5,7 @@ mod addresses;
 mod bounds;
 mod checks;
 mod comparison;
+mod databases;
 mod devices;
 mod examples;
 mod freezes;

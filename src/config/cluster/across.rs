@@ -109,15 +109,22 @@ pub(super) fn warnings(cluster: &Cluster) -> (Vec<String>, Vec<String>) {
     }
     warnings.extend(rule_warnings(cluster));
     warnings.extend(shared_service_warnings(cluster));
-    let exclusive =
-        cluster.groups.iter().filter_map(|(name, group)| Some((name, group.exclusive?)));
-    for (name, exclusive) in exclusive {
+    for (name, group) in &cluster.groups {
+        let Some(exclusive) = group.exclusive else { continue };
         let (wait, devices) =
             (wait_words(name, &exclusive), device_words(cluster, name, &exclusive));
+        if group.database.is_some() {
+            // A guard stops the primary if its agent hangs, and the agents measure the replication.
+            let has_device = cluster.devices.values().any(|device| device.serves(name));
+            let devices = (has_device || exclusive.terms.keep).then_some(devices);
+            notes.extend([wait.clone()].into_iter().chain(devices.clone()));
+            warnings.extend([wait].into_iter().chain(devices));
+            continue;
+        }
         notes.extend([wait.clone(), devices.clone()]);
         warnings.extend(enforcement_warning(name, &exclusive));
         warnings.push(wait);
-        if cluster.groups.get(name).is_some_and(|group| group.hooks.replication.is_none()) {
+        if group.hooks.replication.is_none() && group.follows.is_none() {
             warnings.push(format!(
                 "groups.{name} has no [groups.{name}.replication]: a switchover does not check whether the other plane has all the data; add the table if the group replicates data"
             ));

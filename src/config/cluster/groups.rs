@@ -10,9 +10,11 @@ use biplane_kernel::ledger::{
 };
 
 use super::super::limits;
-use super::super::reader::Section;
+use super::super::reader::{Placed, Section};
+use super::databases::{DatabaseTable, Databases};
+use super::leases::OnLoss;
 use super::services::Services;
-use super::{NamedTables, drills, hooks, leases, named_sections_or};
+use super::{NamedTables, drills, follows, hooks, leases, named_sections_or};
 
 /// Groups by name.
 pub(super) type Groups = NamedTables<GroupName, Group>;
@@ -21,31 +23,44 @@ pub(super) type Groups = NamedTables<GroupName, Group>;
 /// API.
 const RESERVED_NAMES: &[&str] = &["last"];
 
-pub(super) fn read(
-    top: &Section<'_>,
+pub(super) fn read<'a>(
+    top: &Section<'a>,
     planes: Option<&[PlaneName; 2]>,
     services: &Services,
+    databases: &Databases<'a>,
     timing: Option<&Timing>,
 ) -> Groups {
     let mut groups = Groups::new();
     let mut unread = Vec::new();
     let note = |name: &str| unread.push(name.to_owned());
-    let mut owner: BTreeMap<ServiceName, GroupName> = BTreeMap::new();
-    let sections = named_sections_or(top, "groups", GroupName::new, note);
+    let mut owner: BTreeMap<ServiceName, GroupName> =
+        databases.iter().map(|(group, it)| (it.name.clone(), group.clone())).collect();
+    let mut sections = named_sections_or(top, "groups", GroupName::new, note);
     let mut names: BTreeSet<GroupName> = sections.iter().map(|it| it.0.value.clone()).collect();
-    for (name, section) in sections {
+    for (group, database) in databases {
+        if names.insert(group.clone()) {
+            let name = Placed { value: group.clone(), place: database.section.place.clone() };
+            sections.push((name, database.section.implied(format!("groups.{group}"))));
+        }
+    }
+    for (name, section) in &sections {
         if RESERVED_NAMES.contains(&name.value.as_str()) {
             let what =
                 "is reserved: it means the last switchover on the command line and in the API"
                     .to_owned();
             section.fault(&name.place, "", what, "choose another name");
         }
-        let group = read_group(&section, planes, services, &name.value, &mut owner, timing);
-        let renamed_from = read_renamed_from(&section, &mut names);
-        section.finish();
-        groups.note(name, group.map(|group| Group { renamed_from, ..group }));
+        let database = databases.get(&name.value);
+        let members = read_members(section, services, &name.value, database, &mut owner);
+        let group = read_group(section, planes, services, members, database, timing);
+        let renamed_from = read_renamed_from(section, &mut names);
+        groups.note(name.clone(), group.map(|group| Group { renamed_from, ..group }));
     }
     groups.faulty.extend(unread);
+    follows::read(&sections, databases, &mut groups);
+    for (_, section) in &sections {
+        section.finish();
+    }
     groups
 }
 
@@ -53,11 +68,10 @@ fn read_group(
     section: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
     services: &Services,
-    name: &GroupName,
-    owner: &mut BTreeMap<ServiceName, GroupName>,
+    members: GroupServices,
+    database: Option<&DatabaseTable<'_>>,
     timing: Option<&Timing>,
 ) -> Option<Group> {
-    let members = read_members(section, services, name, owner);
     let out_when = read_out_when(section, services, &members);
     let home = section.parsed_or_none("home", "the name of a plane from [planes]", |text| {
         let plane = PlaneName::new(text).map_err(|error| error.to_string())?;
@@ -68,9 +82,18 @@ fn read_group(
         (!section.has("home")).then(|| planes.map(|planes| planes[0].clone())).flatten()
     });
     let policy = read_policy(section);
-    let on_switch =
-        section.choice("on_switch", &[("drain", OnSwitch::Drain), ("cut", OnSwitch::Cut)]);
-    let exclusive = leases::read(section, timing);
+    let mut ways = [("drain", OnSwitch::Drain), ("cut", OnSwitch::Cut)];
+    if database.is_some() {
+        // A connection to the old primary is of no use after a switchover.
+        ways.reverse();
+        refuse_replication(section);
+    }
+    let on_switch = section.choice("on_switch", &ways);
+    let lease = leases::read(section, database, timing);
+    let exclusive = lease.map(|(exclusive, _)| exclusive);
+    let database = database.zip(lease).and_then(|(database, (exclusive, on_loss))| {
+        database.with_lease(exclusive.terms.stop, on_loss == OnLoss::Peer)
+    });
     let hooks = hooks::read(section, exclusive.is_some());
     let drill = drills::read(section);
     let abort = drills::read_abort(section);
@@ -89,7 +112,18 @@ fn read_group(
         shared,
         two_persons,
         renamed_from: None,
+        database: database.map(Box::new),
+        follows: None,
     })
+}
+
+/// Rejects a `replication` table in a group with a database.
+fn refuse_replication(section: &Section<'_>) {
+    if section.has("replication") {
+        let what = "the agents of the group's database measure its replication".to_owned();
+        let write = "remove this table, and write `max_loss` in [databases.NAME]";
+        section.fault(&section.place_of("replication"), "replication", what, write);
+    }
 }
 
 /// Reads `renamed_from`, which must not be in `names`, and adds it there. `names` holds the names
@@ -148,10 +182,11 @@ fn read_members(
     section: &Section<'_>,
     services: &Services,
     name: &GroupName,
+    database: Option<&DatabaseTable<'_>>,
     owner: &mut BTreeMap<ServiceName, GroupName>,
 ) -> GroupServices {
     let list = section.list("services", "a list of services, for example [\"web\"]");
-    if section.is_empty("services") {
+    if section.is_empty("services") && database.is_none() {
         let place = section.place_of("services");
         section.fault(
             &place,
@@ -161,7 +196,15 @@ fn read_members(
         );
     }
     let mut members = GroupServices::default();
-    for item in list {
+    let implied = database.map(|database| &database.name);
+    match implied {
+        Some(service) if services.sound.contains_key(service) => {
+            members.sound.push(service.clone())
+        }
+        Some(_) => members.faulty = true,
+        None => {}
+    }
+    for item in list.into_iter().filter(|it| implied.is_none_or(|own| own.as_str() != it.value)) {
         let named = ServiceName::new(&item.value).ok();
         let Some(service) = named.filter(|name| services.sound.contains_key(name)) else {
             members.faulty = true;

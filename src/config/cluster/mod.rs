@@ -5,8 +5,10 @@ mod addresses;
 mod checks;
 mod comparison;
 mod coverage;
+mod databases;
 mod devices;
 mod drills;
+mod follows;
 mod freezes;
 mod front_door;
 mod groups;
@@ -27,6 +29,7 @@ use std::borrow::Borrow;
 use std::net::SocketAddr;
 
 use self::addresses::{AddressOwner, Defaults};
+pub(super) use self::databases::read_engine;
 pub(super) use self::requests::read_of_receiver;
 pub(super) use self::zones::{domain_name, name_inside};
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,9 +119,9 @@ fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
     let observers = observers::read(top, &members, &mut ids);
     let plane_names = planes.as_ref().map(|[one, two]| [one.name.clone(), two.name.clone()]);
     let known = plane_names.as_ref();
-    let (services, endpoints) = services::read(top, known);
-    let timing = timing::read(top, &services);
-    let groups = groups::read(top, known, &services, timing.as_ref());
+    let (services, endpoints, databases) = services::read(top, known);
+    let timing = timing::read(top, &services, &databases);
+    let groups = groups::read(top, known, &services, &databases, timing.as_ref());
     let defaults = Defaults { groups: &groups, services: &services, endpoints: &endpoints };
     let zones = zones::read(top, known, &defaults);
     let routes = read_routes(top, known, &defaults, timing.as_ref());
@@ -345,8 +348,17 @@ fn both_endpoints(
 
 /// Reads a table of endpoints keyed by plane.
 fn endpoints(
+    section: Section<'_>,
+    planes: Option<&[PlaneName; 2]>,
+) -> Option<BTreeMap<PlaneName, Endpoint>> {
+    endpoints_with(section, planes, endpoint)
+}
+
+/// Like `endpoints`, with `parse` for each value.
+fn endpoints_with(
     mut section: Section<'_>,
     planes: Option<&[PlaneName; 2]>,
+    parse: impl Fn(&str) -> Result<Endpoint, String>,
 ) -> Option<BTreeMap<PlaneName, Endpoint>> {
     let keys = section.keys();
     let mut found = Vec::new();
@@ -357,7 +369,7 @@ fn endpoints(
             section.fault(&key.place, &key.value, what, "write the name of a plane from [planes]");
             continue;
         }
-        let endpoint = section.parsed_named(&key, "\"HOST:PORT\"", endpoint);
+        let endpoint = section.parsed_named(&key, "\"HOST:PORT\"", &parse);
         found.push((key, endpoint));
     }
     both_endpoints(&section, planes, &found)

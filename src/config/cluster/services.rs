@@ -10,16 +10,18 @@ use biplane_kernel::health::{Check, Require, Service};
 use super::super::limits;
 use super::super::reader::Section;
 use super::addresses::Endpoints;
+use super::databases::{self, Databases};
 use super::{NamedTables, checks, endpoints, named_sections, named_sections_or};
 
 /// Services by name.
 pub(super) type Services = NamedTables<ServiceName, Service>;
 
-/// Returns the services, and the value of the key `endpoints` for each.
-pub(super) fn read(
-    top: &Section<'_>,
+/// Returns the services, the value of the key `endpoints` for each, and the databases, which imply
+/// some of them.
+pub(super) fn read<'a>(
+    top: &Section<'a>,
     planes: Option<&[PlaneName; 2]>,
-) -> (Services, BTreeMap<ServiceName, Endpoints>) {
+) -> (Services, BTreeMap<ServiceName, Endpoints>, Databases<'a>) {
     let mut services = Services::new();
     let mut endpoints = BTreeMap::new();
     let mut unread = Vec::new();
@@ -31,6 +33,7 @@ pub(super) fn read(
         endpoints.extend(at.map(|at| (name.value.clone(), at)));
     }
     services.faulty.extend(unread);
+    let databases = databases::read(top, planes, &mut services, &mut endpoints);
     for (name, section) in sections {
         let calls = read_calls(&section, &name.value, &services);
         if let Some(service) = services.sound.get_mut(&name.value) {
@@ -38,7 +41,7 @@ pub(super) fn read(
         }
         section.finish();
     }
-    (services, endpoints)
+    (services, endpoints, databases)
 }
 
 fn read_calls(section: &Section<'_>, own: &ServiceName, services: &Services) -> Vec<ServiceName> {

@@ -3,13 +3,19 @@
 
 use std::time::Duration;
 
+use biplane_kernel::lease::Database;
 use biplane_kernel::ledger::{Goals, Timing};
 
 use super::super::limits;
 use super::super::reader::Section;
+use super::databases::Databases;
 use super::services::Services;
 
-pub(super) fn read(top: &Section<'_>, services: &Services) -> Option<Timing> {
+pub(super) fn read(
+    top: &Section<'_>,
+    services: &Services,
+    databases: &Databases<'_>,
+) -> Option<Timing> {
     let section = top.section("timing");
     let time = |key: &'static str, limit: &limits::TimeLimit| {
         let default = || limit.default.unwrap_or(limit.min);
@@ -21,7 +27,7 @@ pub(super) fn read(top: &Section<'_>, services: &Services) -> Option<Timing> {
     let election_max = time("election_max", &limits::ELECTION_MAX);
     let asked =
         section.as_ref().and_then(|s| s.time_or_none("question_window", &limits::QUESTION_WINDOW));
-    let (needed, why) = shortest_window(services, election_max);
+    let (needed, why) = shortest_window(services, databases, election_max);
     let timing = Timing {
         tick,
         heartbeat,
@@ -66,12 +72,20 @@ pub(super) fn read_goals(top: &Section<'_>) -> Goals {
 
 /// Returns the shortest valid `question_window`, with its formula as text. For every check, the
 /// window must be at least `fall × interval + timeout + 2 × election_max`. `fall` is the number of
-/// failures after which a service is down.
-fn shortest_window(services: &Services, election_max: Duration) -> (Duration, String) {
+/// failures after which a service is down. The slow check of a database is exempt.
+fn shortest_window(
+    services: &Services,
+    databases: &Databases<'_>,
+    election_max: Duration,
+) -> (Duration, String) {
     let mut needed = 2 * election_max;
     let mut why = format!("2 × {} (election_max)", limits::words(election_max));
     for (name, service) in &services.sound {
+        let is_database = databases.values().any(|database| database.name == *name);
         for (check, settings) in &service.value.checks {
+            if is_database && check.as_str() == Database::SLOW_CHECK {
+                continue;
+            }
             let timeout = settings.targets.values().map(|t| t.timeout).max().unwrap_or_default();
             let span = settings.interval * settings.fall + timeout + 2 * election_max;
             if span > needed {

@@ -21,7 +21,7 @@ pub enum CheckState {
 ///
 /// - `Down`: the requirement cannot be met.
 /// - `Up`: it is met, and every check passes in time.
-/// - `Degraded`: it is met, but some check is down or slow.
+/// - `Degraded`: it is met, but some check is down or slow. Never with `Require::Sufficient`.
 ///
 /// A required count is clamped between one and the number of checks.
 pub fn evaluate(require: Require, checks: impl IntoIterator<Item = CheckState>) -> HealthState {
@@ -44,12 +44,14 @@ pub fn evaluate(require: Require, checks: impl IntoIterator<Item = CheckState>) 
     let needed = match require {
         Require::All => all,
         Require::Any => 1,
-        Require::AtLeast(count) => count.clamp(1, all),
+        Require::AtLeast(count) | Require::Sufficient(count) => count.clamp(1, all),
     };
     if up + slow + unknown < needed {
         HealthState::Down
     } else if up + slow < needed {
         HealthState::Unknown
+    } else if matches!(require, Require::Sufficient(_)) {
+        HealthState::Up
     } else if slow + down > 0 {
         HealthState::Degraded
     } else if unknown == 0 {
@@ -83,7 +85,7 @@ mod tests {
         let holds = match require {
             Require::All => passing == checks.len(),
             Require::Any => passing >= 1,
-            Require::AtLeast(count) => passing >= count,
+            Require::AtLeast(count) | Require::Sufficient(count) => passing >= count,
         };
         match (holds, checks.iter().all(|check| *check == Up)) {
             (false, _) => HealthState::Down,
@@ -116,6 +118,16 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn two_sufficient_checks_decide_without_the_third() {
+        let of = |checks: [CheckState; 3]| evaluate(Require::Sufficient(2), checks);
+        for third in [Unknown, Up, Slow, Down] {
+            assert_eq!(of([Up, Up, third]), HealthState::Up);
+            assert_eq!(of([Down, Down, third]), HealthState::Down);
+        }
+        assert_eq!(of([Up, Down, Unknown]), HealthState::Unknown);
     }
 
     #[test]

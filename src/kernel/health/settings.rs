@@ -16,6 +16,9 @@ pub enum Require {
     All,
     Any,
     AtLeast(usize),
+    /// Like `AtLeast`, but the other checks may fail without making the service degraded. Only the
+    /// service of a database uses it. Since ruleset 12.
+    Sufficient(usize),
 }
 
 /// One check of a service, with its target on each plane.

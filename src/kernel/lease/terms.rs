@@ -96,6 +96,11 @@ impl Terms {
         self.lease.saturating_sub(self.stop)
     }
 
+    /// Returns the shortest lease under which a failure of the leader stops no holder.
+    pub fn shortest_length(&self, pace: &RenewalTimeouts) -> Duration {
+        self.stop + self.renew + 2 * pace.election_max + 3 * pace.rpc_timeout
+    }
+
     /// Validates the terms.
     ///
     /// # Errors
@@ -107,7 +112,7 @@ impl Terms {
         }
         let lease = self.lease;
         let stop = self.stop;
-        let needed = self.renew + 2 * pace.election_max + 3 * pace.rpc_timeout;
+        let needed = self.shortest_length(pace).saturating_sub(stop);
         let left = self.act_for();
         if left.is_zero() {
             faults.push(TermsError::NothingLeft { lease, stop });

@@ -172,7 +172,7 @@ fn failing(
     let needed = match service.require {
         Require::All => service.checks.len(),
         Require::Any => 1,
-        Require::AtLeast(count) => count,
+        Require::AtLeast(count) | Require::Sufficient(count) => count,
     };
     Spans::in_at_least(service.checks.len().saturating_sub(needed) + 1, &checks.collect::<Vec<_>>())
 }

@@ -146,7 +146,8 @@ impl TableLocation {
         for key in self.known(&empty) {
             contents.push((None, with(&empty, &key, WRONG)));
             for word in words(&self.advice(&empty, &key)) {
-                contents.push(((key == "kind").then(|| word.to_owned()), with(&empty, &key, word)));
+                let is_kind = key == "kind" || key == "engine";
+                contents.push((is_kind.then(|| word.to_owned()), with(&empty, &key, word)));
             }
         }
         contents.extend(self.valid.and_then(Value::as_table).map(|valid| (None, valid.clone())));

@@ -60,6 +60,7 @@ fn read_with(path: &str, value: Option<Value>) -> Result<String, Vec<String>> {
     let apart = [".lease.", ".replication.", ".failback."].iter().any(|table| path.contains(table));
     let path = path.replace("groups.NAME", if apart { "groups.y" } else { "groups.x" });
     let path = path.replace("observers.NAME", "observers.y").replace("TYPE", "txt");
+    let path = path.replace("databases.NAME.", "databases.z.");
     let (tables, key) = path.rsplit_once('.').unwrap();
     let mut tables = tables.split('.');
     let file = tables.next().unwrap();

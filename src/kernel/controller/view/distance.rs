@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
 use crate::domain::{MemberId, RoundTrip, SiteName, span_words, whole_ms};
-use crate::health::Check;
+use crate::health::{Check, Require};
+use crate::lease::Database;
 use crate::ledger::{Cluster, Plane};
 
 /// Number of round trips between controllers that a lease must outlast when the leader is lost: the
@@ -147,7 +148,10 @@ pub(crate) fn short_group_timers(config: &Cluster, pairs: &[SiteRoundTrip]) -> V
                 let effect = "distant observers may report the service as degraded";
                 slow.extend(way.require(&key("slow"), is, travel, effect));
             }
-            window = window.max(time_to_vote(check, target.timeout + travel, far.time()));
+            let is_of_database = matches!(settings.require, Require::Sufficient(_));
+            if !is_of_database || name.as_str() != Database::SLOW_CHECK {
+                window = window.max(time_to_vote(check, target.timeout + travel, far.time()));
+            }
         }
     }
     let effect = "confirmation rounds may end before distant observers have voted";

@@ -89,3 +89,9 @@ pub struct Database {
     /// (`on_loss = "peer"`).
     pub peer: bool,
 }
+
+impl Database {
+    /// The name of the check of the database's service that fails only if the agent stays unready.
+    /// Confirmation rounds need not stay open for it: its failures are counted without them.
+    pub const SLOW_CHECK: &str = "agent-lasting";
+}

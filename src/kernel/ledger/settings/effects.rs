@@ -10,6 +10,7 @@ use super::removed::last_plane;
 use super::succession::Succession;
 use super::unproven::{Unproven, newly_unproven};
 use crate::domain::{GroupName, reasons, spoken_span};
+use crate::lease::Rejoin;
 use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::switchover::failback::has_failed_over;
 use crate::ledger::{Evidence, Ledger, limits};
@@ -38,6 +39,7 @@ impl Ledger {
         let removals = [
             caused_failovers(self, &change, &unproven),
             ended_groups(self, &change),
+            ended_databases(&change),
             ended_routes(self, &change),
             ended_names(old, new),
             ended_receivers(old, new),
@@ -106,6 +108,34 @@ fn ended_groups(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
     let leases =
         leases.map(|(name, _)| format!("the lease of group {name}: its agents stop the service"));
     removed.chain(leases).collect()
+}
+
+/// Names the databases that are removed, and those whose protection is lowered.
+fn ended_databases(change: &Succession<'_>) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (group, was) in &change.old.groups {
+        let Some(was) = &was.database else { continue };
+        let name = &was.name;
+        let heir = change.new.groups.iter().find(|(is, _)| change.earlier(is) == Some(group));
+        let Some(is) = heir.and_then(|(_, is)| is.database.as_ref()) else {
+            lines.push(format!(
+                "database {name} of group {group}: its agents stop the primary; no data is deleted"
+            ));
+            continue;
+        };
+        if was.max_loss < is.max_loss {
+            lines.push(format!(
+                "the limit on what database {name} loses in a failover: it rises from {} to {} (`max_loss`)",
+                was.max_loss, is.max_loss
+            ));
+        }
+        if was.rejoin == Rejoin::Ask && is.rejoin == Rejoin::Auto {
+            lines.push(format!(
+                "the approval before an old primary of database {name} discards transactions (`rejoin`)"
+            ));
+        }
+    }
+    lines
 }
 
 fn describe_removal(ledger: &Ledger, name: &GroupName) -> Option<String> {
@@ -194,6 +224,9 @@ fn ended_requirements(change: &Succession<'_>) -> Vec<String> {
         if was.policy.mode == Mode::Auto && is.policy.mode != Mode::Auto {
             lines.push(format!("the automatic failover of group {name} (`mode`)"));
         }
+        if let (Some(leader), None) = (&was.follows, &is.follows) {
+            lines.push(format!("the rule that group {name} stays with {leader} (`follows`)"));
+        }
         if was.two_persons && !is.two_persons {
             lines.push(format!("the two-person rule of group {name} (`two_persons`)"));
         }
@@ -208,7 +241,10 @@ fn ended_checks(old: &Cluster, new: &Cluster) -> Vec<String> {
     let mut lines = Vec::new();
     for (service, was) in &old.services {
         let Some(is) = new.services.get(service) else {
-            lines.push(format!("service {service}"));
+            let mut databases = old.groups.values().filter_map(|group| group.database.as_ref());
+            if databases.all(|database| database.name != *service) {
+                lines.push(format!("service {service}"));
+            }
             continue;
         };
         if was.critical && !is.critical {

@@ -1,6 +1,7 @@
 //! Converts a cluster's settings back to the keys and values of the cluster file. Defaults are
 //! included explicitly.
 
+mod databases;
 mod values;
 mod zones;
 
@@ -38,7 +39,8 @@ pub fn as_written(cluster: &Cluster) -> Map<String, Value> {
             "observers",
             table(observers.map(|o| (o.name.to_string(), json!({ "id": o.id, "site": o.site })))),
         ),
-        ("services", named(&cluster.services, service)),
+        ("databases", databases::all(cluster)),
+        ("services", databases::other_services(cluster, service)),
         ("groups", named(&cluster.groups, group)),
         ("zones", named(&cluster.zones, zones::zone)),
         ("routes", named(&cluster.routes, route)),
@@ -148,7 +150,7 @@ fn service(service: &Service) -> Value {
     let require = match require {
         Require::All => json!("all"),
         Require::Any => json!("any"),
-        Require::AtLeast(count) => json!({ "at_least": count }),
+        Require::AtLeast(count) | Require::Sufficient(count) => json!({ "at_least": count }),
     };
     let mut words = json!({
         "critical": critical,
@@ -284,13 +286,14 @@ fn group(group: &Group) -> Value {
         OnSwitch::Drain => "drain",
         OnSwitch::Cut => "cut",
     };
+    let peer = database.as_ref().is_some_and(|database| database.peer);
     let mut words = self::policy(policy);
     put(&mut words, "services", Some(json!(services)));
     put(&mut words, "out_when", Some(out_when));
     put(&mut words, "home", Some(json!(home)));
     put(&mut words, "on_switch", Some(json!(on_switch)));
     put(&mut words, "kind", exclusive.map(|_| json!("exclusive")));
-    put(&mut words, "lease", exclusive.as_ref().map(lease));
+    put(&mut words, "lease", exclusive.as_ref().map(|it| lease(it, peer)));
     put(&mut words, "hooks", self::hooks(hooks));
     put(&mut words, "replication", hooks.replication.as_ref().map(replication));
     put(&mut words, "drill", drill.as_ref().map(regular));
@@ -298,7 +301,6 @@ fn group(group: &Group) -> Value {
     put(&mut words, "shared", (!shared.is_empty()).then(|| json!(shared)));
     put(&mut words, "two_persons", two_persons.then(|| json!(true)));
     put(&mut words, "renamed_from", renamed_from.as_ref().map(|name| json!(name)));
-    put(&mut words, "database", database.as_ref().map(|database| json!(database)));
     put(&mut words, "follows", follows.as_ref().map(|name| json!(name)));
     words
 }
@@ -368,7 +370,7 @@ fn replication(replication: &Replication) -> Value {
     })
 }
 
-fn lease(exclusive: &Exclusive) -> Value {
+fn lease(exclusive: &Exclusive, peer: bool) -> Value {
     let Exclusive { terms, enforcement, start, timeout } = exclusive;
     let Terms { lease, stop, margin, renew, drift_ppm, keep } = terms;
     json!({
@@ -379,7 +381,7 @@ fn lease(exclusive: &Exclusive) -> Value {
         "start": span(*start),
         "timeout": span(*timeout),
         "max_clock_drift_ppm": drift_ppm,
-        "on_loss": if *keep { "keep" } else { "stop" },
+        "on_loss": if peer { "peer" } else if *keep { "keep" } else { "stop" },
         "enforcement": enforcement.as_str(),
     })
 }

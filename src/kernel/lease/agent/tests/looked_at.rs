@@ -4,7 +4,7 @@ use super::*;
 use crate::lease::Renewal;
 
 fn checks(stops: bool) -> impl FnOnce(Agent) -> Agent {
-    move |agent| agent.with_checks([(shop(), CheckRule { every: ms(1_000), stops })].into())
+    move |agent| agent.with_checks([(shop(), CheckRule { every: ms(1_000), stops, fall: 1 })].into())
 }
 
 #[test]
@@ -62,6 +62,21 @@ fn failed_check_stops_the_service_until_a_newer_epoch_if_configured() {
     bench.pass(600);
     bench.hook(HookKind::Activate, true);
     assert!(bench.acts() && bench.unwell().is_none());
+}
+
+#[test]
+fn check_counts_as_failed_only_after_enough_failures_in_a_row() {
+    let rule = CheckRule { every: ms(1_000), stops: true, fall: 3 };
+    let mut bench = Bench::acting_with(|agent| agent.with_checks([(shop(), rule)].into()));
+    for passes in [true, false, false, true, false, false] {
+        bench.pass(1_000);
+        bench.hook(HookKind::Check, passes);
+        assert!(bench.acts() && bench.agent.is_well(&shop()) == Some(true));
+        assert_eq!(bench.unwell(), None);
+    }
+    bench.pass(1_000);
+    bench.hook(HookKind::Check, false);
+    assert!(!bench.acts());
 }
 
 #[test]

@@ -1,0 +1,148 @@
+//! Tests of `[databases]` in the cluster file and in `agent.toml`, and of `follows`.
+
+use biplane_kernel::health::Require;
+use biplane_kernel::lease::{EngineKind, MaxLoss};
+use biplane_kernel::ledger::{Cluster, OnSwitch, changes};
+
+use super::*;
+
+const ENDPOINTS: &str = "endpoints = { east = '192.0.2.70', west = '2001:db8::70' }";
+
+/// Returns the example file with a PostgreSQL database, followed by `more`.
+fn with_orders(more: &str) -> String {
+    format!("{EXAMPLE}\n[databases.orders]\nengine = 'postgresql'\n{ENDPOINTS}\n{more}\n")
+}
+
+fn cluster(text: &str) -> Cluster {
+    check(text).unwrap().cluster
+}
+
+#[test]
+fn database_implies_a_service_and_an_exclusive_group() {
+    let checked = check(&with_orders("[routes.orders]\ngroup = 'orders'")).unwrap();
+    assert_eq!(checked.warnings, checked.notes);
+    let Checked { cluster, .. } = checked;
+    let group = &cluster.groups["orders"];
+    let (database, terms) = (group.database.as_ref().unwrap(), group.exclusive.unwrap().terms);
+    assert_eq!((terms.lease.as_millis(), terms.stop.as_millis()), (4100, 1000));
+    assert!(database.peer && !terms.keep && group.on_switch == OnSwitch::Cut);
+    assert_eq!(database.max_loss, MaxLoss::AtMost(Duration::from_secs(10)));
+    assert_eq!(database.agents["west"].to_string(), "[2001:db8::70]:7470");
+    assert_eq!(cluster.routes["orders"].upstream["east"].to_string(), "192.0.2.70:5432");
+    let service = &cluster.services[&group.services[0]];
+    assert_eq!((service.checks.len(), service.require), (3, Require::Sufficient(2)));
+    assert_eq!(cluster.timing, self::cluster(EXAMPLE).timing, "the slow check changes no timer");
+}
+
+#[test]
+fn database_joins_a_group_of_the_file() {
+    let cluster = cluster(&with_orders("group = 'shop'").replace("kind = \"shared\"", ""));
+    let names: Vec<_> = cluster.groups["shop"].services.iter().map(|it| it.as_str()).collect();
+    assert_eq!(names, ["orders", "web", "search"]);
+    assert!(cluster.groups["shop"].exclusive.is_some() && !cluster.groups.contains_key("orders"));
+}
+
+#[test]
+fn patroni_has_longer_defaults() {
+    let cluster = cluster(&with_orders("").replace("'postgresql'", "'patroni'"));
+    let group = &cluster.groups["orders"];
+    assert_eq!(group.exclusive.unwrap().terms.lease.as_millis(), 8100);
+    assert_eq!(group.database.as_ref().unwrap().max_loss.span().as_secs(), 30);
+}
+
+#[test]
+fn mistakes_in_a_database_get_one_error_with_advice() {
+    let engine = |name: &str| with_orders("").replace("postgresql'", name);
+    for (text, says) in [
+        (with_orders("max_loss = '2s'"), "write \"3s\" or more"),
+        (with_orders("[groups.orders]\nlease.stop = '9s'"), "write \"11s\" or more"),
+        (with_orders("max_loss = '0s'"), "write \"none\""),
+        (with_orders("login = { user = 'a', password = 'sesame' }"), "in agent.toml"),
+        (engine("postgres'"), "write \"postgresql\""),
+        (engine("valkey'"), "database-hooks.md"),
+        (engine("mariadb'"), "differs from MySQL's"),
+        (with_orders("").replace("2001:db8::70", "192.0.2.70"), "on both planes"),
+        (with_orders("[groups.orders]\nkind = 'shared'"), "has one primary"),
+        (with_orders("[groups.orders]\nreplication.program = ['/lag']"), "write `max_loss`"),
+        (
+            with_orders(&format!("[databases.b]\ngroup = 'orders'\nengine = 'mysql'\n{ENDPOINTS}")),
+            "has the database `orders` already",
+        ),
+        (edited("kind = \"shared\"", "kind = 'exclusive'\nlease.on_loss = 'peer'"), "needs a data"),
+    ] {
+        let shown = check(&text).expect_err(says);
+        assert!(shown.contains(says) && shown.ends_with(": 1 error"), "{says}: {shown}");
+        assert!(!shown.contains("sesame"), "{shown}");
+    }
+}
+
+#[test]
+fn follower_takes_the_home_of_a_leader_that_follows_nobody() {
+    let following = |leader: &str, more: &str| {
+        with_orders(more).replacen("home = \"east\"", &format!("follows = '{leader}'"), 1)
+    };
+    let west = "group = 'data'\n[groups.data]\nhome = 'west'";
+    let shop = &cluster(&following("orders", west)).groups["shop"];
+    assert_eq!((shop.follows.as_ref().unwrap().as_str(), shop.home.as_str()), ("data", "west"));
+    for (text, says) in [
+        (following("shop", ""), "is this group itself"),
+        (following("order", ""), "did you mean `orders`?"),
+        (following("orders", "[groups.orders]\nfollows = 'shop'"), "follows a group itself"),
+        (with_orders("[groups.orders]\nfollows = 'shop'"), "let the other group follow"),
+        (
+            following("data", west).replace("follows = 'data'", "follows = 'data'\nhome = 'east'"),
+            "is west",
+        ),
+    ] {
+        let shown = check(&text).expect_err(says);
+        assert!(shown.contains(says), "{says}: {shown}");
+    }
+}
+
+#[test]
+fn differences_are_shown_in_the_words_of_the_file() {
+    let new = with_orders(
+        "max_loss = 'none'\nagents = { east = 'a.example', west = 'b.example' }\n[groups.orders]\nlease.on_loss = 'stop'",
+    );
+    let (found, _) = changes(&cluster(&with_orders("")), &cluster(&new));
+    let shown = |at: usize| format!("{} {}", found[at].path, found[at].is.as_ref().unwrap());
+    assert_eq!(
+        (0..found.len()).map(shown).collect::<Vec<_>>(),
+        [
+            "databases.orders.agents.east \"a.example:7470\"",
+            "databases.orders.agents.west \"b.example:7470\"",
+            "databases.orders.max_loss \"none\"",
+            "groups.orders.lease.on_loss \"stop\"",
+        ]
+    );
+}
+
+fn agent(tables: &str) -> Result<AgentSettings, String> {
+    let top = "name = 'a'\nplane = 'east'\ncontrollers = ['192.0.2.1:7400']\nca = 'c'\ntoken = 't'\ndata_dir = 'd'";
+    let parsed = parse_agent(Path::new("/etc/agent.toml"), &format!("{top}\n{tables}"));
+    parsed.map_err(|faults| faults.to_string())
+}
+
+#[test]
+fn agent_has_a_database_by_an_engine_or_by_hooks() {
+    let built_in = "[databases.orders]\ngroup = 'shop'\nengine = 'mysql'\nlogin.user = 'biplane'\n";
+    let hooks = "[groups.cache]\nactivate = ['/a']\nfence = ['/f']\nstate = ['/s']\n";
+    let settings = agent(&format!("{built_in}{hooks}follow = ['/f']")).unwrap();
+    let (shop, cache) = (&settings.databases["shop"], &settings.databases["cache"]);
+    assert_eq!(shop.engine.as_ref().map(|it| it.kind()), Some(EngineKind::Mysql));
+    assert_eq!(
+        (shop.name.as_str(), cache.name.as_str(), &cache.engine),
+        ("orders", "cache", &None)
+    );
+    assert_eq!(settings.groups["shop"], Hooks::default());
+    assert_eq!(settings.listen.unwrap().to_string(), "0.0.0.0:7470");
+    for (text, says) in [
+        (hooks.to_owned(), "needs both `state` and `follow`"),
+        (format!("{built_in}login.password = 'sesame'"), "must name a file"),
+        (built_in.replace("mysql", "hooks"), "write [groups.NAME] with"),
+        (format!("{built_in}[groups.shop]\nactivate = ['/a']\nfence = ['/f']"), "keep one table"),
+    ] {
+        let shown = agent(&text).expect_err(says);
+        assert!(shown.contains(says) && !shown.contains("sesame"), "{says}: {shown}");
+    }
+}

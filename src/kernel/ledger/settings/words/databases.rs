@@ -1,0 +1,45 @@
+//! Converts the databases back to the tables of the cluster file.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::values::{span, table};
+use crate::domain::GroupName;
+use crate::health::Service;
+use crate::lease::{Database, MaxLoss};
+use crate::ledger::Cluster;
+
+/// Returns the table `databases`.
+pub(super) fn all(cluster: &Cluster) -> Value {
+    table(cluster.groups.iter().filter_map(|(name, group)| {
+        let database = group.database.as_ref()?;
+        Some((database.name.to_string(), one(database, name)))
+    }))
+}
+
+/// Returns the table `services`, without those that databases imply.
+pub(super) fn other_services(cluster: &Cluster, words: impl Fn(&Service) -> Value) -> Value {
+    let databases = cluster.groups.values().filter_map(|group| group.database.as_ref());
+    let implied: BTreeSet<_> = databases.map(|database| &database.name).collect();
+    let written = cluster.services.iter().filter(|(name, _)| !implied.contains(name));
+    table(written.map(|(name, service)| (name.to_string(), words(service))))
+}
+
+fn one(database: &Database, group: &GroupName) -> Value {
+    let Database { name: _, engine, endpoints, agents, max_loss, rejoin, within, peer: _ } =
+        database;
+    let max_loss = match max_loss {
+        MaxLoss::None => json!("none"),
+        MaxLoss::AtMost(most) => span(*most),
+    };
+    json!({
+        "engine": engine.as_str(),
+        "group": group,
+        "endpoints": endpoints,
+        "agents": agents,
+        "max_loss": max_loss,
+        "rejoin": rejoin.as_str(),
+        "within": span(*within),
+    })
+}
