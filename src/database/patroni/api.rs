@@ -26,7 +26,7 @@ const ANSWER_BYTES: usize = 1 << 20;
 /// The time for a request that involves the DCS.
 const DCS_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// What Patroni says about its own member.
+/// The status of one member, according to its Patroni.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Status {
@@ -73,7 +73,7 @@ impl Api {
     }
 
     /// Makes the member run its loop now instead of after `loop_wait`, and returns the dynamic
-    /// configuration from the DCS. Only `PATCH` does both, so this removes a key that nobody sets.
+    /// configuration from the DCS. Only `PATCH` does both, so this removes a key that is never set.
     pub(super) async fn wake(&self) -> Result<Dynamic, Miss> {
         self.patch(&json!({ "biplane_check": null })).await
     }

@@ -2,7 +2,7 @@
 //!
 //! A cluster is a standby cluster while `standby_cluster` has a `host`, a `port` or a
 //! `restore_command`. A fence sets only a `restore_command`, which always fails. The site then
-//! follows nobody, so Patroni cannot rewind it before its transactions are saved.
+//! follows no server, so Patroni cannot rewind it before its transactions are saved.
 //!
 //! A promotion takes two changes, and the second one removes only `host` and `port`. Neither undoes
 //! a fence if it arrives late.
@@ -31,7 +31,7 @@ const REWIND_KEYS: [(&str, &str); 4] = [
     (STANDBY, "create_replica_methods"),
 ];
 
-/// What the dynamic configuration tells the members to be.
+/// The role that the dynamic configuration gives the site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
     Primary,
@@ -134,7 +134,7 @@ impl Dynamic {
         change
     }
 
-    /// Returns the change that lets Patroni rewind the site, or copy it anew if that fails.
+    /// Returns the change that lets Patroni rewind the site, or copy it again if that fails.
     pub(super) fn allow_rewind(&self) -> Option<Value> {
         if self.is_on(SAVED_REWIND) {
             return None;

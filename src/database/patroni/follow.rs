@@ -116,7 +116,7 @@ impl Patroni {
         self.change(|config| Some(config.follow(host, port))).await?;
         if !self.await_streaming(other, true).await? {
             return Err(EngineError(
-                "Patroni has not rewound the site; read its log. To copy the site anew, stop \
+                "Patroni has not rewound the site; read its log. For a fresh copy, stop \
                  Patroni on all its members, empty their data directories, and start it again"
                     .to_owned(),
             ));

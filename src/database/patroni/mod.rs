@@ -1,5 +1,5 @@
 //! The Patroni engine. Each site has its own Patroni cluster, and this engine decides only whether
-//! that is the primary cluster or a standby cluster. Elections, restarts and rewinds stay Patroni's.
+//! that is the primary cluster or a standby cluster. Patroni does all the rest.
 //!
 //! - `api`, `server`, `miss`: clients for a member's REST API and its PostgreSQL.
 //! - `dynamic`, `dcs`: the site's role in Patroni's dynamic configuration.

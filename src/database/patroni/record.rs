@@ -1,4 +1,4 @@
-//! What the engine remembers across restarts, in small files that are replaced atomically.
+//! Keeps facts across restarts of the agent, in small files that are replaced atomically.
 
 use std::io::Write as _;
 use std::marker::PhantomData;

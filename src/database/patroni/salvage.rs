@@ -59,7 +59,7 @@ impl Patroni {
         Ok(Fork { id, transactions, saved: Some(directory.display().to_string()) })
     }
 
-    /// Returns the `pg_waldump` for a major version: from `bin_dir`, a distribution's place or `PATH`.
+    /// Finds the `pg_waldump` of a major version in `bin_dir`, a usual directory or `PATH`.
     pub(super) fn waldump(&self, major: i32) -> PathBuf {
         let usual = [format!("/usr/lib/postgresql/{major}/bin"), format!("/usr/pgsql-{major}/bin")];
         let found =

@@ -36,7 +36,7 @@ const READING: &str = "SELECT pg_is_in_recovery(),
     coalesce(pg_read_file('pg_wal/' || $1 || '.history', 0, 1048576, true), ''),
     (pg_last_wal_replay_lsn() - '0/0')::bigint";
 
-/// What a running server says about itself.
+/// The state of a running server.
 #[derive(Clone, Debug)]
 pub(super) struct Reading {
     pub(super) is_primary: bool,

@@ -164,7 +164,7 @@ impl Site {
                 "wal_retrieve_retry_interval": "500ms", "wal_keep_size": "1GB", "ssl": tls,
                 "ssl_cert_file": file("cert"), "ssl_key_file": file("key"),
             });
-            // The file stands for the agent's answer that the site has lost its lease.
+            // The file replaces the agent's answer that the site has lost its lease.
             let pre_promote = format!("sh -c 'test ! -e {scope}.no-lease' /may-act/");
             let mut config = json!({
                 "scope": scope, "name": host, "etcd3": { "url": etcd },

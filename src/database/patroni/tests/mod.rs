@@ -161,7 +161,7 @@ async fn site_with_two_members_changes_its_leader_and_rejoins_with_both() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root, Patroni, etcd and PostgreSQL"]
-async fn fork_that_cannot_be_rewound_is_copied_anew() {
+async fn fork_that_cannot_be_rewound_gets_a_fresh_copy() {
     let lab = Lab::start(4, 1, false).await;
     let (east, west) = (&lab.east, &lab.west);
     east.route_to(None);
