@@ -10,6 +10,7 @@ use crate::domain::{HolderName, HostName};
 use crate::lease::{DeviceRequestId, Terms};
 
 mod anew;
+mod databases;
 mod looked_at;
 
 const fn ms(millis: u64) -> Duration {

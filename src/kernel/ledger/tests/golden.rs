@@ -277,6 +277,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     faults::story_of_faults(&mut each);
     members::story_of_members(&mut each);
     ruleset_12::story_of_rewinds(&mut each);
+    databases::story_of_databases(&mut each);
 }
 
 #[test]
@@ -350,7 +351,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let told: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(told.len(), 53);
+    assert_eq!(told.len(), 55);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

@@ -1,0 +1,346 @@
+//! Tests of one agent with a scripted database server, standby and log.
+
+use super::*;
+use crate::lease::{
+    DatabaseEntry, DatabaseReport, DatabaseRole, EngineKind, MaxLoss, PeerReply, PeerRequest,
+    Renewal,
+};
+
+const FIVE_SECONDS: MaxLoss = MaxLoss::AtMost(ms(5_000));
+const PROMISE: Duration = ms(5_200);
+
+/// The agent on east. Hooks succeed at once, and the server writes while it is the primary.
+struct Host {
+    now: Moment,
+    wake: Moment,
+    agent: Agent,
+    entry: LeaseEntry,
+    server: DatabaseState,
+    /// The standby's position.
+    received: u64,
+    replicates: bool,
+    controllers_grant: bool,
+    log_accepts: bool,
+    peer_answers: bool,
+    /// The last report that the log accepted.
+    logged: Option<DatabaseReport>,
+    ran: Vec<HookKind>,
+}
+
+impl Host {
+    fn new(active: &str, role: DatabaseRole, max_loss: MaxLoss) -> Self {
+        let database = DatabaseEntry {
+            name: crate::domain::ServiceName::new("orders").unwrap(),
+            engine: EngineKind::Hooks,
+            endpoints: BTreeMap::new(),
+            agents: BTreeMap::new(),
+            keys: BTreeMap::new(),
+            max_loss,
+            peer: true,
+            promise: PROMISE,
+            adopted: true,
+            discard: None,
+            drill: None,
+        };
+        let entry = LeaseEntry {
+            plane: Some(plane(active)),
+            epoch: epoch(1),
+            fence: None,
+            length: ms(5_000),
+            stop: ms(1_000),
+            renew: ms(500),
+            timeout: ms(200),
+            keep: false,
+            since: 0,
+            database: Some(Box::new(database)),
+        };
+        let now = Moment::from_micros(1_000_000);
+        let history = "first".to_owned();
+        let mut host = Self {
+            now,
+            wake: now,
+            agent: process(&entry, None, now),
+            entry,
+            server: DatabaseState { role, history, position: Some(1), ..Default::default() },
+            received: 0,
+            replicates: true,
+            controllers_grant: true,
+            log_accepts: true,
+            peer_answers: true,
+            logged: None,
+            ran: Vec::new(),
+        };
+        host.pass(8_000);
+        host
+    }
+
+    fn primary(max_loss: MaxLoss) -> Self {
+        let mut host = Self::new("east", DatabaseRole::Stopped, max_loss);
+        assert!(host.writes());
+        assert_eq!(host.guarantee(), Some(max_loss));
+        host.ran.clear();
+        host
+    }
+
+    fn writes(&self) -> bool {
+        self.server.role == DatabaseRole::Primary
+    }
+
+    fn guarantee(&self) -> Option<MaxLoss> {
+        self.logged.as_ref()?.replication.as_ref()?.guarantee
+    }
+
+    fn pass(&mut self, millis: u64) {
+        let until = self.now + ms(millis);
+        self.put(AgentInput::TimePassed);
+        while self.now < until {
+            self.now = self.wake.max(self.now + ms(1)).min(until);
+            if self.writes() {
+                self.server.position = Some(self.now.as_micros());
+            }
+            if self.replicates {
+                self.received = self.server.position.unwrap();
+            }
+            self.put(AgentInput::TimePassed);
+        }
+    }
+
+    fn put(&mut self, input: AgentInput) {
+        self.agent.handle(self.now, input);
+        while let Some(output) = self.agent.poll() {
+            if let Some(input) = self.carry_out(output) {
+                self.now = self.now + Duration::from_micros(1);
+                self.agent.handle(self.now, input);
+            }
+        }
+    }
+
+    fn carry_out(&mut self, output: AgentOutput) -> Option<AgentInput> {
+        Some(match output {
+            AgentOutput::WaitUntil(at) => {
+                self.wake = at;
+                return None;
+            }
+            AgentOutput::Run { group, hook, .. } => {
+                self.run(hook);
+                AgentInput::HookEnded { group, hook, well: true }
+            }
+            AgentOutput::ReadState { group } => {
+                AgentInput::StateRead { group, state: self.server.clone() }
+            }
+            AgentOutput::Keep { group, epoch } => AgentInput::Kept { group, epoch },
+            AgentOutput::AskPeer(request) if self.peer_answers => {
+                let role = DatabaseRole::Standby;
+                let state =
+                    DatabaseState { role, position: Some(self.received), ..self.server.clone() };
+                let promised = request.renewal.is_some();
+                AgentInput::PeerReplied(Box::new(PeerReply { request: *request, promised, state }))
+            }
+            AgentOutput::Report { group, report } if self.log_accepts => {
+                self.logged = Some((*report).clone());
+                AgentInput::Reported { group, report }
+            }
+            AgentOutput::Register(asked) if self.controllers_grant => {
+                AgentInput::Registered { asked, refused: BTreeSet::new() }
+            }
+            AgentOutput::Renew(renewals)
+                if self.controllers_grant && self.entry.plane == Some(plane("east")) =>
+            {
+                AgentInput::Renewed(renewals.into_iter().map(RenewalReply::Granted).collect())
+            }
+            _ => return None,
+        })
+    }
+
+    fn run(&mut self, hook: HookKind) {
+        self.ran.push(hook);
+        let writes = self.writes();
+        let server = &mut self.server;
+        match hook {
+            HookKind::Activate => {
+                (server.role, server.synchronous) = (DatabaseRole::Primary, false)
+            }
+            HookKind::Fence | HookKind::Deactivate if writes => server.role = DatabaseRole::Stopped,
+            HookKind::Follow => (server.role, server.streaming) = (DatabaseRole::Standby, true),
+            HookKind::Synchronous => server.synchronous = true,
+            HookKind::Asynchronous => server.synchronous = false,
+            _ => {}
+        }
+    }
+
+    fn lose_controllers(&mut self) {
+        self.controllers_grant = false;
+        self.log_accepts = false;
+    }
+
+    fn restart(&mut self, record: Option<LeaseRecord>) {
+        self.agent = process(&self.entry, record, self.now);
+        self.put(AgentInput::TimePassed);
+    }
+
+    /// Gives this plane the lease of the next epoch.
+    fn activate(&mut self) {
+        self.entry.plane = Some(plane("east"));
+        self.entry.epoch = self.entry.epoch.next();
+        self.put(AgentInput::Followed([(shop(), self.entry.clone())].into()));
+    }
+
+    /// Returns whether the agent renews the lease that west has in the first epoch.
+    fn promises(&mut self) -> bool {
+        let renewal = Renewal {
+            holder: holder(),
+            seq: 1,
+            group: shop(),
+            plane: plane("west"),
+            epoch: epoch(1),
+            lease: self.entry.length,
+            keep: false,
+        };
+        let request = PeerRequest {
+            holder: holder(),
+            group: shop(),
+            epoch: epoch(1),
+            renewal: Some(renewal),
+        };
+        self.agent.answer_peer(request, self.now).unwrap().promised
+    }
+}
+
+fn process(entry: &LeaseEntry, record: Option<LeaseRecord>, now: Moment) -> Agent {
+    let setup = DatabaseSetup { key: String::new(), entry: Some(entry.clone()), record };
+    let databases = [(shop(), setup)].into();
+    let fenced = [(shop(), None)].into();
+    Agent::with_databases(&holder(), &plane("east"), fenced, databases, ms(2_000), now)
+}
+
+#[test]
+fn primary_outlives_the_controllers_only_while_the_standby_promises() {
+    let mut host = Host::primary(MaxLoss::None);
+    host.lose_controllers();
+    host.pass(60_000);
+    assert_eq!(host.ran, []);
+    host.peer_answers = false;
+    host.pass(4_000);
+    assert!(!host.writes());
+}
+
+#[test]
+fn lagging_primary_keeps_running_once_the_withdrawal_is_logged() {
+    let mut host = Host::primary(FIVE_SECONDS);
+    host.replicates = false;
+    host.pass(30_000);
+    assert_eq!((host.guarantee(), host.ran.len()), (None, 0));
+    let lag = host.logged.clone().unwrap().replication.unwrap().lag_ms.unwrap();
+    assert!((27_000..31_000).contains(&lag), "{lag}");
+    host.replicates = true;
+    host.pass(1_000);
+    assert_eq!(host.guarantee(), Some(FIVE_SECONDS));
+}
+
+#[test]
+fn lagging_primary_stops_within_max_loss_if_the_withdrawal_is_not_logged() {
+    let mut host = Host::primary(FIVE_SECONDS);
+    host.replicates = false;
+    host.log_accepts = false;
+    host.pass(4_000);
+    assert!(!host.writes(), "although its lease is renewed");
+    host.pass(30_000);
+    assert!(!host.ran.contains(&HookKind::Activate));
+    host.log_accepts = true;
+    host.pass(1_000);
+    assert!(host.writes() && host.guarantee().is_none());
+}
+
+#[test]
+fn synchronous_commits_end_only_after_the_withdrawal_is_logged() {
+    let mut host = Host::primary(MaxLoss::None);
+    assert!(host.server.synchronous);
+    host.replicates = false;
+    host.log_accepts = false;
+    host.pass(30_000);
+    assert!(host.server.synchronous);
+    host.log_accepts = true;
+    host.pass(1_000);
+    assert_eq!((host.server.synchronous, host.guarantee()), (false, None));
+    host.replicates = true;
+    host.pass(2_000);
+    assert_eq!((host.server.synchronous, host.guarantee()), (true, Some(MaxLoss::None)));
+}
+
+#[test]
+fn crashed_primary_keeps_its_guarantee_for_a_failover_and_is_then_restarted() {
+    let mut host = Host::primary(FIVE_SECONDS);
+    host.server.role = DatabaseRole::Stopped;
+    host.pass(9_000);
+    assert_eq!((host.writes(), host.guarantee()), (false, Some(FIVE_SECONDS)));
+    assert!(host.agent.readiness(&shop(), host.now).unwrap().is_err());
+    host.pass(2_000);
+    assert!(host.writes());
+}
+
+#[test]
+fn next_process_adopts_the_primary_even_without_controllers() {
+    let mut host = Host::primary(FIVE_SECONDS);
+    host.put(AgentInput::HandOver);
+    assert!(host.agent.is_over());
+    let record = host.agent.lease_record(&shop());
+    host.lose_controllers();
+    host.now = host.now + ms(1_000);
+    host.restart(record);
+    host.pass(30_000);
+    assert_eq!((host.writes(), host.ran.len()), (true, 0));
+}
+
+#[test]
+fn next_process_stops_a_primary_whose_lease_has_run_out() {
+    let mut host = Host::primary(FIVE_SECONDS);
+    let record = host.agent.lease_record(&shop()).unwrap();
+    host.lose_controllers();
+    host.now = record.stop_at();
+    host.restart(Some(record));
+    assert!(!host.writes());
+}
+
+#[test]
+fn standby_is_promoted_only_after_its_promise() {
+    let mut host = Host::new("west", DatabaseRole::Standby, FIVE_SECONDS);
+    assert!(host.promises());
+    host.activate();
+    assert!(!host.promises(), "that epoch is over");
+    host.pass(5_100);
+    assert!(!host.writes());
+    host.pass(500);
+    assert!(host.writes());
+}
+
+#[test]
+fn restarted_standby_waits_for_the_promises_that_it_has_forgotten() {
+    let mut host = Host::new("west", DatabaseRole::Standby, FIVE_SECONDS);
+    host.restart(None);
+    host.activate();
+    host.pass(5_100);
+    assert!(!host.writes());
+    host.pass(500);
+    assert!(host.writes());
+}
+
+#[test]
+fn server_that_is_opened_on_the_standby_plane_is_fenced_and_follows_again() {
+    let mut host = Host::new("west", DatabaseRole::Standby, FIVE_SECONDS);
+    assert_eq!(host.ran, [HookKind::Fence, HookKind::Follow]);
+    host.server.role = DatabaseRole::Primary;
+    host.pass(1_000);
+    assert_eq!(host.ran[2..], [HookKind::Fence, HookKind::Follow]);
+}
+
+#[test]
+fn activate_runs_for_as_long_as_the_lease_is_renewed() {
+    let mut bench = Bench::new();
+    bench.hook(HookKind::Fence, true);
+    bench.follow();
+    bench.pass(60_000);
+    assert_eq!(bench.kills, 0);
+    bench.controllers_reachable = false;
+    bench.pass(4_000);
+    assert_eq!(bench.kills, 1);
+}
