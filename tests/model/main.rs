@@ -15,6 +15,8 @@
 //! orders immediately, and runs nothing before it registers. `docs/development/guarantees.md` lists
 //! what the model leaves out.
 //!
+//! `peer` is a second, smaller model: that of two agents that renew a lease between them.
+//!
 //! A fence is the revocation of a plane's lease in the log, and a proof is the evidence that the
 //! plane has stopped. A member's fence times record when it saw each fence. A mutant is a
 //! deliberate bug that the check must find.
@@ -32,6 +34,7 @@ mod checks;
 mod desk;
 mod members;
 mod moves;
+mod peer;
 mod run;
 mod shelf;
 mod state;

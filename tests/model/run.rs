@@ -1,5 +1,6 @@
 //! Runs the model check of leases: parses the options, selects the bounds, and reports the results.
 
+use std::fmt::Debug;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -7,8 +8,9 @@ use biplane::kernel::mutants::Mutant;
 use stateright::{Checker, Expectation, HasDiscoveries, Model, Path};
 
 use super::checks::{FENCED_IS_OVER, ONE_ACTS};
-use super::moves::{Leases, Move};
-use super::state::{Bounds, State};
+use super::moves::Leases;
+use super::peer::{ONE_WRITER, Omission, Promises};
+use super::state::Bounds;
 
 pub(crate) const USAGE: &str =
     "usage: tests/campaign model [SECONDS] [--quick] [--mutant M41|M42|M43]";
@@ -67,11 +69,19 @@ const TWO_FENCES_MORE: Bounds = Bounds {
     ..TWO_FENCES
 };
 
+/// The bounds of the model of promises. `--quick` checks only the first.
+const PROMISES: [Promises; 2] =
+    [ONE_MOVE, Promises { ticks: 7, fences: 2, requests: 2, restarts: 1, omission: None }];
+
+const ONE_MOVE: Promises =
+    Promises { ticks: 5, fences: 1, requests: 2, restarts: 1, omission: None };
+
 /// The command-line options.
 #[derive(Debug)]
 pub(crate) struct RunOptions {
     limit: Duration,
     bounds: &'static [Bounds],
+    promises: &'static [Promises],
     mutant: Option<Mutant>,
 }
 
@@ -81,10 +91,14 @@ impl RunOptions {
     /// # Errors
     /// Fails on an unknown argument.
     pub(crate) fn read(mut words: impl Iterator<Item = String>) -> Result<Self, String> {
-        let mut wanted = Self { limit: Duration::from_secs(600), bounds: &BOUNDS, mutant: None };
+        let limit = Duration::from_secs(600);
+        let mut wanted = Self { limit, bounds: &BOUNDS, promises: &PROMISES, mutant: None };
         while let Some(word) = words.next() {
             match word.as_str() {
-                "--quick" => wanted.bounds = &BOUNDS[..QUICK],
+                "--quick" => {
+                    wanted.bounds = &BOUNDS[..QUICK];
+                    wanted.promises = &PROMISES[..1];
+                }
                 "--mutant" => {
                     let name = words.next().unwrap_or_default();
                     let mutant = Mutant::named(&name);
@@ -119,7 +133,7 @@ pub(crate) fn run(wanted: &RunOptions) -> ExitCode {
         return ExitCode::from(2);
     }
     let began = Instant::now();
-    let mut well = true;
+    let mut well = wanted.mutant.is_some() || check_promises(wanted.promises, wanted.limit);
     for bounds in wanted.bounds {
         let left = wanted.limit.saturating_sub(began.elapsed());
         match wanted.mutant {
@@ -143,6 +157,36 @@ pub(crate) fn run(wanted: &RunOptions) -> ExitCode {
 fn check(bounds: Bounds, limit: Duration) -> bool {
     let began = Instant::now();
     let checker = search(bounds, limit, HasDiscoveries::AllFailures);
+    judge(&checker, began.elapsed() < limit)
+}
+
+/// Checks the model of promises within each of `all`, and that it fails if a rule is left out.
+fn check_promises(all: &[Promises], limit: Duration) -> bool {
+    let began = Instant::now();
+    let search = |model: Promises| {
+        println!("=== {model:?}");
+        let checker = model.checker().threads(2).timeout(limit.saturating_sub(began.elapsed()));
+        let checker = checker.finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
+        println!("  {} states, depth {}", checker.unique_state_count(), checker.max_depth());
+        checker
+    };
+    let mut well = all.iter().all(|model| judge(&search(*model), began.elapsed() < limit));
+    for omission in [Omission::WaitForPromise, Omission::WaitAfterRestart] {
+        let checker = search(Promises { omission: Some(omission), ..ONE_MOVE });
+        let found = checker.discovery(ONE_WRITER).is_some();
+        println!("  {}", if found { "found" } else { "NOT FOUND" });
+        well &= found;
+    }
+    well
+}
+
+/// Prints the result of each property. Returns whether all are as expected, and the search ended
+/// `in_time`.
+fn judge<M: Model>(checker: &impl Checker<M>, in_time: bool) -> bool
+where
+    M::State: Clone,
+    M::Action: Clone + Debug,
+{
     let discoveries = checker.discoveries();
     let mut well = true;
     for property in checker.model().properties() {
@@ -159,7 +203,7 @@ fn check(bounds: Bounds, limit: Duration) -> bool {
             }
         }
     }
-    if began.elapsed() >= limit {
+    if !in_time {
         println!("  TIME WAS UP: there are more states within these bounds");
         well = false;
     }
@@ -194,7 +238,7 @@ fn search(bounds: Bounds, limit: Duration, enough: HasDiscoveries) -> impl Check
     checker
 }
 
-fn show(failure: &str, path: &Path<State, Move>) {
+fn show<S: Clone, A: Clone + Debug>(failure: &str, path: &Path<S, A>) {
     println!("  VIOLATED: {failure}");
     let steps = path.clone().into_vec().into_iter().filter_map(|(_, step)| step);
     for (nth, step) in steps.enumerate() {
