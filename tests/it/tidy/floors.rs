@@ -41,7 +41,7 @@ const LAYERS: &[&[&str]] = &[
         "edge::telemetry",
         "edge::transport",
     ],
-    &["gateway"],
+    &["database", "gateway"],
     &["config"],
     &["runtime", "sim"],
     &["backtest", "twin"],
