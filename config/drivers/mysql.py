@@ -4,6 +4,7 @@
     kind = "program"
     program = ["/usr/share/biplane/drivers/mysql.py", "east=/etc/biplane/east.cnf", "west=/etc/biplane/west.cnf"]
     epoch = "disk"
+    required = true
     timeout = "1m"
 
 Each file is an option file of the client `mysql`, with host, user and password. Both servers need GTIDs, `super_read_only = ON` in

@@ -4,6 +4,7 @@
     kind = "program"
     program = ["/usr/share/biplane/drivers/patroni.py", "east=http://192.0.2.20:8008", "west=http://198.51.100.20:8008"]
     epoch = "disk"
+    required = true
     timeout = "1m"
 
 Each URL leads to the REST API of that cluster's leader, and the route's upstreams to its PostgreSQL. `--auth=FILE` names a file with

@@ -90,6 +90,7 @@ fn read_targets(
             interval: section.time("interval", &limits::TARGET_INTERVAL),
             permission_interval: section.time("permission_interval", &limits::PERMISSION_INTERVAL),
         };
+        let required = section.boolean("required", false);
         let kind = kinds::read(file, &section);
         let gateway = driver.map(|driver| GatewayName::new(&format!("{driver}-{}", name.value)));
         if matches!(gateway, Some(Err(_))) {
@@ -102,7 +103,8 @@ fn read_targets(
             section.fault(&name.place, "", what, "remove one of them");
         }
         if let (Some(Ok(gateway)), Some(route), Some(kind)) = (gateway, route, kind) {
-            targets.push(TargetSettings { name: name.value.into(), gateway, route, timing, kind });
+            let name = name.value.into();
+            targets.push(TargetSettings { name, gateway, route, required, timing, kind });
         }
     }
     targets

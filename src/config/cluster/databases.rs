@@ -216,7 +216,7 @@ fn addresses(
                 found.insert(plane, address);
                 continue;
             }
-            Err(error) => error.to_string(),
+            Err(error) => error,
         };
         let write = format!("write {key} = {{ PLANE = \"HOST:PORT\", … }}, with each plane's own");
         section.fault(&place, key, what, &write);

@@ -7,7 +7,7 @@ use super::super::limits;
 use super::super::reader::Section;
 use super::databases::DatabaseTable;
 
-/// What a holder does when the controllers do not renew its lease.
+/// The action of a holder whose lease the controllers do not renew.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OnLoss {
     Stop,

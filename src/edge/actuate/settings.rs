@@ -32,6 +32,8 @@ pub struct TargetSettings {
     pub gateway: GatewayName,
     /// The route that the target follows.
     pub route: ServiceName,
+    /// Whether a switchover is not done until this target has the new route.
+    pub required: bool,
     pub timing: Timing,
     pub kind: Kind,
 }
@@ -305,6 +307,7 @@ mod tests {
             name: "t".to_owned(),
             gateway: GatewayName::new("d-t").unwrap(),
             route: ServiceName::new("web").unwrap(),
+            required: false,
             timing: Timing { timeout: time, interval: time, permission_interval: time },
             kind,
         }

@@ -18,6 +18,7 @@ use super::rewind::end_rewinds;
 use super::shift::apply::follow_shifts;
 use super::state::{Entry, Ledger};
 use super::switchover::failback::send_home;
+use super::switchover::follows::follow_leaders;
 use super::{Applied, Envelope, RefusalReason, Refused, limits};
 use crate::domain::JsonError;
 use crate::domain::{LedgerTime, whole_ms};
@@ -83,6 +84,7 @@ fn apply_envelope(
     if !ledger.drills().live.is_empty() {
         follow_drills(ledger, entry);
     }
+    follow_leaders(ledger, entry);
     follow_evacuation(ledger, entry);
     if !ledger.shifts().live.is_empty() {
         follow_shifts(ledger, entry);

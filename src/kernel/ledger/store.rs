@@ -13,6 +13,7 @@ macro_rules! store {
             $(#[inline] pub(crate) const fn $field(&self) -> &$type { &self.$field })*
 
             /// Builds the store from the fields of a snapshot.
+            #[allow(clippy::too_many_arguments, reason = "it takes one for each field")]
             pub(crate) const fn restore($($field: $type),*) -> Self { Self { $($field),* } }
 
             /// Returns all fields, for code that must fail to compile if it misses one.

@@ -9,8 +9,10 @@ use biplane_edge::identity::Current;
 use biplane_edge::names::Names;
 use biplane_edge::probe::PathProber;
 use biplane_edge::probe::local_addresses;
-use biplane_kernel::controller::{CarrierKind, CarrierReport, PathCheck, WatchedCertificate};
-use biplane_kernel::domain::{Incarnation, PlaneName, ServiceName};
+use biplane_kernel::controller::{
+    CarrierKind, CarrierReport, PathCheck, RequiredTarget, WatchedCertificate,
+};
+use biplane_kernel::domain::{Incarnation, PlaneName, ServiceName, whole_ms};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
@@ -50,6 +52,10 @@ impl TargetCarrier {
             CarrierKind::RemoteTarget
         };
         let mut blank = CarrierReport::new(target.gateway.clone(), incarnation, kind);
+        blank.required = target.required.then(|| RequiredTarget {
+            name: target.name.clone(),
+            timeout_ms: whole_ms(target.timing.timeout),
+        });
         if kind == CarrierKind::LocalTarget {
             blank.addresses = local_addresses();
         }

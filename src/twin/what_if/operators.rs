@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use biplane_kernel::controller::{Action, SwitchKind, SwitchRequest};
 use biplane_kernel::domain::{AskId, GroupName, LedgerTime, PlaneName};
-use biplane_kernel::ledger::{AskState, CALENDAR, Cluster, FAILBACK, Ledger};
+use biplane_kernel::ledger::{AskState, CALENDAR, Cluster, FAILBACK, FOLLOWS, Ledger};
 use biplane_kernel::switchover::{Kind, Switchover};
 
 use super::history::ObservationTime;
@@ -51,6 +51,10 @@ impl Operators {
             let group = &switchover.group;
             if switchover.kind.by_ballots() && switchover.drill.is_none() {
                 self.failed_over.insert(group.clone());
+                continue;
+            }
+            // A simulated follower moves by itself.
+            if switchover.by == FOLLOWS {
                 continue;
             }
             // If the failover is in the journal, the simulated policy decides on the failback

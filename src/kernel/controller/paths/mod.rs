@@ -12,6 +12,7 @@
 //! | `wiring` | the routes and addresses of each group, from the configuration |
 //! | `registry`, `received` | the newest report of each sender |
 //! | `survey` | the findings about one group and plane; `carriers` and `dns` judge each kind of path |
+//! | `required` | the drivers' targets without which a switchover is not done |
 //! | `verdict` | the result of a verification |
 //! | `readiness` | whether a group could fail over now |
 //! | `alarms` | the alarms `not-ready` and `path-broken` |
@@ -27,6 +28,7 @@ pub(crate) mod readiness;
 pub(crate) mod received;
 pub(crate) mod registry;
 pub(crate) mod report;
+pub(crate) mod required;
 pub(crate) mod survey;
 pub(crate) mod verdict;
 pub(crate) mod wiring;

@@ -77,7 +77,9 @@ impl Paths {
         }
         let reports = Arc::make_mut(&mut self.reports);
         if known.is_none() && reports.carriers.len() >= limits::GATEWAYS {
-            reports.carriers.retain(|_, it| it.current(cx.now).is_some());
+            reports
+                .carriers
+                .retain(|_, it| it.current(cx.now).is_some() || it.report.required.is_some());
             if reports.carriers.len() >= limits::GATEWAYS {
                 return None;
             }
@@ -161,6 +163,7 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
     for WatchedCertificate { used_by, file, expiry } in &mut report.certificates {
         [used_by, file].into_iter().chain(&mut expiry.authority).for_each(shorten);
     }
+    report.required.iter_mut().for_each(|required| shorten(&mut required.name));
     report.rejected_files.iter_mut().for_each(shorten);
     report.listeners.truncate(limits::LISTENERS_REPORTED);
     report.addresses.truncate(limits::LISTENERS_REPORTED);

@@ -187,6 +187,19 @@ pub struct CarrierReport {
     /// known. The target follows a route as soon as the servers that answer have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_all_servers: Option<Epoch>,
+    /// Present if a switchover is not done until this target has the new route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub required: Option<RequiredTarget>,
+}
+
+/// A driver's target with `required = true`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct RequiredTarget {
+    /// The target's name in `driver.toml`. Of several drivers with this target, one must confirm.
+    pub name: String,
+    /// The time that one write may take, in milliseconds.
+    pub timeout_ms: u64,
 }
 
 impl CarrierReport {
@@ -206,6 +219,7 @@ impl CarrierReport {
             rejected_files: None,
             fault: None,
             on_all_servers: None,
+            required: None,
         }
     }
 }

@@ -129,6 +129,9 @@ impl<'a> Survey<'a> {
         if self.ledger.ruleset() < EVIDENCE_SINCE {
             return None;
         }
+        if let Some(why) = self.silent_required_target(group) {
+            return Some(why);
+        }
         let broken = texts(self.broken_paths(group, plane).iter());
         (!broken.is_empty()).then(|| reasons::precheck_unreachable(plane, &broken))
     }

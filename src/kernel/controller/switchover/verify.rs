@@ -353,6 +353,10 @@ fn conclusion(
     let to = &switchover.to;
     let end =
         |event, note| Conclusion { event, converging: missing.clone(), note, verification: None };
+    if let Some(target) = survey.and_then(|it| it.unconfirmed_required_target(switchover)) {
+        let overdue = age >= cx.timing().verify_timeout + target.extra_time;
+        return overdue.then(|| end(Event::Strand, target.why));
+    }
     let spread = match worst {
         None if shown && (late || age >= lingers || !dns_missing) => {
             end(Event::Verified, reasons::verified(to))
@@ -418,6 +422,10 @@ fn after_failure(ledger: &Ledger, switchover: &Switchover, missing: &[Reason]) -
     let Switchover { group, from, to, .. } = switchover;
     if ledger.tenure(group).is_some() {
         return (Event::Strand, reasons::unverified_exclusive(&missing, to));
+    }
+    if let Some(leader) = ledger.leader_of(group) {
+        // A rollback would take a follower away from its leader.
+        return (Event::Strand, reasons::follower_unverified(&missing, leader));
     }
     if is_up_by_reports(ledger, group, from) || mutants::active(Mutant::M80WayBackNotLookedAt) {
         return (Event::Undo, reasons::unverified(&missing));
@@ -529,7 +537,11 @@ fn all_vantages(config: &Cluster) -> BTreeMap<GroupName, Arc<[Vantage]>> {
 mod tests {
     use super::*;
     use crate::controller::tests::fixture::*;
-    use crate::ledger::Command;
+    use crate::controller::{
+        CarrierKind, CarrierReport, GatewayReport, RequiredTarget, RoutePaths,
+    };
+    use crate::domain::{Epoch, GatewayName, Incarnation};
+    use crate::ledger::{Command, GatewayRoute};
     use crate::switchover::State;
 
     fn begun(cluster: Cluster) -> (Fixture, Verifying) {
@@ -558,6 +570,77 @@ mod tests {
             f.pass(f.cx.timing().verify_timeout);
             assert_eq!(verify(&mut f, &mut verifying, &Peers::default()), Some(step));
         }
+    }
+
+    /// Delivers the reports of one driver's required target `db`, which follows `epoch` and may take
+    /// a minute for a write.
+    fn required_target_reports(f: &mut Fixture, driver: &str, epoch: Epoch) {
+        let name = GatewayName::new(&format!("{driver}-db")).unwrap();
+        let kind = CarrierKind::RemoteTarget;
+        let follows = GatewayReport {
+            gateway: name.clone(),
+            incarnation: Incarnation(1),
+            groups: BTreeMap::from([(shop(), epoch)]),
+            connections_failed: 0,
+            lost: BTreeMap::new(),
+            traffic: BTreeMap::new(),
+        };
+        f.soft.gateways.on_report(&f.cx, &mut f.out, follows, kind);
+        let report = CarrierReport {
+            sequence: f.cx.now.as_micros(),
+            routes: BTreeMap::from([(web(), RoutePaths::default())]),
+            required: Some(RequiredTarget { name: "db".to_owned(), timeout_ms: 60_000 }),
+            ..CarrierReport::new(name, Incarnation(1), kind)
+        };
+        f.soft.paths.on_carrier(&f.cx, &mut f.out, report);
+        f.commit();
+    }
+
+    /// Returns a verification that only the required target, which is on the old route, delays.
+    fn begun_with_required_target() -> (Fixture, Verifying, Peers) {
+        let at = |host: &str| Endpoint { host: host.to_owned(), port: 80 };
+        let route = GatewayRoute {
+            group: shop(),
+            upstream: [(plane("east"), at("10.0.0.1")), (plane("west"), at("10.0.0.2"))].into(),
+            front_door: None,
+            proxy_protocol: None,
+            door_check: None,
+        };
+        let routes = BTreeMap::from([(web(), route)]);
+        let (mut f, verifying) = begun(Cluster { routes, zones: BTreeMap::new(), ..shared() });
+        let old = f.switchover().base;
+        required_target_reports(&mut f, "one", old);
+        let mut peers = Peers::default();
+        peers.on_heartbeat(MemberId(2), f.cx.ledger.index(), 1);
+        (f, verifying, peers)
+    }
+
+    #[test]
+    fn required_target_is_awaited_for_its_own_timeout_and_any_driver_may_confirm_it() {
+        for (confirms, step) in [(true, Event::Verified), (false, Event::Strand)] {
+            let (mut f, mut verifying, peers) = begun_with_required_target();
+            let (old, new) = (f.switchover().base, f.switchover().epoch.unwrap());
+            f.pass(f.cx.timing().verify_timeout);
+            required_target_reports(&mut f, "one", old);
+            assert_eq!(verify(&mut f, &mut verifying, &peers), None);
+            f.pass(Duration::from_secs(60));
+            required_target_reports(&mut f, "two", if confirms { new } else { old });
+            assert_eq!(verify(&mut f, &mut verifying, &peers), Some(step));
+        }
+    }
+
+    #[test]
+    fn silent_required_target_strands_a_switchover_and_blocks_a_planned_one() {
+        let (mut f, mut verifying, peers) = begun_with_required_target();
+        let obstacle = |f: &Fixture| {
+            RouteEvidence::of(&f.soft).survey(&f.cx).unwrap().unreachable(&shop(), &plane("east"))
+        };
+        assert_eq!(obstacle(&f), None);
+        f.pass(f.cx.timing().verify_timeout + limits::PATH_REPORT_LIFE);
+        assert!(obstacle(&f).unwrap().to_string().contains("one-db has no driver that reports"));
+        assert_eq!(verify(&mut f, &mut verifying, &peers), Some(Event::Strand));
+        f.commit();
+        assert!(f.switchover().outcome.to_string().contains("one-db has not confirmed"));
     }
 
     #[test]

@@ -59,10 +59,9 @@ impl Ledger {
         while !there.is_empty() {
             let goes = there.clone();
             let waits = |group: &GroupName| {
-                goes_before(&self.settings, group, &to)
-                    .into_iter()
-                    .any(|first| goes.contains(first))
-                    && !is_out(self, group)
+                let mut before = goes_before(&self.settings, group, &to).into_iter();
+                (before.any(|first| goes.contains(first)) && !is_out(self, group))
+                    || self.leader_of(group).is_some_and(|leader| goes.contains(leader))
             };
             let (mut later, mut next): (Vec<_>, Vec<_>) = there.into_iter().partition(waits);
             if next.is_empty() {
@@ -113,7 +112,12 @@ pub(super) fn leaves(
     };
     let to = ledger.settings.other_plane(&route.plane).cloned();
     let to = to.ok_or_else(|| EvacuationProgress::Stays(reasons::no_other_plane()))?;
-    if ledger.takes_two(group) {
+    if ledger.leader_of(group).is_some() {
+        // A follower's switchover starts by itself when its leader leaves.
+        if let Some(id) = arriving(ledger, group, plane) {
+            return Err(EvacuationProgress::Moving(id));
+        }
+    } else if ledger.takes_two(group) {
         return Err(EvacuationProgress::Stays(RefusalReason::TwoPersons(group.clone()).reason()));
     }
     let moved = Move { group: group.clone(), to, base: route.epoch };

@@ -38,6 +38,7 @@ impl Ledger {
         let unproven = newly_unproven(self, &change);
         let removals = [
             caused_failovers(self, &change, &unproven),
+            caused_moves(self, &change),
             ended_groups(self, &change),
             ended_databases(&change),
             ended_routes(self, &change),
@@ -99,6 +100,25 @@ fn caused_failovers(ledger: &Ledger, change: &Succession<'_>, unproven: &Unprove
         })
     };
     new.groups.iter().filter_map(line).collect()
+}
+
+/// Names the groups that a new `follows` moves, because their leader is on the other plane.
+fn caused_moves(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
+    let plane_of = |name: &GroupName| {
+        let earlier = change.earlier(name).and_then(|earlier| last_plane(ledger, earlier));
+        earlier.or_else(|| Some(&change.new.groups.get(name)?.home))
+    };
+    let line = |(name, is): (&GroupName, &Group)| {
+        let leader = is.follows.as_ref()?;
+        let was = change.old.groups.get(change.earlier(name)?)?;
+        let (from, to) = plane_of(name).zip(plane_of(leader))?;
+        (was.follows != is.follows && from != to).then(|| {
+            format!(
+                "the use of {from} by group {name}: it moves at once to {to}, where {leader} is"
+            )
+        })
+    };
+    change.new.groups.iter().filter_map(line).collect()
 }
 
 fn ended_groups(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {

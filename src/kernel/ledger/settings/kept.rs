@@ -36,6 +36,8 @@ store! {
         pub(super) group_of: Arc<BTreeMap<ServiceName, GroupName>>,
         /// Whether any group has automatic failback. Derived from `config`.
         pub(super) sends_home: bool,
+        /// The groups with `follows`, each with the group that it follows. Derived from `config`.
+        pub(super) followers: Arc<Vec<(GroupName, GroupName)>>,
     }
 }
 
@@ -69,16 +71,19 @@ impl SettingsStore {
     /// Rebuilds the fields that derive from the configuration.
     pub(crate) fn index_services(&mut self) {
         let mut group_of = BTreeMap::new();
+        let mut followers = Vec::new();
         self.sends_home = false;
         if let Some(config) = &self.config {
             for (name, group) in &config.groups {
                 self.sends_home |= group.policy.failback.is_some();
+                followers.extend(group.follows.clone().map(|leader| (name.clone(), leader)));
                 for service in &group.services {
                     group_of.insert(service.clone(), name.clone());
                 }
             }
         }
         self.group_of = Arc::new(group_of);
+        self.followers = Arc::new(followers);
     }
 
     pub(super) fn keep(&mut self, kept: KeptConfig) {

@@ -102,6 +102,7 @@ impl Ledger {
         {
             obstacles.push(reasons::shift_of_exclusive_group(&group));
         }
+        obstacles.extend(self.leader_of(group).map(|leader| reasons::hold_follows(leader)));
         if settings.is_some_and(|settings| settings.hooks.before.is_some()) {
             let why = reasons::shift_with_before_hook();
             obstacles.push(why);

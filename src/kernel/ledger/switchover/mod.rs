@@ -7,6 +7,7 @@ pub(super) mod checks;
 pub(super) mod command;
 pub(super) mod delay;
 pub(super) mod failback;
+pub(super) mod follows;
 pub(super) mod front_door;
 pub(super) mod hooks;
 pub(super) mod kept;
