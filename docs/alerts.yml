@@ -354,6 +354,14 @@ groups:
           summary: 'The store of a running controller was deleted, replaced or made inaccessible.'
           description: 'The controller may not survive a restart.'
           action: 'Do not restart it. Run `biplane alarms`; it says what to do: docs/guides/troubleshooting.md.'
+      - alert: BiplaneDatabase
+        expr: max by (cluster, kind) (biplane_alarms{kind="database"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: page }
+        annotations:
+          summary: 'A database has no standby that is safe to fail over to.'
+          description: 'A server has transactions that the primary lacks, or a failover could lose more than `max_loss`.'
+          action: 'Run `biplane alarms`; it names the cause and the next command: docs/guides/alerting.md.'
       - alert: BiplaneOutdatedFile
         expr: max by (cluster, kind) (biplane_alarms{kind="outdated-file"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

@@ -14,6 +14,7 @@ mod backup;
 mod certificate;
 mod client;
 mod console;
+mod database;
 pub mod demo;
 pub mod exit;
 pub mod inspect;
@@ -104,6 +105,9 @@ pub enum Command {
     /// Manage the agents of exclusive groups
     #[command(subcommand)]
     Holder(operate::holder::HolderCommand),
+    /// Check a database before its agent runs it, or let a former primary rejoin
+    #[command(subcommand)]
+    Database(database::DatabaseCommand),
     /// Run a failover drill: switch to the other plane and back, and report the result
     #[command(subcommand)]
     Drill(operate::drill::DrillCommand),
@@ -176,6 +180,9 @@ pub enum Command {
     /// One plane of the demo: services that can be made to fail
     #[command(hide = true)]
     DemoPlane(demo::plane::PlaneArgs),
+    /// Runs a program of the demo, and ends all its processes when standard input closes
+    #[command(hide = true)]
+    DemoTether(demo::tether::TetherArgs),
 }
 
 /// The input of a command other than its own arguments.
@@ -230,6 +237,7 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["agent"],
     &["driver"],
     &["config", "check"],
+    &["database", "check"],
     &["certificate", "renew"],
     &["audit", "verify"],
     &["restore"],
@@ -285,6 +293,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Switch(args) => operate::switch::run(args, context),
         Command::Switchover(command) => operate::switchover::run(command, context),
         Command::Holder(command) => operate::holder::run(command, context),
+        Command::Database(command) => database::run(command, context),
         Command::Drill(command) => operate::drill::run(command, context),
         Command::Shift(command) => operate::shift::run(command, context),
         Command::Member(command) => member::run(command, context),
@@ -317,6 +326,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Completions(args) => man_pages::completions(&args),
         Command::Man(args) => man_pages::man(&args),
         Command::DemoPlane(args) => demo::plane::run(args),
+        Command::DemoTether(args) => demo::tether::run(&args),
     }
 }
 

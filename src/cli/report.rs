@@ -1,6 +1,7 @@
 //! `biplane report`: writes an incident report for a switchover or an outage, with the user impact
 //! and the recovery times against the goals.
 
+mod data;
 mod incident;
 mod months;
 mod outage;
@@ -11,7 +12,7 @@ use std::time::Duration;
 use biplane_config::parse_cluster;
 use biplane_edge::api::ConfigBody;
 use biplane_edge::api::client::ApiError;
-use biplane_kernel::controller::SwitchoverRecord;
+use biplane_kernel::controller::{GroupStatus, SwitchoverRecord};
 use biplane_kernel::domain::{GroupName, OutageId, SwitchoverId};
 use biplane_kernel::ledger::{Goals, Outage};
 use clap::ValueEnum;
@@ -106,7 +107,7 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
     let last = which == "last";
     let only = record.as_ref().ok().map(Record::group).filter(|_| !last);
     let now = Trouble::now(&reach, only)?;
-    let incident = match record {
+    let mut incident = match record {
         Ok(Record::Switchover(it)) => Incident { now, ..Incident::of(&it, &goals) },
         Ok(Record::Outage(it)) => Incident { now, ..Incident::of_outage(&it, &goals) },
         Err(error) if last && error.status() == Some(404) && !now.is_empty() => {
@@ -121,6 +122,9 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
         }
         Err(error) => return Err(error.into()),
     };
+    // The group may have been removed since, so an error is ignored.
+    let group = block_on(reach.show::<GroupStatus>(&format!("/v1/groups/{}", incident.group)))?;
+    incident.summary.extend(group.ok().as_ref().and_then(data::exposure));
     match format {
         Format::Text => print(&(Trouble::of_cluster(&reach)? + &write::text(&incident))),
         Format::Md => print(&write::markdown(&incident)),

@@ -484,6 +484,18 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneStorage",alertstate="firing"})
         eval_time: 7m
         exp_samples: [{ labels: '{alertname="BiplaneStorage",severity="page"}', value: 1 }]
+  - name: BiplaneDatabase
+    interval: 15s
+    input_series:
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="database"}', values: '0x20 1x300' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x400' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneDatabase",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneDatabase",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="BiplaneDatabase",severity="page"}', value: 1 }]
   - name: BiplaneOutdatedFile
     interval: 15s
     input_series:

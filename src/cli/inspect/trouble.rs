@@ -98,6 +98,13 @@ impl Trouble {
             "ask" => format!("`biplane switch {name}` switches it anyway"),
             "switch" => "none: the failover is about to start".to_owned(),
             _ if both => "repair one of the planes".to_owned(),
+            _ if group.database.as_ref().is_some_and(|it| it.guarantee.is_none()) => {
+                let to = planes.last().map_or("PLANE", |plane| plane.as_str());
+                format!(
+                    "repair {}, or accept the loss of data: `biplane switch {name} --to {to} --forced --accept-loss any`",
+                    group.plane
+                )
+            }
             _ if own
                 .iter()
                 .any(|alarm| alarm.reasons.legacy("text", &alarm.text).contains(&by_hand)) =>

@@ -12,7 +12,7 @@ use crate::exit::{Exit, Failure};
 use crate::operate::follow::{self, WaitOutcome, is_transient};
 use crate::operate::switch;
 use crate::output::render::{Table, millis, printable, wrapped};
-use crate::output::show::comparison::advice;
+use crate::output::show::comparison::{advice, labelled};
 use crate::{Context, block_on, output, print, print_json};
 
 /// Interval at which the command line polls the state of an approval request.
@@ -95,7 +95,8 @@ fn ask_table(asks: &[AskStatus]) -> String {
         return "no pending approval requests\n".to_owned();
     }
     let advised = |ask: &AskStatus| {
-        let advice = advice(ask.advice.as_ref(), ask.capacity_warning.as_deref());
+        let mut advice = advice(ask.advice.as_ref(), ask.capacity_warning.as_deref());
+        advice.extend(ask.data_loss.as_deref().map(|loss| labelled("data", loss)));
         if advice.is_empty() { advice } else { format!("\n{} ({})\n{advice}", ask.id, ask.group) }
     };
     table.render() + &asks.iter().map(advised).collect::<String>()

@@ -9,7 +9,7 @@ use biplane_kernel::controller::{DrillPlan, DrillReport};
 use biplane_kernel::domain::{
     DrillId, GroupName, PlaneName, RuleName, Verdict, VerificationResult,
 };
-use biplane_kernel::drill::{Drill, DrillKind, State};
+use biplane_kernel::drill::{Drill, DrillKind, State, TestRow};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
@@ -393,7 +393,22 @@ fn words(drill: &Drill) -> String {
     };
     line(done, drill.took_ms.map(millis).unwrap_or_default());
     line("goal", drill.goal_ms.map(millis).unwrap_or_default());
+    test_rows(drill).for_each(|row| line("test row", row));
     text
+}
+
+/// Describes each test row of a drill that moves a database.
+fn test_rows(drill: &Drill) -> impl Iterator<Item = String> {
+    let rows = drill.data.as_ref().map_or(&[][..], |data| &data.rows);
+    rows.iter().map(move |TestRow { plane, epoch, missing_on }| {
+        let last = rows.last().filter(|last| last.epoch != *epoch);
+        let fate = match (missing_on, last) {
+            (Some(missing), _) => format!(", MISSING on {missing}"),
+            (None, Some(last)) => format!(", found on {} at epoch {}", last.plane, last.epoch),
+            (None, None) => String::new(),
+        };
+        format!("written on {plane} at epoch {epoch}{fate}")
+    })
 }
 
 fn whole(report: &DrillReport) -> String {

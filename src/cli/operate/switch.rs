@@ -302,7 +302,9 @@ async fn group_now(reach: &Reach, group: &GroupName) -> Result<GroupStatus, Fail
 /// Returns warnings about unresponsive agents on the active plane, which will not receive the order
 /// to stop.
 fn silent_agent_warnings(status: &GroupStatus) -> Vec<String> {
-    let holders = status.lease.iter().flat_map(|lease| &lease.holders);
+    // A guard process stops a database when its lease ends.
+    let lease = status.lease.iter().filter(|it| status.database.is_none() || it.on_loss == "keep");
+    let holders = lease.flat_map(|lease| &lease.holders);
     let silent = holders.filter(|holder| holder.plane == status.plane);
     silent
         .filter_map(|holder| {
@@ -408,6 +410,9 @@ pub(crate) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failu
         if !json {
             let epoch = record.epoch.map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
             print(&format!("{group} is on {to}{epoch}\n"));
+            if let Some(data) = &record.handover.data {
+                print(&show::comparison::labelled("data lost", &show::database::loss(data)));
+            }
             if let Some(found) =
                 verification.filter(|it| it.result == VerificationResult::Unverified)
             {
@@ -438,10 +443,11 @@ pub(crate) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failu
             "to switch without the prechecks: biplane switch {group} --to {to} --forced; {next}"
         );
     }
-    if legacy.starts_with(LAGGED) {
+    let lacks_data = legacy.starts_with("the move could lose data");
+    if lacks_data || legacy.starts_with(LAGGED) {
         next = format!(
             "switch again when {to} has caught up, or accept the data loss: biplane switch {group} --to {to} --forced \
-             --accept-loss TIME; {next}"
+             --accept-loss TIME (or any); {next}"
         );
     }
     Err(Failure::failed(

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 pub(crate) mod comparison;
+pub(crate) mod database;
 mod leases;
 mod no_quorum;
 pub(crate) mod readiness;
@@ -45,6 +46,10 @@ pub(crate) fn status(status: &Status) -> String {
     }
     text.push_str(&comparison::totals(&status.groups));
     section(&mut text, &groups(&status.groups, status.quorum));
+    for shown in status.groups.iter().filter_map(|group| group.database.as_ref()) {
+        text.push('\n');
+        text.push_str(&database::summary(shown));
+    }
     section(&mut text, &services(&status.groups));
     section(&mut text, &planes(status));
     section(&mut text, &members(&status.members));
@@ -236,7 +241,9 @@ pub(crate) fn switchover(record: &SwitchoverRecord) -> String {
     line(&mut text, "stuck in", record.stuck_in.as_deref().unwrap_or_default());
     let known = record.handover.known_lag.as_ref().map(lag_words).unwrap_or_default();
     line(&mut text, "lag before", &known);
-    line(&mut text, "accepted loss", record.handover.accepted_loss.as_deref().unwrap_or_default());
+    line(&mut text, "accepted loss", &database::accepted(&record.handover).unwrap_or_default());
+    let data = record.handover.data.as_ref();
+    text.extend(data.map(|data| comparison::labelled("data lost", &database::loss(data))));
     let lost = record.impact.connections_lost.map(|count| count.to_string()).unwrap_or_default();
     line(&mut text, "connections lost", &lost);
     let delayed = record.impact.delayed.as_ref();
@@ -422,6 +429,10 @@ pub(crate) fn explanation(explanation: &Explanation, all: bool) -> String {
     push(&mut text, &format!("decision now: {decision}, because {}", printable(because)));
     let next = explanation.group.next_drill.as_ref().map(|next| next.local.clone());
     line(&mut text, "next drill", &next.unwrap_or_default());
+    if let Some(shown) = &explanation.group.database {
+        text.push('\n');
+        text.push_str(&database::summary(shown));
+    }
     if let Some(compared) = &explanation.comparison {
         text.push('\n');
         text.push_str(&comparison::group(compared));

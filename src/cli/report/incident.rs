@@ -11,10 +11,10 @@ use biplane_kernel::domain::{
     HealthState, OutageId, Verification, VerificationResult, WallTime, whole_ms,
 };
 use biplane_kernel::ledger::{self, Months};
-use biplane_kernel::switchover::{DONE_STEPS, FailedCheck};
+use biplane_kernel::switchover::{DONE_STEPS, DataLoss, FailedCheck};
 use serde::Serialize;
 
-use super::Goals;
+use super::{Goals, data};
 use crate::inspect::trouble::Trouble;
 use crate::output::render::{duration, millis};
 use crate::output::show::not_updated;
@@ -43,6 +43,9 @@ pub(super) struct Incident {
     pub(super) failed_checks: Vec<FailedCheck>,
     /// The stages from the fault to the recovery.
     pub(super) stages: Vec<Stage>,
+    /// For a database, the acknowledged writes that were lost.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) data: Option<DataLoss>,
 }
 
 /// A service that was down.
@@ -88,6 +91,7 @@ impl Incident {
             summary: Vec::new(),
             located: if by_quorum || outage { located(record) } else { Vec::new() },
             stages: stages(record, outage.then_some(goals)),
+            data: record.handover.data.clone(),
         };
         incident.summary = incident.sentences(record);
         incident
@@ -110,10 +114,15 @@ impl Incident {
         if self.outage {
             let what: BTreeSet<&str> = self.located.iter().map(|it| it.service.as_str()).collect();
             let what: Vec<&str> = what.into_iter().collect();
-            let what = if what.is_empty() { group.to_string() } else { what.join(", ") };
-            said.push(format!(
-                "From {began}, {group} had an outage on its active plane. Unhealthy on {from}: {what}."
-            ));
+            said.push(if what.is_empty() {
+                // Without votes against it, the source may be a plane that never ran the group.
+                format!("From {began}, {group} had an outage.")
+            } else {
+                format!(
+                    "From {began}, {group} had an outage on its active plane. Unhealthy on {from}: {}.",
+                    what.join(", ")
+                )
+            });
             said.extend(super::outage::failed_check_sentences(&self.failed_checks));
         } else {
             said.push(format!(
@@ -154,9 +163,13 @@ impl Incident {
             let ms = millis(delay.ms);
             said.push(format!("Before that, the switchover was blocked for {ms}: {why}."));
         }
-        if !record.skipped.is_empty() {
-            said.push(format!("Skipped by {by}: {}.", record.skipped.join(", ")));
+        let skipped = data::other_skips(record);
+        if !skipped.is_empty() {
+            // The quorum skips nothing, so an operator has intervened.
+            let by = if record.kind == "automatic" { "an operator" } else { by };
+            said.push(format!("Skipped by {by}: {}.", skipped.join(", ")));
         }
+        said.extend(data::sentences(record));
         said.extend(record.impact.connections_lost.map(connections_lost));
         said.extend((state == "done").then(|| next_step(record)));
         said

@@ -35,6 +35,7 @@ impl Incident {
             located: located(outage),
             failed_checks: outage.failed_checks.clone(),
             stages: stages(outage, goals),
+            data: None,
         }
     }
 }

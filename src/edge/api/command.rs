@@ -425,7 +425,7 @@ pub(super) fn queued_or_busy(taken: bool) -> Result<Response, Problem> {
     Err(Problem::new(ProblemKind::Busy, why, "try again in a second, or send it to another node"))
 }
 
-fn group_name(state: &ApiState, name: &str) -> Result<GroupName, Problem> {
+pub(super) fn group_name(state: &ApiState, name: &str) -> Result<GroupName, Problem> {
     GroupName::new(name).map_err(|_| no_such_group(name, cluster(state).as_deref()))
 }
 

@@ -18,6 +18,7 @@ mod comparison;
 mod config;
 mod connection_limit;
 mod console;
+mod database;
 mod drill;
 mod evacuation;
 mod events;
@@ -66,10 +67,13 @@ pub use backend::{Backend, ReadModel, Records};
 pub use command::{AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody};
 pub use config::{ConfigBody, ConfigOrigin, ConfigWish, ConfiguredBody, ReadConfig};
 pub use console::{LoginLink, Whoami};
+pub use database::RejoinBody;
 pub use drill::{DrillBegun, DrillBody};
 pub use evacuation::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 pub use events::EventsBody;
-pub use holder::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
+pub use holder::{
+    DatabaseReportBody, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
+};
 pub use intervene::InterveneBody;
 pub use lifecycle::FinishBody;
 pub use limits::Limits;

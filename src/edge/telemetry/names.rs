@@ -48,8 +48,10 @@ metrics_table! {
         "1 while this agent's service may act for the group.";
     AGENT_CHECK_FAILING = "biplane_agent_check_failing", Gauge, "bool", "group",
         "1 while the `check` hook of the group's running service fails.";
+    AGENT_DATABASE_ROLE = "biplane_agent_database_role", Gauge, "bool", "group, role",
+        "1 for the role that the database server on this agent's host has, 0 for the other roles.";
     AGENT_HOOK_FAILURES = "biplane_agent_hook_failures_total", Counter, "hooks", "group, hook",
-        "Failed hooks of an agent: activate, deactivate, fence, check.";
+        "Failed hooks of an agent: activate, deactivate, fence, check, and for a database follow, synchronous, asynchronous.";
     AGENT_WATCHDOG_FAILURES = "biplane_agent_watchdog_failures_total", Counter, "failures", "",
         "Times that an agent could not restart the timer of its watchdog device, or could not close it.";
     AGENT_WATCHDOG_OPEN = "biplane_agent_watchdog_open", Gauge, "bool", "",
@@ -155,7 +157,11 @@ metrics_table! {
     TRIED = "biplane_trial_timestamp_seconds", Gauge, "seconds", "group, well",
         "When a trial last sent real users to the other plane of a group, in seconds since 1970; `well` says whether that plane served them as well as the active one.";
     REPLICATION_LAG = "biplane_replication_lag_seconds", Gauge, "seconds", "group, plane",
-        "How far the inactive plane lags behind the active one, by the last answer of the `replication` hook.";
+        "How far the inactive plane lags behind the active one, by the last answer of the `replication` hook or the last report of a database's agent.";
+    DATABASE_ROLE = "biplane_database_role", Gauge, "bool", "group, plane, role",
+        "1 for the role of the group's database server on the plane, 0 for the other roles. The role is `unknown` while its agent does not report.";
+    DATABASE_GUARANTEE = "biplane_database_guarantee", Gauge, "bool", "group",
+        "1 while a failover of the group's database would lose at most `max_loss`.";
     LAG = "biplane_member_lag_entries", Gauge, "entries", "member",
         "Entries of this node's log that another member had not applied by its last report.";
     JOURNAL_BYTES = "biplane_journal_bytes", Gauge, "bytes", "",

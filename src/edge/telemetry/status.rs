@@ -2,14 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::controller::{FurtherGroups, GroupStatus, MemberStatus, Status};
+use biplane_kernel::controller::{
+    DatabaseSummary, FurtherGroups, GroupStatus, MemberStatus, Status,
+};
 use biplane_kernel::domain::HealthState;
+use biplane_kernel::lease::DatabaseRole;
 use biplane_kernel::ledger::AlarmKind;
 
 use super::names::{
-    ACTIVE_PLANE, ALARMS, APPLIED_INDEX, CERTIFICATE_DAYS, CLOCK_DIFFERENCE, DRILL_COVERAGE,
-    DRILL_OVERDUE, DRILLED, GROUP_READY, GROUP_UNPROVEN, LAG, LEADER, OPEN_QUESTIONS, QUORUM,
-    REPLICATION_LAG, REPORT, ROUTE_EPOCH, TERM, TRIED, VERDICT,
+    ACTIVE_PLANE, ALARMS, APPLIED_INDEX, CERTIFICATE_DAYS, CLOCK_DIFFERENCE, DATABASE_GUARANTEE,
+    DATABASE_ROLE, DRILL_COVERAGE, DRILL_OVERDUE, DRILLED, GROUP_READY, GROUP_UNPROVEN, LAG,
+    LEADER, OPEN_QUESTIONS, QUORUM, REPLICATION_LAG, REPORT, ROUTE_EPOCH, TERM, TRIED, VERDICT,
 };
 
 /// Maximum number of groups that get their own gauges. The services of further groups share one
@@ -150,6 +153,9 @@ fn record_group(written: &mut Written, status: &Status, group: &GroupStatus) {
             written.set(REPLICATION_LAG, &labels, number(ms) / 1_000.0);
         }
     }
+    if let Some(database) = &group.database {
+        record_database(written, name, database);
+    }
     for service in &group.services {
         for (plane, on_plane) in &service.planes {
             let labels = [("service", service.name.to_string()), ("plane", plane.to_string())];
@@ -160,6 +166,26 @@ fn record_group(written: &mut Written, status: &Status, group: &GroupStatus) {
                 written.set(REPORT, &labels, report(*state));
             }
         }
+    }
+}
+
+fn record_database(written: &mut Written, group: &str, database: &DatabaseSummary) {
+    let group = ("group", group.to_owned());
+    written.set(
+        DATABASE_GUARANTEE,
+        std::slice::from_ref(&group),
+        flag(database.guarantee.is_some()),
+    );
+    for (plane, server) in &database.servers {
+        let plane = ("plane", plane.to_string());
+        let role = if server.stale_since.is_some() { DatabaseRole::Unknown } else { server.role };
+        for each in DatabaseRole::ALL {
+            let labels = [group.clone(), plane.clone(), ("role", each.to_string())];
+            written.set(DATABASE_ROLE, &labels, flag(each == role));
+        }
+        let lag_ms = if role == DatabaseRole::Primary { Some(0) } else { database.lag_ms };
+        let seconds = lag_ms.map_or(f64::NAN, |ms| number(ms) / 1_000.0);
+        written.set(REPLICATION_LAG, &[group.clone(), plane], seconds);
     }
 }
 

@@ -96,6 +96,7 @@ fn status(groups: usize) -> Status {
         switchover: None,
         lease: None,
         lag: None,
+        database: None,
         services: vec![ServiceStatus {
             name: ServiceName::new(&format!("s{number}")).unwrap(),
             critical: true,

@@ -340,6 +340,8 @@ pub const GROUPS_INSPECTED: usize = 200;
 pub const NOT_READY: Duration = Duration::from_secs(30);
 /// A broken path to the active plane raises an alarm after this time.
 pub const PATH_BROKEN: Duration = Duration::from_secs(5);
+/// A database without a guarantee for a failover raises the alarm `database` after this time.
+pub const NO_GUARANTEE: Duration = Duration::from_secs(15);
 /// A freeze or an excluded plane without an end raises the alarm `not-ready` after this time.
 pub const HOLD_FORGOTTEN: Duration = Duration::from_secs(24 * 3600);
 /// Time that a database's failover waits for the standby to reach the final position of a primary

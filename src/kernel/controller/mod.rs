@@ -87,7 +87,7 @@ pub use paths::readiness::{Readiness, ReadinessCheck, ReadinessSummary};
 pub use paths::received::PathReports;
 pub use paths::report::{
     AddressCheck, AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport,
-    GroupUsers, HttpCheck, PathCheck, PathResult, PlaneChecked, RoutePaths, SecondaryChecked,
+    GroupUsers, HttpCheck, PathCheck, PathResult, PlaneChecked, RequiredTarget, RoutePaths, SecondaryChecked,
     UserCounts,
 };
 pub use paths::wiring::Wiring;
@@ -95,6 +95,7 @@ pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};
 pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
 pub use versions::{Raise, UpgradeShown};
+pub use view::database::{DatabaseSummary, ServerSummary};
 pub use view::distance::{RoundTrips, SiteRoundTrip};
 pub use view::gauges::FurtherGroups;
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};

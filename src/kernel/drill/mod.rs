@@ -2,11 +2,13 @@
 //! and their record.
 
 mod abort;
+mod data;
 mod record;
 mod regular;
 mod table;
 
 pub use abort::AbortRule;
+pub use data::{DrillData, TestRow};
 pub use record::{Drill, DrillKind};
 pub use regular::RegularDrill;
 pub use table::{Event, State, TABLE, picture};
@@ -26,6 +28,14 @@ pub mod limits {
     pub const HOME_TRIES: u32 = 30;
     /// An outage drill fails if no failover is decided within this time.
     pub const DECIDED_WITHIN: Duration = Duration::from_secs(60);
+    /// A drill of a database fails if a primary's test row is not reported within this time.
+    pub const ROW_WITHIN: Duration = Duration::from_secs(30);
+    /// A drill goes on without test rows if a database's hooks report none within this time.
+    pub const HOOK_ROW_WITHIN: Duration = Duration::from_secs(10);
+    /// Time for which the plane that a database has left may fail its checks while it rejoins.
+    pub const REJOIN_GRACE: Duration = Duration::from_secs(30);
+    /// Time after its stay for which a drill waits until the old primary is a standby with the data.
+    pub const STANDBY_WITHIN: Duration = Duration::from_secs(10 * 60);
 }
 
 crate::domain::text_fields!(DrillKind);

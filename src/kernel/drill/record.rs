@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::data::DrillData;
 use super::table::State;
 use crate::domain::{
     DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, Stamp, SwitchoverId,
@@ -101,6 +102,9 @@ pub struct Drill {
     /// is known to be broken. Recorded from ruleset 12 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Verification>,
+    /// The test rows, if the drill moves a database. Recorded from ruleset 12 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<DrillData>,
     /// The result, once the drill has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
@@ -131,6 +135,16 @@ impl Drill {
             shown.reasons.render("trouble", why);
         }
         shown
+    }
+
+    /// Returns whether the drill still waits for the first test row of its database.
+    pub fn is_preparing(&self) -> bool {
+        self.data.as_ref().is_some_and(|data| data.started.is_none())
+    }
+
+    /// Returns the time from which the recovery time counts.
+    pub fn started(&self) -> LedgerTime {
+        self.data.as_ref().and_then(|data| data.started).unwrap_or(self.began.at)
     }
 
     /// Returns whether the group moved without evidence that its users arrived.
@@ -202,6 +216,7 @@ mod tests {
             trouble: None,
             took_ms: Some(took_ms),
             verification: None,
+            data: None,
             verdict: None,
             why: Reason::default(),
             reasons: Reasons::default(),

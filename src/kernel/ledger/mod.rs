@@ -66,6 +66,7 @@ pub use author::{Attribution, ClientKey, RequestKey};
 pub use command::{Command, ConfigCommand};
 pub use database::state::{DatabaseStatus, Logged};
 pub use drill::command::DrillCommand;
+pub(crate) use drill::data::awaited_row;
 pub use drill::schedule::SCHEDULE;
 pub use drill::state::Drills;
 pub use envelope::{Envelope, FORMAT, RULESET};
@@ -111,6 +112,7 @@ pub use state::Ledger;
 pub use state_digest::StateVisitor;
 pub use switchover::admit::Authorization;
 pub use switchover::command::{HookReceipt, InterveneCommand, Move, Proposal, SwitchCommand};
+pub use switchover::follows::FOLLOWS;
 pub use switchover::kept::{FAILBACK, GoesHome};
 pub use upgrade::command::UpgradeCommand;
 
@@ -214,13 +216,15 @@ pub mod limits {
     /// Delay before the next attempt, when a group could not fail back to its healthy preferred
     /// plane.
     pub const FAILBACK_LOOK: Duration = Duration::from_secs(10);
+    /// Time for which an evacuation waits until the standby of a database has the data.
+    pub const EVACUATION_STANDBY_WAIT: Duration = Duration::from_secs(120);
     /// Maximum number of groups that move at once during an evacuation.
     pub const EVACUATED_AT_ONCE: u32 = 500;
     /// Maximum number of months for which outage statistics are retained. The oldest are removed
     /// first.
     pub const MONTHS_KEPT: usize = 36;
     /// A failure that an observer saw more than this time before the quorum did counts as a
-    /// separate failure.
+    /// separate failure. From ruleset 12 on, the checks' own timing sets this limit.
     pub const SEEN_BEFORE: Duration = Duration::from_secs(60);
     /// Maximum number of ended outages that are retained. Up to twice as many may remain for a
     /// while. The oldest are removed first.

@@ -20,6 +20,6 @@ impl Ledger {
         let shifts = self.shifts.next_timer(self.time);
         let all =
             groups.chain(drains).chain(certificates).chain(proposals).chain(drills).chain(shifts);
-        self.next_timer = all.min();
+        self.next_timer = all.chain(self.end_of_standby_wait()).min();
     }
 }

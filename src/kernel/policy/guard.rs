@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::settings::{Budget, Mode, OutWhen, Policy};
 use super::sum::PlaneSum;
-use crate::domain::{Field, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons};
+use crate::domain::{Field, GroupName, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons};
 use crate::mutants::{self, Mutant};
 
 /// The inputs to the decision for one group.
@@ -43,6 +43,8 @@ pub struct Facts<'a> {
     pub target_unstable: bool,
     /// Why the target lacks too much of the source's data, if it does.
     pub target_lacks_data: Option<Reason>,
+    /// The group that this one follows, if any.
+    pub follows: Option<&'a GroupName>,
     /// Whether a switchover of the group is under way.
     pub in_flight: bool,
     /// Number of sites that have an observer, including controllers.
@@ -134,6 +136,10 @@ pub enum Hold {
     Unproven(ServiceName),
     /// The target lacks more of the source's data than may be lost. Since ruleset 12.
     TargetLacksData(Reason),
+    /// The group moves only with this one, which it follows. Since ruleset 12.
+    Follows(GroupName),
+    /// A group that follows this one is not up on the target. Since ruleset 12.
+    FollowerNotUp(Reason),
 }
 
 impl fmt::Display for Hold {
@@ -164,6 +170,8 @@ impl Field for Hold {
             Self::SharedDown(service) => reasons::hold_shared_down(&service),
             Self::Unproven(service) => reasons::hold_unproven(&service),
             Self::TargetLacksData(why) => reasons::hold_target_lacks_data(&why),
+            Self::Follows(leader) => reasons::hold_follows(&leader),
+            Self::FollowerNotUp(why) => why.clone(),
             Self::Rule(rule, why) => reasons::hold_rule(&rule, &why),
         }
     }
@@ -193,8 +201,10 @@ impl Hold {
                 "the checks pass once (if they have a mistake, `biplane config apply` corrects it), or an operator switches"
             }
             Self::TargetLacksData(_) => {
-                "the target catches up, or an operator switches and accepts the loss (--accept-loss)"
+                "the target catches up, or an operator switches and accepts the loss (--forced --accept-loss)"
             }
+            Self::Follows(_) => "the group that it follows moves",
+            Self::FollowerNotUp(_) => "that group is up on the target, or an operator forces it",
             Self::Rule(..) => {
                 "the rule allows it, or an operator switches and names it (--override)"
             }
@@ -310,7 +320,7 @@ pub(super) fn source_holds(facts: &Facts<'_>) -> Option<Hold> {
 
 /// Returns the holds that rule out the target, or none if it is eligible.
 pub(super) fn target_holds(facts: &Facts<'_>) -> Vec<Hold> {
-    let mut holds = Vec::new();
+    let mut holds = Vec::from_iter(facts.follows.cloned().map(Hold::Follows));
     let target = &facts.target;
     if !target.good() {
         if target.down > 0 {

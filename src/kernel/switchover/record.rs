@@ -168,6 +168,9 @@ pub struct Handover {
     /// The loss of the source's writes that an operator has accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_loss: Option<AcceptedLoss>,
+    /// The operator who accepted that loss while the switchover waited. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted_by: Option<String>,
     /// Whether the switchover is done and must still run the `after` hook. A hook that is
     /// configured later does not run for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

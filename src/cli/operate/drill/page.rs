@@ -71,6 +71,7 @@ fn facts(report: &DrillReport) -> String {
     if !lost.is_empty() {
         fact("connections lost", lost.iter().sum::<u64>().to_string());
     }
+    super::test_rows(drill).for_each(|row| fact("test row", row));
     fact("problem", trouble.clone().unwrap_or_default().to_string());
     list + "</dl>\n"
 }
@@ -78,8 +79,8 @@ fn facts(report: &DrillReport) -> String {
 /// Returns the steps from the start of the drill until the other plane served users, with their
 /// durations.
 fn parts(drill: &Drill, there: &SwitchoverRecord) -> Vec<(String, Duration)> {
-    let end = drill.took_ms.map(|took| LedgerTime(drill.began.at.0 + took));
-    let mut from = drill.began.at;
+    let end = drill.took_ms.map(|took| LedgerTime(drill.started().0 + took));
+    let mut from = drill.started();
     let mut parts = Vec::new();
     for step in there.steps.iter().filter(|step| end.is_none_or(|end| step.at <= end)) {
         if step.at > from {

@@ -42,6 +42,11 @@ fn headline(Readiness { group, active, standby, ready, .. }: &Readiness) -> Stri
 }
 
 fn check(ReadinessCheck { result, text, next, .. }: &ReadinessCheck) -> String {
+    judged(result.as_str(), text, next)
+}
+
+/// Formats one check: its result, its text and the next step, if there is one.
+pub(crate) fn judged(result: &str, text: &str, next: &str) -> String {
     // Pad with a dummy word, so that the first line wraps at the same column as the others.
     let paragraph = |text: &str| {
         let padding = "_".repeat(INDENT.len() - 1);

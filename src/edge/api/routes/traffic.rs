@@ -16,9 +16,12 @@ use crate::api::command::{
     self, AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody,
 };
 use crate::api::comparison;
+use crate::api::database::{self, RejoinBody};
 use crate::api::drill::{self, DrillBegun, DrillBody};
 use crate::api::evacuation::{self, EvacuateBody, EvacuationBegun, EvacuationPlan};
-use crate::api::holder::{self, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
+use crate::api::holder::{
+    self, DatabaseReportBody, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
+};
 use crate::api::intervene::{self, InterveneBody};
 use crate::api::outage;
 use crate::api::paths;
@@ -63,6 +66,11 @@ pub(super) fn groups() -> Vec<Route> {
             .takes::<CertifyBody>()
             .gives::<AskedBody>(202, ASKED)
             .problems(COMMAND),
+        post("/v1/groups/{name}/rejoin", OPERATE, database::rejoin)
+            .about("Let the forked server of the group's database discard the transactions that the primary lacks, and become its standby")
+            .takes::<RejoinBody>()
+            .done()
+            .problems(COMMAND),
         post("/v1/groups/{name}/freeze", OPERATE, command::freeze_group)
             .about("Suspend automatic switchovers of a group, or resume them")
             .takes::<FreezeBody>()
@@ -106,6 +114,11 @@ pub(super) fn leases() -> Vec<Route> {
         put("/v1/holders/{name}/started", REPORT, holder::started)
             .about("An agent or gateway reports that it is active")
             .takes::<StartedBody>()
+            .gives::<LeasesBody>(200, REJECTED)
+            .problems(COMMAND),
+        put("/v1/holders/{name}/database", REPORT, holder::database)
+            .about("An agent reports the state of its database server")
+            .takes::<DatabaseReportBody>()
             .gives::<LeasesBody>(200, REJECTED)
             .problems(COMMAND),
         put("/v1/holders/{name}/return", REPORT, holder::give_back)

@@ -292,6 +292,7 @@ fn group_status(number: usize) -> GroupStatus {
         switchover: None,
         lease: None,
         lag: None,
+        database: None,
         services: vec![ServiceStatus {
             name: ServiceName::new("web").unwrap(),
             critical: true,

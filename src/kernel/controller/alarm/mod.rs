@@ -2,6 +2,7 @@
 
 pub(super) mod bodies;
 pub(super) mod conditions;
+pub(super) mod database;
 mod link;
 pub(super) mod raise;
 pub(super) mod receiver;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::conditions::{AlarmKey, Conditions};
+use super::database::is_fork;
 use crate::controller::{Context, limits};
 use crate::domain::{AlarmId, MemberId, Moment, pairs, reasons};
 use crate::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
@@ -144,7 +145,7 @@ impl Alarming {
                 continue;
             }
             let since = *seen.entry(about.clone()).or_insert(now);
-            if now.since(since) >= raise_delay(*kind) {
+            if now.since(since) >= raise_delay(condition) {
                 ripe.push((since, condition));
             }
         }
@@ -216,8 +217,10 @@ impl Alarming {
 
 /// Returns how long a condition must last before it becomes an alarm, so that brief glitches do not
 /// page an operator.
-const fn raise_delay(kind: AlarmKind) -> Duration {
-    match kind {
+fn raise_delay(condition: &Condition) -> Duration {
+    match condition.kind {
+        AlarmKind::Database if is_fork(condition) => Duration::ZERO,
+        AlarmKind::Database => limits::NO_GUARANTEE,
         AlarmKind::Ask
         | AlarmKind::SiteLost
         | AlarmKind::Stuck

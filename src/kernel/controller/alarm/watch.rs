@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::conditions::Conditions;
+use super::database::conditions_of_databases;
 use super::raise::Alarming;
 use super::send::Notifying;
 use super::site::with_site;
@@ -60,6 +61,7 @@ impl AlarmSources<'_> {
     pub(crate) fn conditions(&self) -> Conditions {
         let mut all = Conditions::default();
         self.conditions_of_groups(&mut all);
+        conditions_of_databases(&self.cx.ledger, self.cx.wall_now(), &mut all);
         self.conditions_of_members(&mut all);
         self.condition_of_replacement(&mut all);
         // This goes first, because its text for a token also names the token's users.
@@ -85,7 +87,12 @@ impl AlarmSources<'_> {
             let by_name = ask.certifies.is_some() || ask.proposes.is_some();
             let which = if by_name { ask.id.to_string() } else { group.to_string() };
             let advice = advice::for_request(&self.cx.ledger, self.soft.comparing.learned(), ask);
-            let text = reasons::approval_pending(&ask.question(), &which, &advice);
+            let mut text = reasons::approval_pending(&ask.question(), &which, &advice);
+            if let Some(loss) = self.cx.ledger.data_loss(group, &ask.to)
+                && ask.certifies.is_none()
+            {
+                text = reasons::data_approval_pending(&text, &loss);
+            }
             // A drill's request gets its own subject, so that acknowledging it does not hide a real
             // outage.
             let drill = self.cx.ledger.rehearsed(group).map(|drill| format!("{group} for {drill}"));
@@ -118,6 +125,10 @@ impl AlarmSources<'_> {
                 let subject = format!("users of {group}");
                 all.add(AlarmKind::Stuck, &subject, text).group = Some(group.clone());
             }
+        }
+        for (group, text) in self.cx.ledger.followers_apart() {
+            let subject = format!("follower {group}");
+            all.add(AlarmKind::Stuck, &subject, text).group = Some(group.clone());
         }
         for (group, text) in waiting_shifts(&self.cx.ledger) {
             let subject = format!("shift of {group}");
@@ -162,8 +173,21 @@ impl AlarmSources<'_> {
             matches!(hold, Hold::Dwell { .. } | Hold::TooFewSites | Hold::OneSiteVoted)
         };
         let why = reasons::several(&holds);
-        let text = if holds.iter().all(own) {
+        let ledger = &self.cx.ledger;
+        let lacks_data = |hold: &Hold| matches!(hold, Hold::TargetLacksData(_));
+        let route = ledger.routes().get(group);
+        let to = route.and_then(|route| ledger.config()?.other_plane(&route.plane));
+        // A forced switch ignores the target's health, so it is no advice for a target that is down.
+        let target_up =
+            || ledger.facts(group, Evidence::Reports).is_some_and(|it| it.target.good());
+        let leader =
+            ledger.leader_of(group).filter(|it| holds.contains(&Hold::Follows((*it).clone())));
+        let text = if let Some((leader, to)) = leader.zip(to) {
+            reasons::follower_held(&group, leader, to)
+        } else if holds.iter().all(own) {
             reasons::group_held_by_policy(&group, &why)
+        } else if let Some(to) = to.filter(|_| holds.iter().any(lacks_data) && target_up()) {
+            reasons::data_group_held(&group, &why, &ledger.data_loss(group, to), &to)
         } else {
             reasons::group_held(&group, &why)
         };

@@ -10,7 +10,7 @@ use crate::domain::{
     DrillId, GroupName, PlaneName, Reason, RuleName, SwitchoverId, Verdict, reasons,
 };
 use crate::drill::{Drill, DrillKind, State};
-use crate::ledger::{Group, Ledger, Mode};
+use crate::ledger::{Group, Ledger, Mode, awaited_row};
 use crate::switchover::Switchover;
 
 /// The plan of a drill, if it were started at this moment.
@@ -144,7 +144,7 @@ impl View {
         let home = self.ledger.routes().get(group)?.plane.clone();
         let other = self.ledger.config()?.other_plane(&home)?.clone();
         let to = if kind == DrillKind::Controllers { home.clone() } else { other };
-        let steps = match kind {
+        let mut steps = match kind {
             DrillKind::Switch => vec![
                 format!("switch {group} to {to}, with every precheck of a planned switchover"),
                 format!(
@@ -176,6 +176,16 @@ impl View {
                 )]
             }
         };
+        if let Some((database, _)) = self.ledger.database(group)
+            && matches!(kind, DrillKind::Switch | DrillKind::Outage)
+        {
+            let name = &database.name;
+            steps.insert(
+                0,
+                format!("write a test row to {name} on {home}, and one after each move"),
+            );
+            steps.push(format!("check that {name} on {home} has every test row"));
+        }
         let obstacles = self.ledger.against_drill((group, kind), overrides, stay_ms);
         let unreachable = self.unreachable(group, &to).filter(|_| to != home);
         let warnings = self.capacity_warning(group, &to).into_iter().collect();
@@ -237,7 +247,9 @@ impl View {
     fn drill_waits_for(&self, drill: &Drill) -> Option<String> {
         let Drill { group, home, .. } = drill;
         let state = self.ledger.groups().get(group)?;
+        let overdue = drill.until.is_some_and(|until| until <= self.ledger.time());
         match drill.state {
+            State::Leaving if drill.is_preparing() => Some(format!("the test row on {home}")),
             State::Leaving if drill.away.is_none() => {
                 let asked = self.ask(state.ask?)?.left_ms.is_some();
                 asked.then(|| format!("your approval: `biplane approve {group}`, or deny"))
@@ -248,6 +260,14 @@ impl View {
             State::Away if self.ledger.drained().contains_key(home) => Some(format!(
                 "{home} is excluded as a target, so {group} does not switch back: `biplane undrain {home}`"
             )),
+            State::Away if overdue && drill.data.is_some() => {
+                match awaited_row(&self.ledger, drill) {
+                    Some(plane) => Some(format!("the test row on {plane}")),
+                    None => (self.ledger.against_fence(group, home, None)).map(|_| {
+                        format!("a standby on {home} that has the data: `biplane ready {group}`")
+                    }),
+                }
+            }
             _ => None,
         }
     }

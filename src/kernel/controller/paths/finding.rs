@@ -35,6 +35,8 @@ named! {
         Alarms = "alarms",
         /// The responses that users receive.
         Users = "users",
+        /// The roles and the replication of a database.
+        Database = "database",
     }
 }
 

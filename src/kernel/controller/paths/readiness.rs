@@ -1,11 +1,13 @@
 //! Judges whether a group could fail over at present. This moves no users, and no failover decision
 //! depends on it.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use super::carriers::Carrier;
 use super::finding::ReadinessTopic::{
-    Agents, Alarms, Endpoint, Gateway, Policy, Quorum, Route, Standby, Users,
+    Agents, Alarms, Database, Endpoint, Gateway, Policy, Quorum, Route, Standby, Users,
 };
 use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::location::checks_of;
@@ -13,11 +15,12 @@ use super::survey::{Survey, Target, texts};
 use super::wiring::names_plane;
 use crate::controller::lease::heard::HolderLiveness;
 use crate::controller::limits;
+use crate::controller::view::database::{DatabaseView, NoGuarantee};
 use crate::domain::{
     Field, GroupName, HealthState, MemberId, MemberName, PlaneName, ProbeKind, Reason, Reasons,
-    ServiceName, SiteName, WallTime, reasons, whole_ms,
+    ServiceName, SiteName, WallTime, reasons, spoken_span, whole_ms,
 };
-use crate::lease::RegistrationState;
+use crate::lease::{MaxLoss, RegistrationState};
 use crate::ledger::{AlarmKind, Evidence, Group, Mode};
 use crate::policy::{Hold, holds_in_outage};
 use crate::switchover::FailedCheck;
@@ -173,7 +176,9 @@ impl<'a> Inspector<'a> {
     fn findings(&self, name: &GroupName) -> Vec<Finding> {
         let Some(group) = self.subject(name) else { return Vec::new() };
         let healthy = self.survey.is_healthy(name, group.standby);
-        let mut all = vec![self.standby(group)];
+        // The state of a database says more than the failed check that follows from it.
+        let mut all = self.database(group);
+        all.push(self.standby(group));
         all.extend(self.quorum(group, healthy));
         all.extend(self.policy(group));
         all.extend(self.exclusive(group));
@@ -325,6 +330,9 @@ impl<'a> Inspector<'a> {
         let Some(facts) = self.survey.ledger.facts(group.name, Evidence::Reports) else {
             return Vec::new();
         };
+        if let Some(leader) = facts.follows {
+            return vec![Finding::note(Policy, reasons::hold_follows(leader))];
+        }
         let mode = facts.mode();
         let held = |hold: &Hold| {
             let advice = match hold {
@@ -346,8 +354,10 @@ impl<'a> Inspector<'a> {
         let changed = self.survey.ledger.first_unproven(group.name, 1 - group.standby_index);
         let mut holds = holds_in_outage(facts);
         holds.extend(changed.cloned().map(Hold::Unproven));
-        let mut findings: Vec<Finding> = holds.iter().map(held).collect();
-        if findings.is_empty() {
+        // Missing data has a finding of its own.
+        let others = holds.iter().filter(|hold| !matches!(hold, Hold::TargetLacksData(_)));
+        let mut findings: Vec<Finding> = others.map(held).collect();
+        if holds.is_empty() {
             findings.push(match mode {
                 Mode::Auto => {
                     Finding::ok(Policy, "nothing holds back an automatic failover".to_owned())
@@ -403,6 +413,32 @@ impl<'a> Inspector<'a> {
             findings.push(Finding::no(Agents, text, "repair the replication").quiet_if(true));
         }
         findings
+    }
+
+    /// Judges whether a failover would keep the data of the group's database.
+    fn database(&self, group: Subject<'_>) -> Vec<Finding> {
+        let Some(database) = DatabaseView::of(self.survey.ledger, group.name, self.wall) else {
+            return Vec::new();
+        };
+        let DatabaseView { primary, standby, .. } = database;
+        let role = |plane| database.fresh(plane).map_or("unknown", |server| server.role.as_str());
+        let lag = database.lag_ms().map(|ms| spoken_span(Duration::from_millis(ms)));
+        let roles = format!(
+            "{} is {} on {primary} and {} on {standby}; the lag is {}",
+            database.settings.name,
+            role(primary),
+            role(standby),
+            lag.as_deref().unwrap_or("unknown")
+        );
+        let limit = match database.guarantee() {
+            Ok(MaxLoss::None) => "a failover loses no acknowledged write".to_owned(),
+            Ok(limit) => format!("a failover loses at most the writes of the last {limit}"),
+            Err(NoGuarantee { why, advice }) => {
+                let finding = Finding::no(Database, why, advice).quiet_if(true);
+                return vec![finding, Finding::note(Database, roles)];
+            }
+        };
+        vec![Finding::ok(Database, roles), Finding::ok(Database, limit)]
     }
 
     /// Returns a finding if a gateway or driver would not learn of a new route or not follow it.

@@ -94,14 +94,19 @@ fn classify(reason: &RefusalReason) -> (RefusalKind, &'static str) {
 }
 
 fn advice_on_holds(holds: &[Hold]) -> &'static str {
-    if holds.iter().any(|hold| matches!(hold, Hold::Rule(..))) {
+    if holds.iter().any(|hold| matches!(hold, Hold::Follows(_))) {
+        "switch the group that it follows: both then move"
+    } else if holds.iter().any(|hold| matches!(hold, Hold::FollowerNotUp(_))) {
+        "repair that group on the target; `biplane explain` with its name shows its checks. To switch anyway: \
+         --forced --to PLANE"
+    } else if holds.iter().any(|hold| matches!(hold, Hold::Rule(..))) {
         "follow the rule, or override it: --override RULE"
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetDrained(_))) {
         "allow the plane as a target again with `biplane undrain PLANE`; `biplane status` shows who excluded it. To \
              switch anyway: --forced --to PLANE"
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetLacksData(_))) {
         "wait until the standby has caught up; `biplane status` shows it. To switch anyway and lose the missing \
-         writes: --accept-loss TIME (or any)"
+         writes: --forced --to PLANE --accept-loss any"
     } else if holds.contains(&Hold::InFlight) {
         "`biplane status` names the switchover; `biplane explain` with its id shows its progress"
     } else {

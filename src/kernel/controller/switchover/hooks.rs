@@ -109,6 +109,13 @@ impl RunningHooks {
             && waits.fence_proof(cx, group).is_err();
         let way_out = if unsaid {
             reasons::advice_certify_fence(&group)
+        } else if behind && cx.ledger.database(group).is_some() {
+            // Without a guarantee the bound is unknown, or grows while the operator types.
+            let given = cx.ledger.database(group).and_then(|(_, it)| it.replication.as_ref());
+            let bound = cx.ledger.data_loss(group, to).and_then(|loss| loss.bound);
+            let limit = bound.filter(|_| given.is_some_and(|it| it.report.guarantee.is_some()));
+            let limit = limit.map_or_else(|| "any".to_owned(), |it| it.to_string());
+            reasons::data_advice_accept_loss(&to, &id, &limit)
         } else if behind {
             reasons::advice_accept_loss(&to, &id)
         } else {

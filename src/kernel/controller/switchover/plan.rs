@@ -6,10 +6,13 @@ use crate::controller::lease::holders::Holders;
 use crate::controller::request::refusals::refusal;
 use crate::controller::soft_state::SoftState;
 use crate::controller::{Context, Plan, Response};
-use crate::ledger::{Authorization, Evidence, Move, RefusalReason, SwitchCommand};
+use crate::domain::Field as _;
+use crate::lease::MaxLoss;
+use crate::ledger::{Authorization, Evidence, Ledger, Move, RefusalReason, SwitchCommand};
 use crate::policy::{Facts, WhenBothDown};
 use crate::switchover::{
-    FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, Kind, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE,
+    AcceptedLoss, FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, Kind, PLANNED_STEPS,
+    PLANNED_STEPS_EXCLUSIVE,
 };
 
 /// Returns the plan without changing anything. The ledger judges it by the same rules as the real
@@ -59,6 +62,16 @@ pub(crate) fn plan(
         _ if exclusive => PLANNED_STEPS_EXCLUSIVE,
         Kind::Planned | Kind::Automatic | Kind::Approved => PLANNED_STEPS,
     };
+    let mut steps: Vec<String> = steps.iter().map(|step| (*step).to_owned()).collect();
+    if let Some(data) = data_step(&cx.ledger, command)
+        && let Some(fence) = steps.iter().position(|step| step.starts_with("fence:"))
+    {
+        steps.insert(fence + 1, data);
+    }
+    let loss = cx.ledger.data_loss(group, to).filter(|it| !it.is_within(MaxLoss::None));
+    if *kind == Kind::Forced && !there {
+        warnings.extend(loss.map(|it| format!("unless {to} catches up, {}", it.reason())));
+    }
     // If the route's own plane was fenced and is being reopened, the source is the other plane.
     let from = if there || route.plane != *to { &route.plane } else { &facts.target_name };
     Response::Plan(Plan {
@@ -66,11 +79,29 @@ pub(crate) fn plan(
         epoch: route.epoch,
         from: from.to_string(),
         to: to.to_string(),
-        steps: steps.iter().map(|step| (*step).to_owned()).collect(),
+        steps,
         obstacles,
         warnings,
         advice: advice.map(Advice::from),
     })
+}
+
+/// Returns the step in which a switchover of a database waits for the standby.
+fn data_step(ledger: &Ledger, command: &SwitchCommand) -> Option<String> {
+    let (settings, _) = ledger.database(&command.moved.group).filter(|(_, it)| it.adopted)?;
+    let limit = if command.kind == Kind::Planned { MaxLoss::None } else { settings.max_loss };
+    let allowed = match command.accept_loss {
+        Some(AcceptedLoss::Any) => {
+            return Some("catch up: promote the standby, whatever writes it lacks".to_owned());
+        }
+        Some(AcceptedLoss::AtMost(span)) => limit.max(MaxLoss::AtMost(span)),
+        None => limit,
+    };
+    let goal = match allowed {
+        MaxLoss::None => "has every write of the old primary".to_owned(),
+        MaxLoss::AtMost(_) => format!("lacks at most the writes of the last {allowed}"),
+    };
+    Some(format!("catch up: wait until the standby {goal}"))
 }
 
 /// Returns the warnings that an operator should see before moving a group.

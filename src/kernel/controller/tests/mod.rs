@@ -9,6 +9,7 @@ mod clocks;
 mod cluster;
 mod comparing;
 mod configure;
+mod database_answers;
 mod detected;
 mod disk;
 mod explained;

@@ -47,6 +47,9 @@ impl HolderLiveness<'_> {
         let trouble =
             |seat: &RegisteredHolder, known: &Registration| self.trouble(tenure, seat, known);
         let mut status = LeaseStatus::new(config, group, exclusive, tenure, trouble);
+        if status.on_loss == "stop" && ledger.database(group).is_some_and(|(it, _)| it.peer) {
+            "peer".clone_into(&mut status.on_loss);
+        }
         for (host, here) in ledger.unreturned() {
             let of = here.iter().filter(|(_, left)| left.groups.contains(group));
             status.unreturned.extend(of.map(|(name, left)| {
@@ -71,7 +74,7 @@ impl HolderLiveness<'_> {
         seats
             .filter_map(|(seat, known)| {
                 let trouble = self.trouble(tenure, seat, known)?;
-                Some(trouble.words(group, plane, (&seat.holder.name, &known.host)).to_string())
+                Some(describe(ledger, &trouble, group, (seat, known)).to_string())
             })
             .next()
     }
@@ -88,7 +91,7 @@ impl HolderLiveness<'_> {
         let mut warnings = Vec::new();
         for (seat, known) in tenure.seats().iter().filter(|(seat, _)| seat.plane != *to) {
             if let Some(trouble @ AgentProblem::Silent(_)) = self.trouble(tenure, seat, known) {
-                warnings.push(trouble.words(group, &seat.plane, (&seat.holder.name, &known.host)));
+                warnings.push(describe(ledger, &trouble, group, (seat, known)));
             }
         }
         warnings.extend(missing_standby_agent(tenure, group, to));
@@ -105,9 +108,8 @@ impl HolderLiveness<'_> {
         for (group, tenure) in ledger.tenures() {
             for (seat, known) in tenure.seats() {
                 let Some(trouble) = self.trouble(tenure, seat, known) else { continue };
-                let RegisteredHolder { plane, holder } = seat;
-                let words = trouble.words(group, plane, (&holder.name, &known.host));
-                all.entry(holder.name.to_string()).or_insert_with(|| (group.clone(), words));
+                let words = describe(ledger, &trouble, group, (seat, known));
+                all.entry(seat.holder.name.to_string()).or_insert_with(|| (group.clone(), words));
             }
         }
         for (group, tenure) in ledger.tenures() {
@@ -131,6 +133,24 @@ impl HolderLiveness<'_> {
             }
         }
         all
+    }
+}
+
+/// Describes an agent's problem. A database differs from other services, because a guard process
+/// stops it when its lease ends, even if the agent is gone.
+fn describe(
+    ledger: &Ledger,
+    trouble: &AgentProblem,
+    group: &GroupName,
+    (seat, known): (&RegisteredHolder, &Registration),
+) -> Reason {
+    let (name, host) = (&seat.holder.name, &known.host);
+    let expires = ledger.tenure(group).is_some_and(|tenure| !tenure.keeps());
+    match ledger.database(group) {
+        Some((database, _)) if expires && matches!(trouble, AgentProblem::Silent(_)) => {
+            reasons::data_agent_unreachable(name, host, &database.name)
+        }
+        _ => trouble.words(group, &seat.plane, (name, host)),
     }
 }
 

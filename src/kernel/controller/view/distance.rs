@@ -173,6 +173,10 @@ fn short_leases(config: &Cluster, pairs: &[SiteRoundTrip]) -> Vec<String> {
     let gap = config.timing.election_max + far.time() * LEASE_ROUND_TRIPS;
     let short = config.groups.iter().filter_map(|(name, group)| {
         let terms = group.exclusive.as_ref().map(|it| it.terms).filter(|terms| !terms.keep)?;
+        // The standby's agent renews such a lease while there is no leader.
+        if group.database.as_ref().is_some_and(|database| database.peer) {
+            return None;
+        }
         let needed = terms.stop + terms.renew + gap;
         let effect = "the loss of the leader may stop the group";
         far.require(&format!("groups.{name}.lease.length"), terms.lease, needed, effect)

@@ -3,13 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::database::DatabaseView;
 use super::guards::guard_statuses;
 use super::published::View;
 use crate::controller::drill::next::next_freeze;
 use crate::controller::{Explanation, GuardStatus, ObserverExplained, QuestionStatus};
 use crate::domain::{
-    CheckName, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, Reasons, RuleName,
-    ServiceName, SiteName, StatePair,
+    CheckName, Field as _, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName,
+    Reasons, RuleName, ServiceName, SiteName, StatePair,
 };
 use crate::ledger::Cluster;
 use crate::policy::{Facts, Hold, holds};
@@ -65,8 +66,19 @@ impl View {
             let state = switchover.state;
             in_flight.value = format!("{id} is {state}, which does not prevent another one");
         }
+        all.extend(self.data_guard(group));
         all.extend(self.trial_words(group));
         all
+    }
+
+    /// Returns the data check of a group with a database as a condition.
+    fn data_guard(&self, group: &GroupName) -> Option<GuardStatus> {
+        let to = DatabaseView::of(&self.ledger, group, self.wall).filter(|it| it.leased)?.standby;
+        let against = self.ledger.against_fence(group, to, None);
+        let open = against.is_none();
+        let why = against.or_else(|| Some(self.ledger.data_loss(group, to)?.reason()))?;
+        let reasons = Reasons::of("value", &why);
+        Some(GuardStatus { guard: "data".to_owned(), open, value: why.to_string(), reasons })
     }
 
     /// Returns the result of the last gradual shift to the other plane as a condition. It is

@@ -65,7 +65,8 @@ pub struct LeaseStatus {
     /// How a plane is kept from running the group after its lease ends: `cooperative`, `bounded` or
     /// `strong`.
     pub enforcement: String,
-    /// The behaviour of a holder that loses contact: `stop`, or `keep` running until it is fenced.
+    /// The behaviour of a holder that loses contact: `stop`, `keep` running until it is fenced, or
+    /// ask the other agent of a database (`peer`).
     pub on_loss: String,
     /// The plane that may run the group. Absent while a fence is in place.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,6 +1,7 @@
 //! The read model: pure renderings of the published state for operators and programs.
 
 pub(super) mod agent_problems;
+pub(super) mod database;
 pub(super) mod distance;
 pub(super) mod explain;
 pub(super) mod gauges;

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::database::DatabaseSummary;
 use super::status::{MemberStatus, PlaneStatus, SwitchoverRecord};
 use super::waiting::{AlarmStatus, AskStatus};
 use crate::controller::compare::shown::ComparisonSummary;
@@ -163,6 +164,9 @@ pub struct GroupRow {
     /// Whether the group could fail over now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<ReadinessSummary>,
+    /// The group's database, with the lag rounded down to whole seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<DatabaseSummary>,
     /// The group's health on each plane.
     pub health: BTreeMap<PlaneName, PlaneHealth>,
     /// The plane comparison, if its result is unusual.

@@ -9,6 +9,7 @@ mod records;
 
 use std::collections::BTreeMap;
 
+use super::database::DatabaseView;
 use super::distance::short_group_timers;
 use super::leases::no_running_agent_reason;
 use super::published::{RouteEntry, RouteTable, View};
@@ -23,8 +24,8 @@ use crate::controller::member::health::{CardWarnings, card_warnings, days_left};
 use crate::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::controller::paths::readiness::Inspector;
 use crate::domain::{
-    GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, Reason, Reasons,
-    ServiceName, reasons, whole_ms,
+    Field as _, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId,
+    Reason, Reasons, ServiceName, WallTime, reasons, whole_ms,
 };
 use crate::lease::GroupLease;
 use crate::ledger::{
@@ -310,10 +311,33 @@ impl View {
                 .map(|id| id.to_string()),
             lease: listener.lease_status(&self.ledger, config, name),
             lag: self.ledger.known_lag(name).map(LagStatus::from),
+            database: self.database(name, now).map(|it| it.summary()),
             comparison: self.comparison_summary(name),
             readiness: inspector.map(|it| it.summary(name)),
             services,
         })
+    }
+
+    /// Returns the group's database as of `now` on this node's clock.
+    fn database<'a>(&'a self, group: &'a GroupName, now: Moment) -> Option<DatabaseView<'a>> {
+        let wall = WallTime(self.wall.0.saturating_add(whole_ms(now.since(self.made))));
+        DatabaseView::of(&self.ledger, group, wall)
+    }
+
+    /// Describes a fenced group whose switchover waits for the target's data, and not for hosts.
+    fn waits_for_data(&self, group: &GroupName, tenure: &GroupLease) -> Option<String> {
+        let fence = tenure.fence_standing().filter(|_| !tenure.awaits_certificate())?;
+        let last = self.ledger.switchovers().get(&self.ledger.groups().get(group)?.switchover?)?;
+        let stopped = tenure.wait_set(&fence.plane).next().is_none();
+        let why = self.ledger.caught_up(last).err().filter(|_| last.state == State::Fencing)?;
+        let hosts = if stopped { "" } else { ", and not every host has confirmed its stop" };
+        Some(format!(
+            "{group} has no active plane: {} is fenced{hosts}; {} waits for the data of {}: {}",
+            fence.plane,
+            last.id,
+            last.to,
+            why.reason()
+        ))
     }
 
     /// Returns advice if a switchover got stuck because the service did not start on its target,
@@ -343,7 +367,8 @@ impl View {
         let trouble = tenure.and_then(|_| listener.trouble_on_active_plane(&self.ledger, group));
         let missing = || no_running_agent_reason(group, tenure?);
         let unrouted = || self.users_are_elsewhere(group, tenure?);
-        if let Some(missing) = trouble.or_else(unrouted).or_else(missing) {
+        let behind = || self.waits_for_data(group, tenure?);
+        if let Some(missing) = trouble.or_else(unrouted).or_else(behind).or_else(missing) {
             return missing;
         }
         let home = self.ledger.goes_home(group).filter(|_| *decision == Decision::Stay);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::database::DatabaseSummary;
 use super::distance::SiteRoundTrip;
 use super::leases::{FencingRecord, LeaseStatus};
 use crate::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
@@ -18,7 +19,7 @@ use crate::domain::{
 use crate::health::ObservedChecks;
 use crate::ledger::{GoesHome, Mode, RestrictionAuthor};
 use crate::shift::TrialResult;
-use crate::switchover::{Delay, Hook, KnownLag};
+use crate::switchover::{DataLoss, Delay, Hook, KnownLag};
 
 /// The response of `GET /v1/status`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -178,6 +179,9 @@ pub struct GroupStatus {
     /// or no hook measures it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<LagStatus>,
+    /// The group's database, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database: Option<DatabaseSummary>,
     /// The plane comparison. Absent if the group is excluded from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonSummary>,
@@ -354,6 +358,13 @@ pub struct HandoverRecord {
     /// The data loss that an operator accepted: a duration such as `12s`, or `any`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_loss: Option<String>,
+    /// The operator who accepted that loss. Absent if the record does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted_by: Option<String>,
+    /// For a database, the acknowledged writes that were lost. Absent until the target has the
+    /// lease.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<DataLoss>,
     /// During verification, the parties that do not follow the new epoch yet. Empty at first, and
     /// below ruleset 10.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -461,7 +472,7 @@ pub struct Explanation {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GuardStatus {
     /// `source`, `target`, `drain`, `flap`, `freeze`, `dwell`, `budget`, `in-flight`, `sites`,
-    /// `mode`, `rules`, `trial`.
+    /// `mode`, `rules`, `data`, `trial`.
     pub guard: String,
     /// Whether the condition allows a switchover.
     pub open: bool,

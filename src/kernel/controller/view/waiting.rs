@@ -11,11 +11,13 @@ use super::published::View;
 use crate::controller::compare::advice;
 use crate::controller::compare::shown::Advice;
 use crate::domain::{
-    AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SwitchoverId, WallTime,
+    AlarmId, AskId, Epoch, Field as _, GroupName, LedgerTime, PlaneName, Reasons, SwitchoverId,
+    WallTime,
 };
 use crate::ledger::{
     Alarm, AlarmKind, ApprovalRequest, AskState, Attribution, Certifies, Proposal,
 };
+use crate::switchover::DataLoss;
 
 /// One approval request: `GET /v1/asks`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,6 +68,12 @@ pub struct AskStatus {
     /// A warning that the target may not be able to carry the load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity_warning: Option<String>,
+    /// For a database, the writes that the move would lose now; absent once the request has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<DataLoss>,
+    /// A description of `data`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_loss: Option<String>,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
@@ -141,6 +149,8 @@ impl View {
         if ask.state.live() && ask.certifies.is_none() {
             status.advice = advice::now(&self.ledger, &self.learned, &ask.group).map(Advice::from);
             status.capacity_warning = self.capacity_warning(&ask.group, &ask.to);
+            status.data = self.ledger.data_loss(&ask.group, &ask.to);
+            status.data_loss = status.data.as_ref().map(|loss| loss.reason().to_string());
         }
         status
     }
@@ -221,6 +231,8 @@ fn ask_status(ask: &ApprovalRequest, now: LedgerTime) -> AskStatus {
         why: why.map(ToString::to_string),
         advice: None,
         capacity_warning: None,
+        data: None,
+        data_loss: None,
         reasons: Reasons::of("cause", &ask.cause).and("why", &why),
     }
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::domain::named;
-use crate::ledger::{EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
+use crate::ledger::{DATABASES_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 
 named! {
     /// The kind of problem that an alarm reports.
@@ -87,6 +87,9 @@ named! {
         Storage = "storage",
         /// The file of a gateway, driver or agent lists former addresses of controllers.
         OutdatedFile = "outdated-file",
+        /// A database server has transactions that the primary lacks, or a database cannot fail
+        /// over within `max_loss`.
+        Database = "database",
         /// One kind has more alarms than the limit allows to list.
         More = "more",
     }
@@ -122,6 +125,7 @@ impl AlarmKind {
         matches!(
             self,
             Self::More
+                | Self::Database
                 | Self::Storage
                 | Self::OutdatedFile
                 | Self::Check
@@ -138,6 +142,7 @@ impl AlarmKind {
         match self {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
+            Self::Database => DATABASES_SINCE,
             Self::Comparison => INSIGHT_SINCE,
             Self::Duplicate | Self::Storage | Self::OutdatedFile => crate::ledger::OPERATIONS_SINCE,
             Self::NotReady | Self::PathBroken | Self::SiteLost => EVIDENCE_SINCE,

@@ -54,6 +54,7 @@ impl Ledger {
     pub(crate) fn database_entry(&self, group: &GroupName) -> Option<DatabaseEntry> {
         let (settings, status) = self.database(group)?;
         let keys = status.servers.iter().map(|(plane, it)| (plane.clone(), it.report.key.clone()));
+        let drill = self.drills().running_for(group).filter(|it| it.data.is_some());
         Some(DatabaseEntry {
             name: settings.name.clone(),
             engine: settings.engine,
@@ -65,7 +66,7 @@ impl Ledger {
             promise: status.promise,
             adopted: status.adopted,
             discard: status.discard.clone(),
-            drill: self.drills().live.get(group).map(ToString::to_string),
+            drill: drill.map(|it| it.id.to_string()),
         })
     }
 }

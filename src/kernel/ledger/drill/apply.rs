@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use super::command::{DrillCommand, DrillParams};
+use super::data::{first_row_within, judged_with_data, new_data};
 use super::next::{NextDrillStep, next_of_drill};
 use super::state::DrillKey;
 use super::status::rehearses;
-use crate::domain::{DrillId, Field, LedgerTime, Reason, Reasons, Verdict, reasons};
+use crate::domain::{DrillId, Field, GroupName, LedgerTime, Reason, Reasons, Verdict, reasons};
 use crate::drill::{self, Drill, DrillKind, Event, State};
 use crate::ledger::approval::apply::{end_ask, let_go_of_ask};
 use crate::ledger::author::shortened;
@@ -59,9 +60,13 @@ pub(super) fn begin_drill(
     let reason = shortened(reason);
     let text = reasons::drill_started(&id, &kind, &group, &by, &reason);
     ledger.emit(entry, EventKind::Drill, Some(group.clone()), text);
-    let late = ledger.settings.group(&group);
-    let late = late.and_then(|group| Some(ledger.time + group.abort.as_ref()?.within?));
-    let waits = controllers || kind == DrillKind::Outage;
+    let data = new_data(ledger, &group, kind).filter(|_| obstacles.is_empty());
+    let writes_rows = data.is_some();
+    let until = if writes_rows {
+        Some(ledger.time + first_row_within(ledger, &group))
+    } else {
+        deadline_of_leaving(ledger, &group, kind)
+    };
     let drill = Drill {
         id,
         kind,
@@ -78,7 +83,7 @@ pub(super) fn begin_drill(
         state: State::Leaving,
         began: ledger.stamp(),
         ended: None,
-        until: waits.then(|| ledger.time + drill::limits::DECIDED_WITHIN).or(late),
+        until,
         away: None,
         back: None,
         missed: 0,
@@ -86,6 +91,7 @@ pub(super) fn begin_drill(
         trouble: None,
         took_ms: None,
         verification: None,
+        data,
         verdict: None,
         why: Reason::default(),
         reasons: Reasons::default(),
@@ -99,15 +105,33 @@ pub(super) fn begin_drill(
         end_drill(ledger, entry, id, Verdict::Succeeded, why);
     } else {
         Arc::make_mut(&mut ledger.drills.drills).live.insert(group, id);
-        if kind == DrillKind::Switch
-            && let Err(reason) = start_drill_switchover(ledger, entry, id)
-        {
-            end_drill(ledger, entry, id, Verdict::Refused, reason.reason());
+        if writes_rows {
+            // The lease table tells the agents to write the rows.
+            ledger.routing.revise(entry.index);
+        } else {
+            leave(ledger, entry, id, kind);
         }
     }
     entry.applied.push(Applied::Drill(id));
     ledger.set_timers();
     Ok(id)
+}
+
+/// Returns the time by which a drill that begins to leave now must have got on.
+fn deadline_of_leaving(ledger: &Ledger, group: &GroupName, kind: DrillKind) -> Option<LedgerTime> {
+    if matches!(kind, DrillKind::Controllers | DrillKind::Outage) {
+        return Some(ledger.time + drill::limits::DECIDED_WITHIN);
+    }
+    Some(ledger.time + ledger.settings.group(group)?.abort.as_ref()?.within?)
+}
+
+/// Starts the move to the other plane, unless the quorum has to decide it.
+fn leave(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, kind: DrillKind) {
+    if kind == DrillKind::Switch
+        && let Err(reason) = start_drill_switchover(ledger, entry, id)
+    {
+        end_drill(ledger, entry, id, Verdict::Refused, reason.reason());
+    }
 }
 
 /// Starts the drill's next planned switchover: to the other plane, or back.
@@ -145,10 +169,14 @@ pub(crate) fn end_drill(
     entry: &mut Entry,
     id: DrillId,
     verdict: Verdict,
-    mut why: Reason,
+    why: Reason,
 ) {
     let stamp = ledger.stamp();
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return };
+    let (verdict, mut why) = judged_with_data(&drill, verdict, why);
+    if drill.data.is_some() {
+        ledger.routing.revise(entry.index);
+    }
     let there = ledger.routes().get(&drill.group).map(|route| &route.plane);
     let moves = ledger.ruleset() >= MONTHS_SINCE && ledger.in_flight(&drill.group);
     if let Some(there) = there.filter(|there| **there != drill.home && !moves) {
@@ -313,6 +341,18 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: NextDr
     let form = ledger.form();
     let later = now + drill::limits::HOME_PAUSE;
     match next {
+        NextDrillStep::Leave => {
+            let until = deadline_of_leaving(ledger, &drill.group, drill.kind);
+            ledger.drills.change(id, |drill| {
+                drill.until = until;
+                if let Some(data) = &mut drill.data {
+                    data.started = Some(now);
+                    data.unchecked = data.rows.is_empty();
+                }
+            });
+            leave(ledger, entry, id, drill.kind);
+        }
+        NextDrillStep::Data(step) => ledger.drills.change(id, |drill| step.apply(drill)),
         NextDrillStep::Arrived(at, skipped) => {
             let away = drill.away.and_then(|away| ledger.switchovers().get(&away));
             let verification = away.and_then(|away| away.impact.verification.as_deref().cloned());
@@ -324,7 +364,7 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: NextDr
                         .get_or_insert_with(|| reasons::route_broken(&drill.to, &found.broken));
                 }
                 drill.verification = verification;
-                drill.took_ms = Some(at.0.saturating_sub(drill.began.at.0));
+                drill.took_ms = Some(at.0.saturating_sub(drill.started().0));
                 let ends = drill.cut_short.is_some()
                     || drill.trouble.is_some()
                     || mutants::active(Mutant::M66StayNotKept);

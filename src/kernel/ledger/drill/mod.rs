@@ -2,6 +2,7 @@
 
 pub(super) mod apply;
 pub(super) mod command;
+pub(super) mod data;
 pub(super) mod next;
 pub(super) mod obstacles;
 pub(super) mod rewind;

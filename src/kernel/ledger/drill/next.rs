@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use super::data::{DataStep, after_row, is_rejoining, new_row, next_of_due, next_of_preparing};
 use crate::domain::{LedgerTime, PlaneName, Reason, Verdict, reasons};
 use crate::drill::{Drill, DrillKind, State};
 use crate::ledger::{Evidence, GroupState, Ledger};
@@ -16,6 +17,10 @@ use crate::switchover::{self, Switchover};
 /// The next step of a drill.
 #[derive(Debug)]
 pub(crate) enum NextDrillStep {
+    /// The wait for a database's first test row is over, so the group may leave.
+    Leave,
+    /// The record of a database's test rows changes.
+    Data(DataStep),
     /// The group has reached the other plane. The fields are the ledger time of the arrival, and
     /// any steps that were skipped.
     Arrived(LedgerTime, Option<Reason>),
@@ -50,13 +55,22 @@ pub(super) fn next_of_drill(ledger: &Ledger, drill: &Drill) -> Option<NextDrillS
     if drill.kind == DrillKind::Controllers {
         return next_of_controllers(ledger, drill);
     }
+    if let Some(step) = new_row(ledger, drill) {
+        return Some(step);
+    }
     match (drill.state, newest) {
+        (State::Leaving, None) if drill.is_preparing() => match &state.frozen {
+            Some(why) => {
+                Some(NextDrillStep::End(Verdict::Interrupted, reasons::drill_frozen(&why)))
+            }
+            None => next_of_preparing(ledger, drill),
+        },
         (State::Leaving, None) => next_of_rehearsed(ledger, drill, state),
         (State::Leaving, Some(away)) => {
             next_of_leaving(drill, state, away).or_else(|| next_of_late(ledger, drill, away))
         }
         (State::Away, _) => next_of_away(ledger, drill, state.frozen.is_some()),
-        (State::Returning, Some(back)) => next_of_returning(drill, back),
+        (State::Returning, Some(back)) => next_of_returning(ledger, drill, back),
         (State::Returning, None) | (State::Ended, _) => None,
     }
 }
@@ -124,7 +138,7 @@ fn next_of_controllers(ledger: &Ledger, drill: &Drill) -> Option<NextDrillStep> 
 /// Returns `Late` if the outbound switchover takes longer than the group's `abort` table allows.
 fn next_of_late(ledger: &Ledger, drill: &Drill, away: &Switchover) -> Option<NextDrillStep> {
     let within = ledger.settings.group(&drill.group)?.abort.as_ref()?.within?;
-    let late = drill.began.at + within <= ledger.time
+    let late = drill.started() + within <= ledger.time
         && !away.state.ended()
         && !mutants::active(Mutant::M70LateDrillGoesOn);
     (late && drill.trouble.is_none())
@@ -134,7 +148,7 @@ fn next_of_late(ledger: &Ledger, drill: &Drill, away: &Switchover) -> Option<Nex
 fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<NextDrillStep> {
     let home = reported(ledger, drill, &drill.home)?;
     let to = reported(ledger, drill, &drill.to)?;
-    if home.down > 0 {
+    if home.down > 0 && !is_rejoining(ledger, drill) {
         let why = reasons::drill_home_down(&drill.home, &home.reason());
         return Some(NextDrillStep::End(Verdict::Interrupted, why));
     }
@@ -147,7 +161,8 @@ fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<NextDril
         let decision = ledger.decision(&drill.group, Evidence::Reports);
         return Some(NextDrillStep::Troubled(words, decision == Some(Decision::Switch)));
     }
-    drill.until.is_some_and(|until| until <= ledger.time).then_some(NextDrillStep::Return)
+    let due = drill.until.filter(|until| *until <= ledger.time)?;
+    next_of_due(ledger, drill, due, home.down > 0)
 }
 
 fn next_of_leaving(
@@ -178,7 +193,7 @@ fn next_of_leaving(
     Some(NextDrillStep::End(verdict, why))
 }
 
-fn next_of_returning(drill: &Drill, back: &Switchover) -> Option<NextDrillStep> {
+fn next_of_returning(ledger: &Ledger, drill: &Drill, back: &Switchover) -> Option<NextDrillStep> {
     let changed = |step: &str| matches!(step, "fencing" | "routed");
     match back.state {
         switchover::State::Done if back.is_broken() && drill.trouble.is_none() => {
@@ -189,7 +204,7 @@ fn next_of_returning(drill: &Drill, back: &Switchover) -> Option<NextDrillStep> 
         }
         switchover::State::Done => {
             let (verdict, why) = drill.judged();
-            Some(NextDrillStep::End(verdict, why))
+            after_row(ledger, drill, verified_at(back), Some(NextDrillStep::End(verdict, why)))
         }
         // Retry only if the attempt changed nothing. One that fenced or rerouted has disturbed
         // users, and must not be repeated.

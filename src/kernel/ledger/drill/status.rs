@@ -9,8 +9,9 @@ use crate::switchover::Switchover;
 
 /// Returns whether this is an outage drill in its outbound phase, in which the quorum decides to
 /// move the group.
-pub(crate) const fn rehearses(drill: &Drill) -> bool {
+pub(crate) fn rehearses(drill: &Drill) -> bool {
     matches!((drill.kind, drill.state), (DrillKind::Outage, State::Leaving))
+        && !drill.is_preparing()
 }
 
 impl Ledger {

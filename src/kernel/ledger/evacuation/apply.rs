@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
 use super::leaving::{EvacuationProgress, groups_of, has_guests, keeps_guests, leaves};
-use crate::domain::{EvacuationId, Form, GroupName, Reasons, SwitchoverId, reasons};
+use crate::domain::{EvacuationId, Form, GroupName, LedgerTime, Reasons, SwitchoverId, reasons};
 use crate::ledger::author::{OperatorChange, shortened};
 use crate::ledger::facts::is_out;
 use crate::ledger::freeze::drain::place_drain;
@@ -91,6 +91,9 @@ pub(crate) fn follow_evacuation(ledger: &mut Ledger, entry: &mut Entry) {
     {
         entry.applied.push(Applied::Evacuation(id));
     }
+    if ledger.end_of_standby_wait().is_some() {
+        ledger.set_timers();
+    }
 }
 
 /// Settles finished switchovers and starts new ones. Returns whether there was any progress.
@@ -131,9 +134,14 @@ fn step_evacuation(
 fn next_to_leave(ledger: &Ledger, evacuation: &Evacuation, free: usize) -> Vec<GroupName> {
     let Evacuation { waiting, moving, plane, .. } = evacuation;
     let to = ledger.settings.other_plane(plane);
-    let goes = |first: &GroupName| waiting.contains(first) || moving.contains_key(first);
+    let is_due = |group: &GroupName| waiting.contains(group) || moving.contains_key(group);
+    let waits_for_leader = |group: &GroupName| ledger.leader_of(group).is_some_and(is_due);
+    // No group waits for a waiting follower: its leader might in turn wait for that group.
+    let goes = |first: &GroupName| is_due(first) && !waits_for_leader(first);
     let next = |group: &&GroupName| {
         (!has_guests(ledger, group, plane) || keeps_guests(ledger, group))
+            && !waits_for_standby(ledger, evacuation, group)
+            && !waits_for_leader(group)
             && (to.is_none_or(|to| !goes_before(&ledger.settings, group, to).into_iter().any(goes))
                 || is_out(ledger, group))
     };
@@ -142,6 +150,15 @@ fn next_to_leave(ledger: &Ledger, evacuation: &Evacuation, free: usize) -> Vec<G
     // go last, so that they do not take a place that another group needs.
     next.sort_by_key(|group| to.is_some_and(|to| gives_way(&ledger.settings, group, to)));
     next.into_iter().take(free).cloned().collect()
+}
+
+/// Returns whether a group stays queued because the standby of its database lacks data, as it does
+/// for a moment after each switchover.
+fn waits_for_standby(ledger: &Ledger, evacuation: &Evacuation, group: &GroupName) -> bool {
+    let to = ledger.settings.other_plane(&evacuation.plane);
+    ledger.database(group).is_some()
+        && ledger.time < evacuation.began.at + limits::EVACUATION_STANDBY_WAIT
+        && to.is_some_and(|to| ledger.against_fence(group, to, None).is_some())
 }
 
 fn end_evacuation(ledger: &mut Ledger, entry: &mut Entry, id: EvacuationId) {
@@ -205,6 +222,16 @@ fn progress_after_switchover(
     } else {
         reasons::evacuation_switchover_ended(&id, &state, &outcome)
     }))
+}
+
+impl Ledger {
+    /// Returns the time at which the running evacuation stops waiting for standbys, if it waits for
+    /// one.
+    pub(crate) fn end_of_standby_wait(&self) -> Option<LedgerTime> {
+        let evacuation = self.evacuations().get(&self.evacuating()?)?;
+        let waits = evacuation.waiting.iter().any(|it| waits_for_standby(self, evacuation, it));
+        waits.then(|| evacuation.began.at + limits::EVACUATION_STANDBY_WAIT)
+    }
 }
 
 impl Evacuation {

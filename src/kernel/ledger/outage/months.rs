@@ -10,7 +10,7 @@ use super::month::OutageKey;
 use super::records::{close_record, open_record};
 use super::times::{after_fault, month_of};
 use crate::domain::{GroupName, Stamp};
-use crate::ledger::{Ledger, MONTHS_SINCE, limits};
+use crate::ledger::{DATABASES_SINCE, Ledger, MONTHS_SINCE, limits};
 use crate::switchover::Switchover;
 
 /// Starts an outage because the group's active plane has failed, whether or not the group can move.
@@ -102,7 +102,9 @@ pub(super) fn first_seen(
 ) -> Stamp {
     // Two observers can report the same fault this far apart.
     let apart = Duration::from_millis(ledger.seen_within_ms(group).unwrap_or_default());
-    let long = limits::SEEN_BEFORE.max(apart);
+    // Any earlier, the other observers' checks still passed.
+    let exact = ledger.ruleset() >= DATABASES_SINCE;
+    let long = if exact { apart } else { limits::SEEN_BEFORE.max(apart) };
     let near = |ill: &Stamp| ill.at < found.at && found.at.since(ill.at) <= long;
     ill.filter(near).unwrap_or(found)
 }

@@ -10,7 +10,7 @@ use crate::domain::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
 use crate::ledger::guard::rules::goes_before;
 use crate::ledger::settings::kept::SettingsStore;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Evidence, limits};
+use crate::ledger::{DATABASES_SINCE, Evidence, limits};
 use crate::policy::Mode;
 use crate::switchover::{Kind, State, Switchover};
 
@@ -130,8 +130,11 @@ fn begin_failback(
         return None;
     }
     let since = ledger.groups().get(group)?.home_well?.since;
-    let minutes = ledger.wall.0.saturating_sub(since.wall.0) / 60_000;
-    let cause = reasons::home_recovered(&to, &minutes);
+    let healthy_ms = ledger.wall.0.saturating_sub(since.wall.0);
+    let cause = match healthy_ms / 60_000 {
+        0 if ledger.ruleset() >= DATABASES_SINCE => reasons::data_home_recovered(&to, &healthy_ms),
+        minutes => reasons::home_recovered(&to, &minutes),
+    };
     let moved = Move { group: group.clone(), to, base: ledger.routes().get(group)?.epoch };
     let switchover: Switchover = admit(ledger, &moved, Kind::Planned, FAILBACK, cause).ok()?;
     Some(begin_switchover(ledger, entry, switchover))

@@ -129,8 +129,10 @@ fn skip(
         }
         (State::Fencing, _) if catches_up(ledger, switchover) => {
             let loss = accept_loss.ok_or(RefusalReason::NoLossNamed)?;
+            let named = ledger.ruleset() >= crate::ledger::DATABASES_SINCE;
             ledger.switchovers.change(id, |s| {
                 s.handover.accepted_loss = Some(loss);
+                s.handover.accepted_by = named.then(|| by.to_owned());
                 // A new accepted loss replaces the earlier one.
                 s.skipped.retain(|skipped| !accepts_loss(skipped));
                 s.skipped.push(form.of(reasons::loss_accepted(&loss)));

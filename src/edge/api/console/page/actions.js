@@ -36,6 +36,7 @@ export function approve(ask) {
     effects: [
       certifies && `${group} then starts on ${to}. If it still runs on ${certifies.plane}, both planes write at once.`,
       !author && "The observers vote once more. If the active plane has recovered, nothing moves.",
+      ask.data_loss && `Data: ${ask.data_loss}.`,
       proposal?.kind === "forced" && "This switch is forced: it skips all prechecks.",
       proposal?.override && `It ignores these safety rules: ${proposal.override.join(", ")}.`,
       proposal?.accept_loss && `It accepts the loss of recent data: ${proposal.accept_loss}.`,

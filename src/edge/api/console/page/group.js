@@ -4,6 +4,7 @@ import { certify, freeze, otherPlane, switchTo, thaw } from "./actions.js";
 import { query } from "./api.js";
 import { comparisonSection, unusual } from "./compare.js";
 import { buttons } from "./confirm.js";
+import { databaseRole, guaranteeWords } from "./database.js";
 import { h } from "./dom.js";
 import { span, stop } from "./format.js";
 import { switchoverTable } from "./history.js";
@@ -16,7 +17,8 @@ import { card, fenceWords, hasEnded } from "./switchover.js";
 const GUARDS = {
   source: "Active plane has failed", target: "Target is healthy", drain: "Target is allowed", flap: "Target is stable",
   freeze: "Not frozen", dwell: "Cooldown is over", budget: "Within the budget", "in-flight": "No other switchover",
-  sites: "Votes from enough sites", mode: "Mode allows it", rules: "Safety rules allow it", trial: "Last trial",
+  sites: "Votes from enough sites", mode: "Mode allows it", rules: "Safety rules allow it", data: "Target has the data",
+  trial: "Last trial",
 };
 const MODES = {
   auto: "It fails over automatically.",
@@ -62,9 +64,18 @@ function lease({ name, lease: held, lag, switchover }) {
     fence?.left > 0 && !switchover && buttons(certify(name, fence)));
 }
 
+function databaseSection(group) {
+  const { name, servers, guarantee } = group.database;
+  return section(`Database ${name}`,
+    h("p", { class: !guarantee && "notice" }, prose(guaranteeWords(group.database))),
+    table(["Plane", "Role", "Note"], Object.entries(servers), ([plane]) => plane,
+      ([plane, { note }]) => [plane, databaseRole(group, plane), note ?? ""]));
+}
+
 function details(explained, name) {
   const { group, guards, would_switch_if: conditions } = explained;
   return [
+    group.database && databaseSection(group),
     group.lease && lease(group),
     explained.comparison && comparisonSection(explained.comparison, live.overview.planes.map(plane => plane.name)),
     services(explained),

@@ -4,6 +4,7 @@ import { acknowledge, approve, deny } from "./actions.js";
 import { query } from "./api.js";
 import { advised, findingCard, unusual } from "./compare.js";
 import { buttons, field } from "./confirm.js";
+import { databaseRole } from "./database.js";
 import { h } from "./dom.js";
 import { count, seconds, stop } from "./format.js";
 import { isCurrent, live, now, read, redraw } from "./live.js";
@@ -32,6 +33,7 @@ export function headline() {
   const exposed = groups.find(it => Object.values(it.health).some(health => health.verdict !== "up"));
   const cutOff = alarms.find(it => it.kind === "path-broken");
   const notReady = counts.not_ready && groups.find(it => it.readiness?.ready === false);
+  const forked = groups.find(it => Object.values(it.database?.servers ?? {}).some(server => server.role === "forked"));
   const [last] = switchovers;
   const slow = groups.find(it => it.comparison);
   if (counts.asks) return [counts.asks > 1 ? `${count(counts.asks, "decision")} are waiting for an answer` : question(asks[0]), true];
@@ -39,6 +41,7 @@ export function headline() {
   if (cutOff) return [`Not all users of ${cutOff.group} reach its active plane`, true];
   if (counts.unhealthy > 1) return [`${count(counts.unhealthy, "group")} are unhealthy on their active plane`, true];
   if (sick && running?.group !== sick.name) return [condition(sick), true];
+  if (forked) return [`A server of ${forked.database.name} has transactions that the primary lacks`, true];
   if (running) return [counts.moving > 1 ? `${count(counts.moving, "group")} are moving` : title(running), false];
   if (slow) return [counts.unusual > 1 ? `${count(counts.unusual, "group")} are worse than usual` : unusual(slow), true];
   if (last?.state === "undone") return [title(last), true];
@@ -90,6 +93,7 @@ export function askCard(open) {
       h("p.small", h("b", seconds(Math.max(0, expires - now()))), " left to answer")),
     planes(group, ask.to),
     (ask.proposed_by || ask.certifies) && h("p", prose(stop(ask.cause))),
+    ask.data_loss && h("p", h("b", "Data: "), stop(ask.data_loss)),
     buttons({ ...approve(ask), main: group.health[ask.to].verdict === "up" }, deny(ask, group.plane)),
     advised(ask),
     live.overview.counts.asks <= 3 && lastFault(group),
@@ -112,6 +116,7 @@ function doing(row) {
   if (drill || shift) return h("a", { href: "#/practice" }, moving(drill ? "Drill running" : "Gradual shift running"));
   if (row.comparison) return h("b.wrong", `Worse than usual on ${row.comparison.plane ?? "both planes"}`);
   if (frozen != null) return frozenWords(row);
+  if (row.database?.no_guarantee) return [h("b.wrong", "Not ready to fail over: "), prose(row.database.no_guarantee)];
   if (standby) return `Healthy, but it cannot fail over to ${standby[0]}`;
   if (mode === "observe") return h("span.soft", "Healthy; only observed");
   if (row.readiness?.because) return [h("b.wrong", "Not ready to fail over: "), prose(row.readiness.because)];
@@ -121,7 +126,9 @@ function doing(row) {
 function groupTable(rows) {
   const names = live.overview.planes.map(plane => plane.name);
   return h("div.groups", table(["Group", ...names, "State"], rows, row => row.name, row => [
-    groupLink(row.name), ...names.map(name => [verdict(row.health[name].verdict), " ", usersTag(row, name)]), doing(row),
+    groupLink(row.name),
+    ...names.map(name => [verdict(row.health[name].verdict), " ", usersTag(row, name), databaseRole(row, name)]),
+    doing(row),
   ], "No group matches."));
 }
 

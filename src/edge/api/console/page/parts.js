@@ -1,5 +1,6 @@
 // Pieces that several views share. Orange means unhealthy and blue means under way; each state also has a shape and a word.
 
+import { databaseRole } from "./database.js";
 import { h } from "./dom.js";
 import { clock, count, day, exact, moment, seconds } from "./format.js";
 import { live, now } from "./live.js";
@@ -88,6 +89,7 @@ export function planes(row, to) {
       h("p.head", h("b", name), usersTag(row, name)),
       h("p", verdict(health.verdict), health.since && h("span.small", ` since ${when(health.since)}`)),
       h("p.small", evidence(health)),
+      row.database && h("p", databaseRole(row, name)),
       drained != null && h("p.small.wrong", "Excluded as a target."));
   });
   return h("div.planes", first, h("div.way", to && sign(to === live.overview.planes[0].name ? "left" : "right")), second);

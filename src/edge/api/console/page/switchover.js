@@ -3,6 +3,7 @@
 import { certify, interventions, switchTo } from "./actions.js";
 import { query } from "./api.js";
 import { buttons, tell } from "./confirm.js";
+import { lossWords } from "./database.js";
 import { h } from "./dom.js";
 import { count, exact, moment, seconds, span, stop } from "./format.js";
 import { isCurrent, live, now, read } from "./live.js";
@@ -102,6 +103,7 @@ export function summary(record) {
     state !== "done" && outcome && `${hasEnded(record) ? "Why" : "Now"}: ${stop(outcome)}`,
     !record.verification && converging.length > 0 && `These had not confirmed the new route yet: ${converging.join(", ")}.`,
     skipped.length > 0 && `Skipped: ${skipped.join("; ")}.`,
+    lossWords(record),
     lost != null && (lost ? `Gateways lost ${count(lost, "connection")}.` : "Gateways refused or cut no connection."),
   ].filter(Boolean);
 }

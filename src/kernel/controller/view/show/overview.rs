@@ -9,7 +9,9 @@ use crate::controller::paths::readiness::Inspector;
 use crate::controller::view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
-use crate::controller::{AlarmStatus, MemberStatus, SwitchoverRecord, View, limits};
+use crate::controller::{
+    AlarmStatus, DatabaseSummary, MemberStatus, SwitchoverRecord, View, limits,
+};
 use crate::domain::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
 use crate::health::Verdict;
 use crate::ledger::{AlarmKind, ApprovalRequest, AskState, Cluster, Evidence, GroupState};
@@ -251,6 +253,11 @@ impl OverviewBuilder<'_> {
             drill_overdue: group.drill_overdue,
             next_drill: group.next_drill,
             readiness: group.readiness,
+            // An overview that changed with every report would be sent again and again.
+            database: group.database.map(|database| DatabaseSummary {
+                lag_ms: database.lag_ms.map(|ms| ms / 1_000 * 1_000),
+                ..database
+            }),
             health: health.collect(),
         })
     }

@@ -9,7 +9,9 @@ use crate::controller::{
     DecisionRecord, FencingRecord, HandoverRecord, HookRecord, ImpactRecord, LagStatus, StepRecord,
     SwitchoverRecord,
 };
-use crate::domain::{HealthState, PlaneName, Reasons, ServiceName, StatePair, SwitchoverId};
+use crate::domain::{
+    HealthState, PlaneName, Reasons, ServiceName, StatePair, SwitchoverId, reasons,
+};
 use crate::switchover::Delay;
 use crate::switchover::{Hook, HookNote, State, Switchover};
 
@@ -31,6 +33,8 @@ impl View {
             hooks: s.handover.hooks.iter().map(|(hook, note)| hook_record(*hook, note)).collect(),
             known_lag: s.handover.known_lag.as_ref().map(LagStatus::from),
             accepted_loss: s.handover.accepted_loss.map(|loss| loss.to_string()),
+            accepted_by: accepted_by(s),
+            data: s.handover.data.clone(),
             waiting_for: (self.awaited.get(&s.id).filter(|_| s.state == State::Verifying))
                 .cloned()
                 .unwrap_or_default(),
@@ -98,6 +102,13 @@ impl View {
                 .and("outcome", &s.outcome),
         }
     }
+}
+
+/// Returns the operator who accepted a loss: with `switchover skip`, or else with the switch itself.
+fn accepted_by(s: &Switchover) -> Option<String> {
+    let later = reasons::loss_accepted(&s.handover.accepted_loss?);
+    let at_start = !s.skipped.iter().any(|skipped| skipped.is(&later));
+    s.handover.accepted_by.clone().or_else(|| at_start.then(|| s.by.to_string()))
 }
 
 fn hook_record(hook: Hook, note: &HookNote) -> HookRecord {

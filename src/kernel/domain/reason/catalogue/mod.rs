@@ -9,11 +9,13 @@ mod access;
 mod alarm;
 mod approval;
 mod comparison;
+mod data;
 mod database;
 mod drill;
 mod entry;
 mod evacuation;
 mod failover;
+mod follows;
 mod freeze;
 mod gateway;
 mod general;
@@ -36,11 +38,13 @@ pub use access::*;
 pub use alarm::*;
 pub use approval::*;
 pub use comparison::*;
+pub use data::*;
 pub use database::*;
 pub use drill::*;
 pub use entry::Entry;
 pub use evacuation::*;
 pub use failover::*;
+pub use follows::*;
 pub use freeze::*;
 pub use gateway::*;
 pub use general::*;
@@ -66,10 +70,12 @@ pub(super) const FILES: &[&[Entry]] = &[
     alarm::ENTRIES,
     approval::ENTRIES,
     comparison::ENTRIES,
+    data::ENTRIES,
     database::ENTRIES,
     drill::ENTRIES,
     evacuation::ENTRIES,
     failover::ENTRIES,
+    follows::ENTRIES,
     freeze::ENTRIES,
     gateway::ENTRIES,
     general::ENTRIES,

@@ -1,0 +1,155 @@
+//! `biplane database rejoin`: shows what a forked server would discard, and allows it.
+
+use std::io::{IsTerminal as _, stderr, stdin};
+
+use biplane_edge::api::RejoinBody;
+use biplane_kernel::controller::{DatabaseSummary, GroupStatus};
+use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
+use biplane_kernel::lease::Fork;
+use serde::Serialize;
+
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::output::render::{printable, wrapped};
+use crate::output::show::database::transactions;
+use crate::{Context, block_on, output, say, typed};
+
+/// Arguments of `biplane database rejoin`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RejoinArgs {
+    /// The database, or its group
+    #[arg(value_parser = typed::name::<ServiceName>)]
+    name: ServiceName,
+    /// Do not ask before the transactions are discarded. Required without a terminal
+    #[arg(long)]
+    yes: bool,
+    /// Reason, stored in the audit log
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+}
+
+/// The server that would discard transactions. It is also the `--json` output.
+#[derive(Debug, Serialize)]
+struct Forked<'a> {
+    database: &'a ServiceName,
+    group: &'a GroupName,
+    plane: &'a PlaneName,
+    fork: &'a Fork,
+}
+
+pub(super) fn run(args: RejoinArgs, context: &Context) -> Result<Exit, Failure> {
+    let RejoinArgs { name, yes, reason } = args;
+    let reach = Reach::open(&context.shared)?;
+    block_on(async {
+        let groups: Vec<GroupStatus> = reach.client.get_json("/v1/groups").await?;
+        let forked = find(&groups, &name)?;
+        say(consequences(&forked).trim_end());
+        if !yes {
+            confirm(&name).await?;
+        }
+        let Forked { database, group, plane, fork } = forked;
+        let path = format!("/v1/groups/{group}/rejoin");
+        let body = RejoinBody { fork: fork.id.clone(), reason };
+        let sent = reach.client.post_json::<_, ()>(&path, &body, None).await;
+        sent.map_err(|error| Failure::unsettled(error, "it is safe to repeat the command"))?;
+        output(context.shared.json, &forked, || {
+            format!("{database} on {plane} now rejoins; `biplane status` shows its progress\n")
+        })?;
+        Ok(Exit::Done)
+    })?
+}
+
+/// Finds the forked server of the database `name`, or else of the group `name`.
+fn find<'a>(groups: &'a [GroupStatus], name: &ServiceName) -> Result<Forked<'a>, Failure> {
+    let all = || groups.iter().filter_map(|group| Some((&group.name, group.database.as_ref()?)));
+    let by_group = || all().find(|(group, _)| group.as_str() == name.as_str());
+    let (group, database) =
+        all().find(|(_, it)| it.name == *name).or_else(by_group).ok_or_else(|| {
+            Failure::failed(
+                format!("there is no database `{name}`"),
+                "`biplane status` lists the databases",
+            )
+        })?;
+    let (plane, _, fork) = database.forked().ok_or_else(|| not_forked(group, database))?;
+    Ok(Forked { database: &database.name, group, plane, fork })
+}
+
+fn not_forked(group: &GroupName, database: &DatabaseSummary) -> Failure {
+    let roles = database.servers.iter().map(|(plane, it)| format!("{} on {plane}", it.role));
+    let roles = roles.collect::<Vec<_>>().join(", ");
+    Failure::failed(
+        format!("no server of {} waits for permission to rejoin: it is {roles}", database.name),
+        format!("`biplane ready {group}` shows whether the standby needs anything else"),
+    )
+}
+
+/// Describes what is discarded, and what remains of it.
+fn consequences(Forked { database, plane, fork, .. }: &Forked<'_>) -> String {
+    let what = format!(
+        "{database} on {plane} has {} that the primary lacks. To become a standby again, it discards them.",
+        transactions(fork.transactions)
+    );
+    let copy = match &fork.saved {
+        Some(path) => format!("They are saved on that host in {}", printable(path)),
+        None => "They are NOT saved. If you need them, back up that server first.".to_owned(),
+    };
+    wrapped(&what, "") + &wrapped(&copy, "")
+}
+
+/// Asks at the terminal, and fails unless the answer is yes.
+async fn confirm(name: &ServiceName) -> Result<(), Failure> {
+    let refused = || {
+        let next =
+            format!("to discard them without a question: biplane database rejoin {name} --yes");
+        Failure::failed("the rejoin was not confirmed: nothing has changed", next)
+    };
+    if !(stdin().is_terminal() && stderr().is_terminal()) {
+        return Err(refused());
+    }
+    say("Discard them? Type yes to go on:");
+    // Read on another thread, so that the runtime keeps serving the connection to the controller.
+    let typed = tokio::task::spawn_blocking(|| stdin().lines().next()?.ok()).await;
+    match typed.ok().flatten().map(|line| line.trim().to_lowercase()).as_deref() {
+        Some("yes" | "y") => Ok(()),
+        _ => Err(refused()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::output::show::database::tests::group;
+
+    fn name(text: &str) -> ServiceName {
+        ServiceName::new(text).unwrap()
+    }
+
+    #[test]
+    fn fork_is_found_by_database_or_group_and_described() {
+        let fork = json!({ "id": "f1", "transactions": 37, "saved": "/srv/forks/f1" });
+        let groups = [group(&json!({ "role": "forked", "fork": fork }))];
+        for given in ["orders", "shop"] {
+            let forked = find(&groups, &name(given)).unwrap();
+            assert_eq!((forked.group.as_str(), forked.plane.as_str()), ("shop", "west"));
+            let text = consequences(&forked);
+            assert!(text.contains("37 transactions") && text.contains("/srv/forks/f1"), "{text}");
+        }
+        assert!(find(&groups, &name("other")).unwrap_err().what.contains("no database `other`"));
+    }
+
+    #[test]
+    fn fork_that_is_not_saved_says_so() {
+        let groups = [group(&json!({ "role": "forked", "fork": { "id": "f1" } }))];
+        let text = consequences(&find(&groups, &name("orders")).unwrap());
+        assert!(text.contains("unknown number") && text.contains("NOT saved"), "{text}");
+    }
+
+    #[test]
+    fn server_that_has_rejoined_has_nothing_to_discard() {
+        let groups = [group(&json!({ "role": "standby", "fork": { "id": "f1" } }))];
+        let failure = find(&groups, &name("orders")).unwrap_err();
+        assert!(failure.what.contains("standby on west"), "{failure}");
+    }
+}

@@ -1,0 +1,153 @@
+//! Pure functions that render databases and their losses for an 80-column terminal.
+
+use biplane_kernel::controller::{DatabaseSummary, HandoverRecord, ServerSummary};
+use biplane_kernel::domain::PlaneName;
+use biplane_kernel::lease::{DatabaseRole, MaxLoss};
+use biplane_kernel::switchover::DataLoss;
+
+use crate::output::render::{millis, printable, wrapped};
+
+/// Formats a number of transactions, which may be unknown.
+pub(crate) fn transactions(count: Option<u64>) -> String {
+    match count {
+        None => "an unknown number of transactions".to_owned(),
+        Some(1) => "1 transaction".to_owned(),
+        Some(count) => format!("{count} transactions"),
+    }
+}
+
+/// Formats one indented item, with its further lines indented more.
+fn item(text: &str) -> String {
+    // The dummy word makes the first line wrap at the same column as the others.
+    format!("  {}", wrapped(&format!("_ {}", printable(text)), "    ").split_off(2))
+}
+
+/// Renders a database: the role of each server, the lag, and what a failover would lose.
+pub(super) fn summary(database: &DatabaseSummary) -> String {
+    let DatabaseSummary { name, engine, max_loss, servers, .. } = database;
+    let head = format!("database {name} ({}), max_loss {max_loss}", engine.as_str());
+    let mut text = wrapped(&head, "    ");
+    text.extend(servers.iter().map(|(plane, it)| item(&server(database, plane, it))));
+    text + &item(&match database.guarantee {
+        Some(MaxLoss::None) => "a failover loses no acknowledged write".to_owned(),
+        Some(limit) => format!("a failover loses at most the writes of the last {limit}"),
+        None => format!("NO GUARANTEE: {}", database.no_guarantee.as_deref().unwrap_or_default()),
+    })
+}
+
+fn server(database: &DatabaseSummary, plane: &PlaneName, server: &ServerSummary) -> String {
+    let mut words = vec![server.role.to_string()];
+    match server.role {
+        DatabaseRole::Primary if server.synchronous => words.push("synchronous".to_owned()),
+        DatabaseRole::Standby => {
+            words.push(if server.streaming { "streaming" } else { "not streaming" }.to_owned());
+            let lag = database.lag_ms.map(|lag| format!("{} behind", millis(lag)));
+            words.push(lag.unwrap_or_else(|| "lag unknown".to_owned()));
+        }
+        DatabaseRole::Forked => words.extend(server.fork.as_ref().map(|fork| {
+            format!("with {} that the primary lacks", transactions(fork.transactions))
+        })),
+        _ => {}
+    }
+    let note = server.note.as_ref().map(|note| format!(" ({note})")).unwrap_or_default();
+    let stale = server.stale_since.map(|at| format!("STALE, no report since {at}; was "));
+    format!("{plane}: {}{}{note}", stale.unwrap_or_default(), words.join(", "))
+}
+
+/// Describes the writes that a switchover of a database has lost, as far as that is known.
+pub(crate) fn loss(data: &DataLoss) -> String {
+    let bound = match data.bound {
+        Some(MaxLoss::None) => "no acknowledged write".to_owned(),
+        Some(bound) => format!("at most the writes of the last {bound}"),
+        None => "an amount without a known bound".to_owned(),
+    };
+    let estimate = data.estimate_ms.map(|lag| format!(", estimated at {}", millis(lag)));
+    let before = bound + &estimate.unwrap_or_default();
+    let saved = data.saved.as_ref().map(|path| format!(", saved on its host in {path}"));
+    match data.transactions {
+        None => before,
+        Some(0) => format!("{before}; the old primary had no transaction that the new one lacks"),
+        count => format!(
+            "{before}; exactly {} that only the old primary had{}",
+            transactions(count),
+            saved.unwrap_or_default()
+        ),
+    }
+}
+
+/// Formats the loss that an operator accepted, with that operator if the record has one.
+pub(crate) fn accepted(handover: &HandoverRecord) -> Option<String> {
+    let by = handover.accepted_by.as_ref().map(|by| format!(", by {by}"));
+    Some(format!("{}{}", handover.accepted_loss.as_ref()?, by.unwrap_or_default()))
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use biplane_kernel::controller::GroupStatus;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// Returns the group `shop`, whose database `orders` has its primary on east. `west` holds the
+    /// fields of the other server.
+    pub(crate) fn group(west: &Value) -> GroupStatus {
+        let server = |fields: &Value| {
+            let mut server = json!({ "streaming": false, "synchronous": false });
+            server.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+            server
+        };
+        let mut database = json!({
+            "name": "orders", "engine": "postgresql", "max_loss": { "at_most_ms": 10_000 }, "adopted": true,
+            "servers": { "east": server(&json!({ "role": "primary" })), "west": server(west) },
+        });
+        if west["streaming"] == true {
+            database["guarantee"] = json!({ "at_most_ms": 10_000 });
+            database["lag_ms"] = json!(250);
+        } else {
+            database["no_guarantee"] = json!("orders on west does not follow ".repeat(4).trim());
+        }
+        serde_json::from_value(json!({
+            "name": "shop", "plane": "east", "epoch": "1.1", "mode": "auto", "decision": "stay", "because": "",
+            "services": [], "database": database,
+        }))
+        .unwrap()
+    }
+
+    fn shown(west: &Value) -> String {
+        summary(&group(west).database.unwrap())
+    }
+
+    #[test]
+    fn healthy_database_shows_roles_lag_and_guarantee() {
+        assert_eq!(
+            shown(&json!({ "role": "standby", "streaming": true })),
+            "database orders (postgresql), max_loss 10s\n  east: primary\n  west: standby, streaming, 250 ms behind\n  \
+             a failover loses at most the writes of the last 10s\n"
+        );
+    }
+
+    #[test]
+    fn stale_report_and_long_note_fit_80_columns_without_control_characters() {
+        let note = "the password is wrong\u{1b}[2J ".repeat(8);
+        let text = shown(&json!({ "role": "standby", "note": note, "stale_since": 1_000 }));
+        assert!(text.contains("west: STALE") && text.contains("NO GUARANTEE"), "{text}");
+        assert!(
+            !text.contains('\u{1b}') && text.lines().all(|it| it.chars().count() < 80),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn loss_gives_bound_estimate_and_exact_count() {
+        let said = |data| loss(&serde_json::from_value(data).unwrap());
+        assert_eq!(said(json!({ "bound": "none" })), "no acknowledged write");
+        assert_eq!(said(json!({})), "an amount without a known bound");
+        assert_eq!(
+            said(
+                json!({ "bound": { "at_most_ms": 10_000 }, "estimate_ms": 500, "transactions": 7, "saved": "/f" })
+            ),
+            "at most the writes of the last 10s, estimated at 500 ms; exactly 7 transactions that only the old \
+             primary had, saved on its host in /f"
+        );
+    }
+}

@@ -1,0 +1,39 @@
+// The database of a group: the role of each server, the lag, and what a switchover loses.
+
+import { h } from "./dom.js";
+import { count, span, stop } from "./format.js";
+
+const limit = loss => (loss === "none" ? "no acknowledged write" : `at most the writes of the last ${span(loss.at_most_ms)}`);
+const transactions = number => (number == null ? "an unknown number of transactions" : count(number, "transaction"));
+
+function serverWords({ role, streaming, synchronous, fork }, lag) {
+  if (role === "primary") return synchronous ? "primary, synchronous" : "primary";
+  if (role === "forked") return `forked, with ${transactions(fork?.transactions)} that the primary lacks`;
+  if (role !== "standby") return role;
+  if (!streaming) return "standby, not streaming";
+  return `standby, ${lag == null ? "lag unknown" : `${lag < 1000 ? "less than 1 s" : span(lag)} behind`}`;
+}
+
+/** Renders the role of a plane's server, for a group that may have no database. */
+export function databaseRole({ database }, plane) {
+  const server = database?.servers[plane];
+  if (!server) return null;
+  const well = !server.stale_since && (server.role === "primary" || (server.role === "standby" && database.guarantee));
+  const words = serverWords(server, database.lag_ms);
+  return h("span.small.sample", { class: well ? "soft" : "wrong" },
+    `${database.name}: ${server.stale_since ? `no recent report; was ${words}` : words}`);
+}
+
+/** Says what a failover would lose now, or why that has no limit. */
+export const guaranteeWords = ({ guarantee, no_guarantee: why }) => (
+  guarantee ? `A failover loses ${limit(guarantee)}.` : stop(`A failover could lose more than allowed: ${why}`));
+
+/** Describes the writes that a switchover has lost, as far as that is known. */
+export function lossWords({ data, accepted_loss: accepted, accepted_by: by }) {
+  const { bound, estimate_ms: estimate, transactions: exact, saved } = data ?? {};
+  return [
+    data && `Data lost: ${bound ? limit(bound) : "an amount without a known bound"}${estimate == null ? "" : `, estimated at ${span(estimate)}`}.`,
+    exact != null && `Only the old primary had ${transactions(exact)}${saved ? `, saved on its host in ${saved}` : ""}.`,
+    accepted && `${by ?? "An operator"} accepted ${accepted === "any" ? "any loss" : `a loss of up to ${accepted}`}.`,
+  ].filter(Boolean).join(" ");
+}

@@ -1,0 +1,262 @@
+//! Describes a group's database to operators: the role of each server, the lag, and why a failover
+//! could lose more than `max_loss`. `status`, `ready` and the alarms share this description.
+//!
+//! A *guarantee* is the limit on lost writes that the primary's agent has logged.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{Field, GroupName, PlaneName, Reason, ServiceName, WallTime, reasons};
+use crate::lease::{Database, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss};
+use crate::ledger::{DatabaseStatus, Ledger, Logged};
+use crate::switchover::DataLoss;
+
+/// The age from which a report is stale. Agents report at least every 10 s.
+const STALE_AFTER: Duration = Duration::from_secs(15);
+/// The lag, in milliseconds, that polling alone can cause.
+const POLLING_LAG_MS: u64 = 1_000;
+
+/// The database of a group, in `GET /v1/groups/{name}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct DatabaseSummary {
+    /// The database's name.
+    pub name: ServiceName,
+    /// The software with which the agents control it.
+    pub engine: EngineKind,
+    /// The most that a failover may lose, as configured.
+    pub max_loss: MaxLoss,
+    /// Whether an agent has run the primary under a lease. Until then, the agents change nothing.
+    pub adopted: bool,
+    /// The server on each plane.
+    pub servers: BTreeMap<PlaneName, ServerSummary>,
+    /// The most that a failover would lose now. Absent if a failover would not pass the data check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub guarantee: Option<MaxLoss>,
+    /// Why there is no guarantee.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_guarantee: Option<String>,
+    /// The standby's lag in milliseconds. Absent if the primary's agent has not measured it lately.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag_ms: Option<u64>,
+}
+
+/// One database server, as its agent last reported it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct ServerSummary {
+    /// The server's role. `unknown` if no agent has reported.
+    pub role: DatabaseRole,
+    /// Whether a standby is connected to its primary.
+    pub streaming: bool,
+    /// Whether a primary waits for the standby at each commit.
+    pub synchronous: bool,
+    /// A problem, or the progress of a long step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+    /// The transactions that this server had and the primary lacks. They wait for a decision only
+    /// while the role is `forked`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fork: Option<Fork>,
+    /// Whether a forked server has permission to discard those transactions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_discard: bool,
+    /// The time of the last report, if the agent has stopped reporting. The other fields may then
+    /// be out of date.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_since: Option<WallTime>,
+}
+
+impl DatabaseSummary {
+    /// Returns the server that has transactions which the primary lacks, with its plane and fork.
+    pub fn forked(&self) -> Option<(&PlaneName, &ServerSummary, &Fork)> {
+        self.servers.iter().find_map(|(plane, server)| {
+            let fork = server.fork.as_ref().filter(|_| server.role == DatabaseRole::Forked)?;
+            Some((plane, server, fork))
+        })
+    }
+}
+
+/// Describes the loss of a move that has not happened yet.
+impl Field for DataLoss {
+    fn reason(&self) -> Reason {
+        match self.bound {
+            Some(MaxLoss::None) => reasons::data_loss_none(),
+            Some(bound) => reasons::data_loss_bounded(&bound, &self.estimate_ms),
+            None => reasons::data_loss_unbounded(&self.estimate_ms),
+        }
+    }
+}
+
+/// The reason why a database has no guarantee, and the remedy.
+pub(crate) struct NoGuarantee {
+    pub(crate) why: Reason,
+    pub(crate) advice: &'static str,
+}
+
+/// The logged state of one database at one moment.
+#[derive(Clone, Copy)]
+pub(crate) struct DatabaseView<'a> {
+    ledger: &'a Ledger,
+    group: &'a GroupName,
+    pub(crate) settings: &'a Database,
+    pub(crate) status: &'a DatabaseStatus,
+    /// The plane that has the lease, or else the route.
+    pub(crate) primary: &'a PlaneName,
+    pub(crate) standby: &'a PlaneName,
+    /// Whether a plane has the lease.
+    pub(crate) leased: bool,
+    wall: WallTime,
+}
+
+impl<'a> DatabaseView<'a> {
+    /// Returns `None` if the group has no database. `wall` is the present cluster time.
+    pub(crate) fn of(ledger: &'a Ledger, group: &'a GroupName, wall: WallTime) -> Option<Self> {
+        let (settings, status) = ledger.database(group)?;
+        let active = ledger.tenure(group)?.active().map(|(plane, _)| plane);
+        let primary = active.or_else(|| ledger.routes().get(group).map(|route| &route.plane))?;
+        let standby = ledger.config()?.other_plane(primary)?;
+        let leased = active.is_some();
+        Some(Self { ledger, group, settings, status, primary, standby, leased, wall })
+    }
+
+    /// The ledger's time does not advance while nothing is logged, and the wall time can be set back.
+    /// So either may show that a report is old.
+    fn is_stale<T>(&self, logged: &Logged<T>) -> bool {
+        let by_wall = Duration::from_millis(self.wall.0.saturating_sub(logged.wall.0));
+        by_wall.max(self.ledger.time().since(logged.at)) > STALE_AFTER
+    }
+
+    /// Returns the state of a plane's server, unless its report is missing or stale.
+    pub(crate) fn fresh(&self, plane: &PlaneName) -> Option<&'a DatabaseState> {
+        let logged = self.status.servers.get(plane).filter(|it| !self.is_stale(it))?;
+        Some(&logged.report.state)
+    }
+
+    pub(crate) fn lag_ms(&self) -> Option<u64> {
+        self.status.replication.as_ref().filter(|it| !self.is_stale(it))?.report.lag_ms
+    }
+
+    /// Returns the most that a failover would lose now.
+    pub(crate) fn guarantee(&self) -> Result<MaxLoss, NoGuarantee> {
+        let given = self.status.replication.as_ref().and_then(|it| it.report.guarantee);
+        let loss = self.ledger.data_loss(self.group, self.standby);
+        let passes = loss.is_some_and(|it| it.is_within(self.settings.max_loss));
+        given.filter(|_| self.leased && self.status.adopted && passes).ok_or_else(|| {
+            let mut found = self.obstacle();
+            let commits_alone = self
+                .fresh(self.primary)
+                .is_some_and(|server| server.role == DatabaseRole::Primary && !server.synchronous);
+            if self.settings.max_loss == MaxLoss::None && self.status.adopted && commits_alone {
+                found.why = reasons::data_synchronous_suspended(&found.why);
+            }
+            found
+        })
+    }
+
+    /// Returns the first thing that must change before there can be a guarantee.
+    fn obstacle(&self) -> NoGuarantee {
+        let Self { primary, standby, settings: Database { name, .. }, .. } = *self;
+        let no = |why, advice| NoGuarantee { why, advice };
+        if !self.leased {
+            let advice = "`biplane explain GROUP` shows what its switchover waits for";
+            return no(reasons::data_no_primary(name), advice);
+        }
+        if !self.status.adopted {
+            let note = self.fresh(primary).and_then(|server| server.note.as_ref());
+            return no(reasons::data_not_adopted(name, primary, &note), "");
+        }
+        let start = "start `biplane agent` there; if it runs, its log says what fails";
+        let Some(server) = self.fresh(standby) else {
+            return match self.status.server(standby) {
+                Some(_) => no(reasons::data_agent_silent(name, standby), start),
+                None => no(reasons::database_target_silent(name, standby), start),
+            };
+        };
+        if let Some(fork) = self.fork(standby) {
+            return no(fork, "");
+        }
+        let noted = |why: Reason| reasons::data_server_note(&why, &server.note);
+        let check =
+            "read the agent's log on PLANE, and run `biplane database check agent.toml` there";
+        if server.role != DatabaseRole::Standby {
+            let rejoins = server.role == DatabaseRole::Rejoining;
+            let advice = if rejoins { "wait until it has rejoined" } else { check };
+            return no(
+                noted(reasons::database_target_no_standby(name, standby, &server.role)),
+                advice,
+            );
+        }
+        if !server.streaming {
+            return no(noted(reasons::data_not_streaming(name, standby, primary)), check);
+        }
+        if self.fresh(primary).is_none() {
+            return no(reasons::data_agent_silent(name, primary), start);
+        }
+        let address = self.settings.agents.get(standby);
+        let link = "check the replication, and that the agents reach each other's `listen` port";
+        match self.lag_ms() {
+            None => no(noted(reasons::data_agents_apart(primary, standby, &address)), link),
+            Some(lag) if lag > POLLING_LAG_MS => {
+                no(noted(reasons::data_standby_behind(name, standby, &lag, &address)), link)
+            }
+            Some(_) => {
+                no(reasons::data_unconfirmed(name, primary), "if this lasts, read that agent's log")
+            }
+        }
+    }
+
+    fn may_discard(&self, server: &DatabaseState) -> bool {
+        let allowed = |fork: &Fork| self.status.discard.as_ref() == Some(&fork.id);
+        server.role == DatabaseRole::Forked && server.fork.as_ref().is_some_and(allowed)
+    }
+
+    /// Describes the fork of a plane's server with the next command, if that server is forked.
+    pub(crate) fn fork(&self, plane: &PlaneName) -> Option<Reason> {
+        let server = self.status.server(plane).filter(|it| it.role == DatabaseRole::Forked)?;
+        let Fork { transactions, saved, .. } = server.fork.as_ref()?;
+        let name = &self.settings.name;
+        let extent = transactions
+            .map_or_else(reasons::data_fork_uncounted, |it| reasons::data_fork_counted(&it));
+        let next = if self.may_discard(server) {
+            reasons::data_fork_discarded()
+        } else {
+            reasons::data_fork_waits(name)
+        };
+        Some(reasons::data_fork(name, plane, &extent, saved, &next))
+    }
+
+    fn server_summary(&self, plane: &PlaneName) -> ServerSummary {
+        let logged = self.status.servers.get(plane);
+        let state = logged.map(|it| it.report.state.clone()).unwrap_or_else(|| DatabaseState {
+            note: Some("no agent has reported".to_owned()),
+            ..DatabaseState::default()
+        });
+        ServerSummary {
+            may_discard: self.may_discard(&state),
+            role: state.role,
+            streaming: state.streaming,
+            synchronous: state.synchronous,
+            note: state.note,
+            fork: state.fork,
+            stale_since: logged.filter(|it| self.is_stale(it)).map(|it| it.wall),
+        }
+    }
+
+    pub(crate) fn summary(&self) -> DatabaseSummary {
+        let guarantee = self.guarantee();
+        let server = |plane: &PlaneName| (plane.clone(), self.server_summary(plane));
+        DatabaseSummary {
+            name: self.settings.name.clone(),
+            engine: self.settings.engine,
+            max_loss: self.settings.max_loss,
+            adopted: self.status.adopted,
+            servers: [self.primary, self.standby].map(server).into(),
+            guarantee: guarantee.as_ref().ok().copied(),
+            no_guarantee: guarantee.err().map(|it| it.why.to_string()),
+            lag_ms: self.lag_ms(),
+        }
+    }
+}
