@@ -130,10 +130,11 @@ impl StoredRoutes {
     }
 }
 
-/// Removes the routes of exclusive groups, and resets the revision.
+/// Removes the routes for which a gateway needs a lease, and resets the revision.
 fn shared(mut table: RouteTable) -> RouteTable {
-    table.routes.retain(|_, entry| !entry.exclusive);
-    RouteTable { routes: table.routes, ..RouteTable::default() }
+    table.leases.retain(|_, entry| !entry.binds_gateways());
+    table.routes.retain(|_, entry| !entry.exclusive || table.leases.contains_key(&entry.group));
+    RouteTable { revision: 0, ..table }
 }
 
 #[cfg(test)]

@@ -5,24 +5,30 @@
 //! and never renews it.
 
 mod access;
+mod database;
 mod guard;
 mod hooks;
 mod listen;
 mod teller;
 mod unheld;
+mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use biplane_config::AgentSettings;
-use biplane_edge::agent::{AgentStoreError, FenceStore, NoCgroup, WatchdogError};
+use biplane_edge::agent::{AgentStoreError, FenceStore, NoCgroup, PeerKey, WatchdogError};
 use biplane_edge::api::client::{KnownControllers, NewestLog, Watch, WatchEvent};
 use biplane_edge::identity::IdentityError;
 use biplane_edge::kernel_gate::{GateError, KernelGate};
 use biplane_edge::telemetry::Metrics;
 use biplane_kernel::domain::{Epoch, GroupName, HolderName, Moment};
-use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
-use guard::AgentWatchdog;
+use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, PeerRequest, Run};
+use database::{Databases, LeaseRecords, PeerAsker};
+pub use database::{PreflightError, preflight};
+use guard::GuardKeeper;
+pub use guard::{GuardCommand, run_guard};
 use hooks::{HookOrder, HookRunner};
 use listen::listen;
 use teller::AgentResponder;
@@ -30,10 +36,11 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use unheld::UnholdableGroups;
+use watchdog::AgentWatchdog;
 
 use crate::clock::Clock;
 use crate::controller_addresses;
-use crate::holder_client::{HolderClient, LastRequestError};
+use crate::holder_client::{HolderClient, LastRequestError, OccupiedGroups};
 use crate::kernel_gate;
 use crate::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY, LEASE_ANSWER};
 use crate::previous_runs::PreviousRuns;
@@ -85,15 +92,28 @@ pub fn run(
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> crate::Process<'static, AgentError> {
-    Box::pin(run_until_stopped(settings, metrics, stop))
+    Box::pin(run_until_stopped(settings, None, metrics, stop))
+}
+
+/// Like [`run`], but an agent with a database starts its guard with `guard`. When `stop` is
+/// cancelled, a primary then keeps running for the agent's next process.
+pub fn run_guarded(
+    settings: AgentSettings,
+    guard: GuardCommand,
+    metrics: Option<Metrics>,
+    stop: CancellationToken,
+) -> crate::Process<'static, AgentError> {
+    let guard = (!settings.databases.is_empty()).then_some(guard);
+    Box::pin(run_until_stopped(settings, guard, metrics, stop))
 }
 
 async fn run_until_stopped(
     settings: AgentSettings,
+    guard: Option<GuardCommand>,
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> Result<(), AgentError> {
-    let running = RunningAgent::start(settings, metrics).await?;
+    let running = RunningAgent::start(settings, guard, metrics).await?;
     running.until(stop).await;
     Ok(())
 }
@@ -106,7 +126,10 @@ struct RunningAgent {
     kept: Arc<Mutex<FenceStore>>,
     earlier: Arc<PreviousRuns>,
     hooks: Arc<HookRunner>,
-    guard: Arc<AgentWatchdog>,
+    databases: Databases,
+    records: LeaseRecords,
+    peers: BTreeMap<GroupName, Arc<PeerAsker>>,
+    watchdog: Arc<AgentWatchdog>,
     gate: Option<KernelGate>,
     /// The groups already logged as not covered by the watchdog.
     unwatched: BTreeSet<GroupName>,
@@ -122,18 +145,32 @@ struct RunningAgent {
 }
 
 impl RunningAgent {
-    async fn start(settings: AgentSettings, metrics: Option<Metrics>) -> Result<Self, AgentError> {
+    async fn start(
+        settings: AgentSettings,
+        guard: Option<GuardCommand>,
+        metrics: Option<Metrics>,
+    ) -> Result<Self, AgentError> {
         let kept = FenceStore::open(&settings.data_dir)?;
         let settings = Arc::new(settings);
         let hooks = Arc::new(HookRunner::open(Arc::clone(&settings)).await?);
-        let started = Self::start_with(settings, kept, Arc::clone(&hooks), metrics).await;
-        if let Err(why) = &started {
-            // This process holds the lock on the data directory, so no other agent would stop
-            // services left by an earlier run.
-            tracing::error!(
-                "the agent cannot start, and stops services that an earlier agent may have left running: {why}"
-            );
-            hooks.fence_all().await;
+        let databases = database::open(&settings, &hooks);
+        let keeper = match guard {
+            Some(command) => Some(GuardKeeper::start(command).await),
+            None => None,
+        };
+        let steps = (Arc::clone(&hooks), databases.clone());
+        let started = Self::start_with(Arc::clone(&settings), kept, steps, metrics).await;
+        match (&started, keeper) {
+            (Ok(agent), Some(keeper)) => agent.spawn(keeper.keep_running()),
+            (Ok(_), None) => {}
+            (Err(why), _) => {
+                // This process held the lock on the data directory, so no other agent would stop
+                // services left by an earlier run.
+                tracing::error!(
+                    "the agent cannot start, and stops services that an earlier agent may have left running: {why}"
+                );
+                fence_all(&settings, &hooks, &databases).await;
+            }
         }
         started
     }
@@ -141,10 +178,13 @@ impl RunningAgent {
     async fn start_with(
         settings: Arc<AgentSettings>,
         mut kept: FenceStore,
-        hooks: Arc<HookRunner>,
+        (hooks, databases): (Arc<HookRunner>, Databases),
         metrics: Option<Metrics>,
     ) -> Result<Self, AgentError> {
-        let guard = Arc::new(AgentWatchdog::new(settings.watchdog.clone())?);
+        database::create_directories(&databases)?;
+        let key = (!databases.is_empty()).then(|| PeerKey::open(&settings.data_dir));
+        let key = key.transpose()?.map(Arc::new);
+        let watchdog = Arc::new(AgentWatchdog::new(settings.watchdog.clone())?);
         let newest = NewestLog::default();
         newest.remember(settings.groups.keys().filter_map(|group| kept.fenced(group)));
         let known = KnownControllers::load(settings.controllers.clone(), Some(&settings.data_dir));
@@ -158,19 +198,31 @@ impl RunningAgent {
         // Block all traffic that the configuration names, even if an earlier process left it open.
         let gate = kernel_gate::start_closed(settings.kernel_gate.as_ref(), &holder).await?;
         let now = Clock.now();
-        let machine = machine(&settings, &kept, &holder, now);
+        let machine = machine(&settings, &kept, (&databases, key.as_deref()), &holder, now);
+        for group in databases.keys() {
+            let Some(right) = machine.right(group, now) else { continue };
+            tracing::info!(%group, epoch = %right.epoch, "this agent takes over the running primary");
+            if let Some(gate) = &gate {
+                gate.starts(&(group.clone(), settings.plane.clone()), Some(right.epoch));
+            }
+        }
         let machine = Arc::new(Mutex::new(machine));
         let (into, inputs) = mpsc::channel(AGENT_INPUTS);
         let tasks = TaskTracker::new();
         let end = CancellationToken::new();
         let unheld = Arc::new(UnholdableGroups::default());
         let unheard = LastRequestError::default();
+        let occupied = OccupiedGroups::default();
         let told = AgentResponder {
             machine: Arc::clone(&machine),
             name: settings.name.clone(),
             plane: settings.plane.clone(),
             hooks: Arc::clone(&hooks),
-            guard: Arc::clone(&guard),
+            data_dir: settings.data_dir.clone(),
+            databases: databases.clone(),
+            key: key.clone(),
+            occupied: Arc::clone(&occupied),
+            watchdog: Arc::clone(&watchdog),
             gate: gate.clone(),
             unheld: Arc::clone(&unheld),
             unheard: LastRequestError::clone(&unheard),
@@ -182,13 +234,27 @@ impl RunningAgent {
         let after = kept.begin(run)?;
         let kept = Arc::new(Mutex::new(kept));
         let earlier = Arc::new(PreviousRuns::new(Arc::clone(&kept), after.clone()));
-        let groups = settings.groups.keys().cloned().collect();
-        let followed = follow(follows.watch(), into.clone(), (groups, Arc::clone(&unheld)));
+        let judged = (Arc::clone(&settings), Arc::clone(&unheld));
+        let followed = follow(follows.watch(), into.clone(), judged);
         tasks.spawn(end.clone().run_until_cancelled_owned(followed));
         let addresses = controller_addresses::keep(known, Arc::clone(&follows), "agent.toml");
         tasks.spawn(end.clone().run_until_cancelled_owned(addresses));
         let reloaded = access::keep_current(Arc::clone(&settings), [follows, Arc::clone(&speaks)]);
         tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
+        let mut peers = BTreeMap::new();
+        for ((group, database), key) in databases.iter().zip(key.iter().cycle()) {
+            let entries = Arc::clone(database).store_entries();
+            tasks.spawn(end.clone().run_until_cancelled_owned(entries));
+            let marks = Arc::clone(database).mark_drills(Arc::clone(&machine), into.clone());
+            tasks.spawn(end.clone().run_until_cancelled_owned(marks));
+            let asker = PeerAsker::new(Arc::clone(database), Arc::clone(key), gate.clone());
+            peers.insert(group.clone(), Arc::new(asker));
+        }
+        if let Some(why) = GuardKeeper::dies_with_agent().filter(|_| !databases.is_empty()) {
+            tracing::warn!(
+                "the guard cannot outlive this agent, so a restart stops the primary: {why}"
+            );
+        }
         tracing::info!(holder = %holder, plane = %settings.plane, "the agent has started: it runs the fence hooks first");
         Ok(Self {
             holder_client: Arc::new(HolderClient {
@@ -199,6 +265,7 @@ impl RunningAgent {
                 gateway: false,
                 gate: gate.clone(),
                 last_error: unheard,
+                occupied,
                 retry_after_ms: HolderClient::default_retry_after(),
                 requests: Mutex::default(),
             }),
@@ -207,7 +274,10 @@ impl RunningAgent {
             kept,
             earlier,
             hooks,
-            guard,
+            databases,
+            records: LeaseRecords::default(),
+            peers,
+            watchdog,
             gate,
             unwatched: BTreeSet::new(),
             unheld,
@@ -242,7 +312,7 @@ impl RunningAgent {
                 () = stop.cancelled(), if !leaves => {
                     leaves = true;
                     service::stopping();
-                    AgentInput::Leave
+                    self.farewell()
                 }
                 Some(input) = self.inputs.recv() => input,
                 () = tokio::time::sleep(wait) => AgentInput::TimePassed,
@@ -250,6 +320,18 @@ impl RunningAgent {
             let follows = matches!(input, AgentInput::Followed(_));
             if let AgentInput::Followed(leases) = &input {
                 self.holder_client.follow(leases);
+                for (group, database) in &self.databases {
+                    database.follow_entry(leases.get(group));
+                }
+            }
+            if let AgentInput::HookEnded {
+                group,
+                hook: HookKind::Fence | HookKind::Deactivate,
+                well: true,
+            } = &input
+                && let Some(database) = self.databases.get(group)
+            {
+                self.records.remove(database);
             }
             // The clock must be read after the input was received.
             locked(&self.machine).handle(Clock.now(), input);
@@ -269,7 +351,30 @@ impl RunningAgent {
         if let Some(socket) = &self.settings.socket {
             let _ = std::fs::remove_file(socket);
         }
-        tracing::info!("the agent has stopped its services");
+        let handed_over = LeaseRecords::of(&locked(&self.machine), &self.databases);
+        if handed_over.is_empty() {
+            tracing::info!("the agent has stopped its services");
+        } else {
+            self.watchdog.release();
+        }
+        for (group, record) in handed_over {
+            let left = record.stop_at().since(Clock.now());
+            tracing::info!(%group, ?left, "the primary keeps running: the guard stops it unless an agent takes over in time");
+        }
+    }
+
+    /// Returns the input that ends this process. A primary may keep running only under a guard.
+    fn farewell(&self) -> AgentInput {
+        let hands_over = !self.databases.is_empty()
+            && GuardKeeper::dies_with_agent().is_none()
+            && LeaseRecords::are_current(&self.databases)
+            && guard::runs(&self.settings.data_dir);
+        if hands_over { AgentInput::HandOver } else { AgentInput::Leave }
+    }
+
+    /// Runs `task` until it ends, or the agent does.
+    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(self.end.clone().run_until_cancelled_owned(task));
     }
 
     /// Logs each group that the watchdog has stopped covering since the last call.
@@ -285,6 +390,9 @@ impl RunningAgent {
     }
 
     fn carry_out(&mut self) {
+        // The guard must know of a lease before anything is started under it.
+        let records = LeaseRecords::of(&locked(&self.machine), &self.databases);
+        self.records.store(&self.databases, records);
         loop {
             let output = locked(&self.machine).poll();
             match output {
@@ -298,12 +406,33 @@ impl RunningAgent {
                         kill.cancel();
                     }
                 }
-                Some(AgentOutput::Pet { by }) => self.guard.pet(by),
-                Some(AgentOutput::Disarm) => self.guard.disarm(),
+                Some(AgentOutput::Pet { by }) => self.watchdog.pet(by),
+                Some(AgentOutput::Disarm) => self.watchdog.disarm(),
+                Some(AgentOutput::ReadState { group }) => self.read_state(group),
+                Some(AgentOutput::AskPeer(request)) => self.ask_peer(*request),
                 Some(AgentOutput::Keep { group, epoch }) => self.persist_fenced_epoch(group, epoch),
                 Some(said) => self.send_to_controllers(said),
             }
         }
+    }
+
+    fn read_state(&self, group: GroupName) {
+        let Some(database) = self.databases.get(&group).cloned() else { return };
+        let into = self.input_sender.clone();
+        self.spawn(async move {
+            let state = database.noted_state().await;
+            let _ = into.send(AgentInput::StateRead { group, state }).await;
+        });
+    }
+
+    fn ask_peer(&self, request: PeerRequest) {
+        let Some(peer) = self.peers.get(&request.group).cloned() else { return };
+        let into = self.input_sender.clone();
+        self.spawn(async move {
+            if let Some(reply) = peer.ask(request).await {
+                let _ = into.send(AgentInput::PeerReplied(Box::new(reply))).await;
+            }
+        });
     }
 
     fn run_hook(
@@ -322,6 +451,7 @@ impl RunningAgent {
         let into = self.input_sender.clone();
         self.kills.insert(group.clone(), kill.clone());
         let hands = Arc::clone(&self.hooks);
+        let database = self.databases.get(&group).filter(|_| hook != HookKind::Check).cloned();
         let name = group.clone();
         let stops = matches!(hook, HookKind::Deactivate | HookKind::Fence);
         let gate = self.gate.clone().filter(|_| stops);
@@ -330,9 +460,12 @@ impl RunningAgent {
             gate.starts(&way, epoch);
         }
         self.tasks.spawn(async move {
-            // A hook that is not configured cannot confirm anything, so it counts as failed.
             let order = HookOrder { group, hook, epoch, reason, by };
-            let well = !none && hands.run(order, kill).await.well;
+            let well = match database {
+                Some(database) => database.run(order, kill).await,
+                // A hook that is not configured cannot confirm anything, so it counts as failed.
+                None => !none && hands.run(order, kill).await.well,
+            };
             // A service counts as stopped only once the packet-filter fence blocks its traffic.
             let well = well
                 && match gate {
@@ -352,7 +485,7 @@ impl RunningAgent {
         self.tasks.spawn(end.run_until_cancelled_owned(async move {
             loop {
                 let kept = Arc::clone(&kept);
-let name = group.clone();
+                let name = group.clone();
                 let write = move || locked(&kept).keep(&name, epoch);
                 match tokio::task::spawn_blocking(write).await {
                     Ok(Ok(())) => break,
@@ -385,12 +518,68 @@ let name = group.clone();
     }
 }
 
-fn machine(settings: &AgentSettings, kept: &FenceStore, holder: &Holder, now: Moment) -> Agent {
+/// Fences every group in turn, except a primary whose lease lasts and whose guard runs.
+async fn fence_all(settings: &AgentSettings, hooks: &HookRunner, databases: &Databases) {
+    for group in settings.groups.keys().cloned() {
+        let database = databases.get(&group);
+        if database.is_some_and(|database| database.has_lease())
+            && GuardKeeper::dies_with_agent().is_none()
+            && GuardKeeper::await_guard(&settings.data_dir).await
+        {
+            tracing::warn!(%group, "the primary keeps running until its lease ends");
+            continue;
+        }
+        let (hook, reason) = (HookKind::Fence, "the agent cannot start");
+        let by = Clock.now() + settings.first_fence;
+        let order = HookOrder { group, hook, epoch: None, reason, by };
+        let kill = CancellationToken::new();
+        let fence = async {
+            match database {
+                Some(database) => database.run(order, kill.clone()).await,
+                None => hooks.run(order, kill.clone()).await.well,
+            }
+        };
+        within(settings.first_fence, &kill, fence).await;
+    }
+}
+
+/// Waits for `step`, and cancels `kill` if that takes longer than `patience`.
+async fn within<T>(
+    patience: Duration,
+    kill: &CancellationToken,
+    step: impl Future<Output = T>,
+) -> T {
+    tokio::pin!(step);
+    if let Ok(result) = tokio::time::timeout(patience, &mut step).await {
+        return result;
+    }
+    kill.cancel();
+    step.await
+}
+
+fn machine(
+    settings: &AgentSettings,
+    kept: &FenceStore,
+    (databases, key): (&Databases, Option<&PeerKey>),
+    holder: &Holder,
+    now: Moment,
+) -> Agent {
+    let key = key.map(PeerKey::public).unwrap_or_default();
+    let setups = databases.iter().map(|(group, database)| {
+        (group.clone(), database.setup(key.clone(), kept.fenced(group).is_some()))
+    });
     let groups = settings.groups.keys();
     let fenced = groups.map(|group| (group.clone(), kept.fenced(group))).collect();
     let checks = settings.groups.iter();
     let checks = checks.filter_map(|(group, hooks)| Some((group.clone(), hooks.check_rule?)));
-    let machine = Agent::new(holder, &settings.plane, fenced, settings.first_fence, now);
+    let machine = Agent::with_databases(
+        holder,
+        &settings.plane,
+        fenced,
+        setups.collect(),
+        settings.first_fence,
+        now,
+    );
     let machine = machine.with_checks(checks.collect());
     match settings.watchdog {
         Some((_, timeout)) => machine.with_watchdog(timeout),
@@ -415,8 +604,9 @@ fn locked<T>(machine: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 async fn follow(
     mut watch: Watch,
     into: mpsc::Sender<AgentInput>,
-    (groups, unheld): (Vec<GroupName>, Arc<UnholdableGroups>),
+    (settings, unheld): (Arc<AgentSettings>, Arc<UnholdableGroups>),
 ) {
+    let groups: Vec<GroupName> = settings.groups.keys().cloned().collect();
     let mut lost = false;
     while let Some(event) = watch.next().await {
         match event {
@@ -425,6 +615,7 @@ async fn follow(
                     tracing::info!("connected to a controller again");
                 }
                 unheld.judge(&groups, &table);
+                unheld.judge_databases(&settings, &table);
                 let _ = into.send(AgentInput::Followed(table.leases)).await;
             }
             // Only full route tables carry leases.

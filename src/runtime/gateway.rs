@@ -8,10 +8,12 @@ pub(crate) mod parts;
 pub(crate) mod relay;
 pub(crate) mod stored;
 pub(crate) mod ties;
+mod unleased;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use biplane_kernel::lease::LeaseEntry;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -221,7 +223,11 @@ impl RunningGateway {
 
     fn keep_routes(&mut self) {
         let keep = |stored| {
-            CancellableTask::start(gateway_stored::save_routes(Arc::clone(&self.gateway), stored))
+            CancellableTask::start(gateway_stored::save_routes(
+                Arc::clone(&self.gateway),
+                self.followed.clone(),
+                stored,
+            ))
         };
         self.stored = self.parts.stored().map(keep);
     }
@@ -323,7 +329,10 @@ impl RunningGateway {
         }
         self.stop_tasks().await;
         let exclusive = self.gateway.exclusive();
-        for entry in self.gateway.followed().routes.values().filter(|entry| entry.exclusive) {
+        let table = Arc::clone(&self.followed.borrow());
+        let leased = |group| table.leases.get(group).is_none_or(LeaseEntry::binds_gateways);
+        let routes = self.gateway.followed().routes;
+        for entry in routes.values().filter(|entry| entry.exclusive && leased(&entry.group)) {
             for plane in entry.upstream.keys() {
                 self.gateway.shut(&entry.group, plane).await;
             }

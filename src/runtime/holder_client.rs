@@ -7,7 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use biplane_edge::api::client::{ApiClient, ApiError};
-use biplane_edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
+use biplane_edge::api::{
+    DatabaseReportBody, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
+};
 use biplane_edge::kernel_gate::KernelGate;
 use biplane_kernel::domain::{Epoch, GroupName, HostName, PlaneName, RoundTrip, whole_ms};
 use biplane_kernel::lease::{
@@ -30,6 +32,7 @@ pub(super) struct HolderClient {
     pub(super) gate: Option<KernelGate>,
     /// The error of the last request, if it failed.
     pub(super) last_error: LastRequestError,
+    pub(super) occupied: OccupiedGroups,
     /// Milliseconds to wait for one controller before the request also goes to the next.
     pub(super) retry_after_ms: AtomicU64,
     pub(super) requests: Mutex<Requests>,
@@ -70,6 +73,9 @@ pub(super) fn credential(file: &Path, toml: &str, name: &str) -> String {
 
 /// The error of a holder's last request to the controllers, shared with its status endpoints.
 pub(super) type LastRequestError = Arc<Mutex<Option<String>>>;
+
+/// The groups whose database has another agent on this plane, each with the controllers' advice.
+pub(super) type OccupiedGroups = Arc<Mutex<BTreeMap<GroupName, String>>>;
 
 type Acts = BTreeMap<GroupName, (PlaneName, Epoch)>;
 
@@ -233,8 +239,20 @@ impl HolderClient {
                 self.resign(groups.clone()).await?;
                 AgentInput::Resigned(groups)
             }
-            // These outputs are local actions, not requests.
+            AgentOutput::Report { group, report } => {
+                let body = DatabaseReportBody { holder: self.holder.clone(), group, report };
+                let leases: LeasesBody = self.put("database", &body).await?;
+                // Reports overtake each other and cross with fences, so refusals are routine.
+                if let Some(why) = leases.refused.get(&body.group) {
+                    tracing::debug!(group = %body.group, "a database report was rejected: {why}");
+                    return Ok(None);
+                }
+                AgentInput::Reported { group: body.group, report: body.report }
+            }
+            // These outputs are not requests to the controllers.
             AgentOutput::Run { .. }
+            | AgentOutput::ReadState { .. }
+            | AgentOutput::AskPeer(_)
             | AgentOutput::Kill { .. }
             | AgentOutput::Keep { .. }
             | AgentOutput::Pet { .. }
@@ -263,7 +281,22 @@ impl HolderClient {
             gateway: self.gateway,
         };
         let leases = self.leases("register", &body).await?;
+        self.note_occupied(&asked, &leases);
         Ok(AgentInput::Registered { asked, refused: leases.refused.into_keys().collect() })
+    }
+
+    /// Records for which of the groups in `asked` another agent is registered, and logs each once.
+    fn note_occupied(&self, asked: &BTreeSet<GroupName>, leases: &LeasesBody) {
+        let mut occupied = self.occupied.lock().unwrap_or_else(PoisonError::into_inner);
+        for group in asked {
+            let before = occupied.remove(group);
+            let why = leases.refused.get(group).filter(|_| leases.occupied.contains(group));
+            let Some(why) = why else { continue };
+            if before.as_ref() != Some(why) {
+                tracing::error!(%group, "this agent cannot register: {why}");
+            }
+            occupied.insert(group.clone(), why.clone());
+        }
     }
 
     async fn started(&self, acts: Acts) -> Result<AgentInput, ApiError> {
@@ -298,7 +331,7 @@ impl HolderClient {
         body: &B,
     ) -> Result<LeasesBody, ApiError> {
         let leases: LeasesBody = self.put(what, body).await?;
-        for (group, why) in &leases.refused {
+        for (group, why) in leases.refused.iter().filter(|it| !leases.occupied.contains(it.0)) {
             tracing::info!(%group, "{what} was rejected: {why}");
         }
         Ok(leases)

@@ -183,6 +183,23 @@ pub const LEASE_ANSWER: Duration = Duration::from_secs(2);
 pub const HOOK_NOTED: Duration = Duration::from_millis(100);
 /// Maximum interval between two checks of an agent's clock.
 pub const AGENT_POLL_EVERY: Duration = Duration::from_millis(100);
+/// Timeout for a database's `state` hook. The server then counts as unresponsive.
+pub const STATE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time after which an agent stops waiting for a built-in engine's reading of the state. Engines
+/// have shorter timeouts of their own.
+pub const ENGINE_STATE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout for writing a drill's test row into a database.
+pub const MARK_TIMEOUT: Duration = Duration::from_secs(5);
+/// Delay before a drill's test row is written again after a failure.
+pub const MARK_RETRY: Duration = Duration::from_millis(500);
+/// Maximum number of pending requests to the other agent of a database. Further ones are dropped.
+pub const PEER_REQUESTS: usize = 10;
+/// Interval at which the guard of a database reads the stored lease.
+pub const GUARD_POLL: Duration = Duration::from_millis(50);
+/// Longest time for which the guard leaves it to the agent to stop a primary whose lease is ending.
+pub const GUARD_GRACE: Duration = Duration::from_millis(200);
+/// Time that an agent waits for its guard to start.
+pub const GUARD_START: Duration = Duration::from_secs(1);
 /// Maximum number of inputs queued for an agent: responses, hook results and route tables.
 pub const AGENT_INPUTS: usize = 1_024;
 /// Number of attempts to install the packet-filter fence before an agent refuses to start.

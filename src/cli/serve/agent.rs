@@ -9,6 +9,7 @@ use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
+use crate::serve::guard;
 use crate::serve::node::{on_runtime, start_log};
 use crate::setup::programs;
 
@@ -18,9 +19,15 @@ pub struct AgentArgs {
     /// Configuration file of the agent
     #[arg(value_name = "agent.toml")]
     file: PathBuf,
+    /// Run the guard of the agent that starts this process
+    #[arg(long, hide = true)]
+    guard: bool,
 }
 
 pub(crate) fn run(args: &AgentArgs) -> Result<Exit, Failure> {
+    if args.guard {
+        return guard::run(&args.file);
+    }
     let text = reach::read(&args.file)?;
     let settings = parse_agent(&args.file, &text)?;
     start_log(&settings.log)?;
@@ -32,7 +39,7 @@ pub(crate) fn run(args: &AgentArgs) -> Result<Exit, Failure> {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
         outlive_hangups("reads its `ca` and `token` again; agent.toml is read only at the start")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
-        agent::run(settings, Some(metrics), stop)
+        agent::run_guarded(settings, guard::command(&args.file, &text), Some(metrics), stop)
             .await
             .map_err(|error| Failure::failed(error.to_string(), ""))
     })?;

@@ -5,12 +5,14 @@
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use biplane_kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
+use biplane_kernel::lease::DatabaseState;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -20,6 +22,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::limits::{APP_CONNECTIONS, APP_REQUEST_BYTES, APP_REQUEST_TIMEOUT};
+use super::peer::{self, Signed};
 use super::watchdog::WatchdogState;
 use crate::stream::Stream;
 
@@ -70,6 +73,9 @@ pub struct AgentStatus {
     pub kill_hooks_by: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watchdog: Option<WatchdogStatus>,
+    /// Whether the guard of the agent's databases runs. Absent without a database.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guard: Option<bool>,
     pub groups: Vec<GroupStatus>,
 }
 
@@ -103,6 +109,9 @@ pub struct GroupStatus {
     /// is configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kernel_gate: Option<&'static str>,
+    /// The last state of the group's database server, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub database: Option<DatabaseState>,
 }
 
 /// The source of the data that the agent's HTTP endpoint serves.
@@ -118,6 +127,11 @@ pub trait AgentStatusSource: Send + Sync + 'static {
     fn status(&self) -> AgentStatus;
     /// Returns the text for `/metrics`.
     fn metrics(&self) -> String;
+    /// Answers the other agent of a database. `None` if the request is not about one of this
+    /// agent's databases.
+    fn peer(&self, _request: &Signed) -> Option<Signed> {
+        None
+    }
 }
 
 /// Serves HTTP on a TCP listener until `stop` is cancelled.
@@ -154,21 +168,47 @@ fn serve_one(asked: &Arc<dyn AgentStatusSource>, stream: Stream, room: &Arc<Sema
     let Ok(permit) = Arc::clone(room).try_acquire_owned() else { return };
     let asked = Arc::clone(asked);
     tokio::spawn(async move {
-        let service = service_fn(|request| {
-            let answer = answer(asked.as_ref(), &request);
-            async { Ok::<_, Infallible>(answer) }
+        let peer_asked = AtomicBool::new(false);
+        let service = service_fn(|request| async {
+            let mut response = route(asked.as_ref(), request).await;
+            // Only the other agent of a database keeps its connection, because it asks so often.
+            if response.headers().contains_key(peer::SIGNATURE) {
+                peer_asked.store(true, Ordering::Relaxed);
+            } else {
+                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            Ok::<_, Infallible>(response)
         });
         let connection = hyper::server::conn::http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(APP_REQUEST_TIMEOUT)
             .max_buf_size(APP_REQUEST_BYTES)
             .max_header_size(APP_REQUEST_BYTES)
-            .keep_alive(false)
             .serve_connection(TokioIo::new(stream), service);
+        tokio::pin!(connection);
         // Connection errors are the application's problem, so they are ignored.
-        let _ = tokio::time::timeout(APP_REQUEST_TIMEOUT * 2, connection).await;
+        while tokio::time::timeout(APP_REQUEST_TIMEOUT * 2, &mut connection).await.is_err()
+            && peer_asked.swap(false, Ordering::Relaxed)
+        {}
         drop(permit);
     });
+}
+
+async fn route(asked: &dyn AgentStatusSource, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    if request.method() != Method::POST || request.uri().path() != peer::PATH {
+        return answer(asked, &request);
+    }
+    let (head, body) = request.into_parts();
+    let Ok(request) = Signed::read(&head.headers, body).await else {
+        return text(StatusCode::BAD_REQUEST, "the body is incomplete or too large\n");
+    };
+    let Some(reply) = asked.peer(&request) else {
+        return text(StatusCode::NOT_FOUND, "this agent has no such database\n");
+    };
+    let signature = HeaderValue::try_from(reply.signature).expect("Base64 is a valid header");
+    let mut response = typed(StatusCode::OK, "application/json", reply.body);
+    response.headers_mut().insert(peer::SIGNATURE, signature);
+    response
 }
 
 fn answer(asked: &dyn AgentStatusSource, request: &Request<Incoming>) -> Response<Full<Bytes>> {
@@ -219,6 +259,6 @@ fn text(status: StatusCode, words: &'static str) -> Response<Full<Bytes>> {
 fn typed(status: StatusCode, kind: &'static str, body: Bytes) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(body));
     *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, hyper::header::HeaderValue::from_static(kind));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     response
 }

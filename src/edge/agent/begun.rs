@@ -89,6 +89,15 @@ impl RunningHooks {
         Ok(Self { dir: dir.to_owned(), held: held.unwrap_or_default() })
     }
 
+    /// Kills the group's `activate` hook, if the file names one, so that it cannot undo a fence.
+    /// This needs no lock, so the agent may be alive.
+    pub fn kill_activation(dir: &Path, group: &GroupName) {
+        let process = Self::open(dir).ok().and_then(|mut hooks| hooks.held.remove(group));
+        if let Some(process) = process.filter(|process| process.hook == HookKind::Activate) {
+            process.kill();
+        }
+    }
+
     /// Kills the hooks that an earlier agent process left running, and waits a limited time for
     /// them to exit.
     ///

@@ -19,6 +19,10 @@ pub const APP_REQUEST_BYTES: usize = 8 << 10;
 /// Timeout for the head of an application's request. The request and its response together may take
 /// twice as long.
 pub const APP_REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum size of a message between the two agents of a database, in bytes.
+pub const PEER_BODY_BYTES: usize = 16 << 10;
+/// Timeout for a request to the other agent of a database, including the connection.
+pub const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of recorded agent processes that used a directory and whose exit no controller
 /// has confirmed yet. For further ones, the controllers wait until the leases expire.
 pub const RUNS_KEPT: usize = 64;

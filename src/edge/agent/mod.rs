@@ -1,14 +1,18 @@
 //! The I/O of an agent: hooks and their cgroups, the files that record running hooks and fenced
 //! epochs (at which no lease may be held again), the watchdog, and the HTTP endpoint for
-//! applications.
+//! applications. For a database, also its files and the transport to the other plane's agent.
 
 mod ask;
 mod begun;
 mod cgroup;
+mod database_files;
 mod hook;
 mod kept;
 pub mod limits;
+mod lock;
+mod peer;
 mod process;
+mod query;
 mod watchdog;
 
 #[cfg(test)]
@@ -20,6 +24,10 @@ pub use ask::{
 };
 pub use begun::{HookProcess, LeftoverHook, RunningHooks};
 pub use cgroup::{Cgroups, HookCgroup, NoCgroup};
+pub use database_files::{DatabaseFiles, StoredLease};
 pub use hook::{HookEnd, HookRun, WaitingHook};
 pub use kept::{AgentStoreError, FenceStore};
+pub use lock::FileLock;
+pub use peer::{PeerClient, PeerKey, Signed};
+pub use query::query_hook;
 pub use watchdog::{Watchdog, WatchdogError, WatchdogState};

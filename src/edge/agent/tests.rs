@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 
+mod database;
 mod device;
 mod left;
 
@@ -204,6 +205,7 @@ impl AgentStatusSource for FixedStatus {
             problem: None,
             kill_hooks_by: "cgroup",
             watchdog: None,
+            guard: None,
             groups: self
                 .all()
                 .into_iter()
@@ -213,6 +215,7 @@ impl AgentStatusSource for FixedStatus {
                     check: Some("well"),
                     watched: None,
                     kernel_gate: None,
+                    database: None,
                 })
                 .collect(),
         }
@@ -220,6 +223,10 @@ impl AgentStatusSource for FixedStatus {
 
     fn metrics(&self) -> String {
         "biplane_test 1\n".to_owned()
+    }
+
+    fn peer(&self, request: &Signed) -> Option<Signed> {
+        (request.body != "other").then(|| request.clone())
     }
 }
 

@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::controller::Action;
 use biplane_kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
-use biplane_kernel::lease::{Holder, Renewal, Run, Unwell};
+use biplane_kernel::lease::{DatabaseReport, Holder, Renewal, Run, TenureError, Unwell};
 use biplane_kernel::ledger::RefusalReason;
 use serde::{Deserialize, Serialize};
 
@@ -59,6 +59,18 @@ pub struct StartedBody {
     pub unwell: BTreeMap<GroupName, Unwell>,
 }
 
+/// Body of `PUT /v1/holders/{name}/database`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DatabaseReportBody {
+    /// The agent that sends the request.
+    pub holder: Holder,
+    /// The group of the database.
+    pub group: GroupName,
+    pub report: Box<DatabaseReport>,
+}
+
 /// Body of `PUT /v1/holders/{name}/return`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -96,14 +108,21 @@ pub struct LeasesBody {
     /// The refused groups for which the holder is not registered. It must register again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unseated: BTreeSet<GroupName>,
+    /// The refused groups whose database already has another agent on this plane.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub occupied: BTreeSet<GroupName>,
 }
 
 impl From<BTreeMap<GroupName, RefusalReason>> for LeasesBody {
     fn from(refused: BTreeMap<GroupName, RefusalReason>) -> Self {
         let unseated = refused.iter().filter(|(_, why)| why.is_unseated());
         let unseated = unseated.map(|(group, _)| group.clone()).collect();
+        let occupied = refused.iter().filter(|(_, why)| {
+            matches!(why, RefusalReason::Lease(TenureError::SecondAgent { .. }))
+        });
+        let occupied = occupied.map(|(group, _)| group.clone()).collect();
         let refused = refused.into_iter().map(|(group, why)| (group, why.to_string())).collect();
-        Self { refused, unseated }
+        Self { refused, unseated, occupied }
     }
 }
 
@@ -163,6 +182,18 @@ pub(super) async fn started(
     let StartedBody { holder, acts, unwell } = payload.json(REPORT_BYTES).await?;
     check_holder(&principal, &name, &holder, acts.keys().chain(unwell.keys()))?;
     command(&state, &principal, Action::Started { holder, acts, unwell }).await
+}
+
+/// `PUT /v1/holders/{name}/database`.
+pub(super) async fn database(
+    State(state): State<Arc<ApiState>>,
+    principal: Caller,
+    Named(name): Named,
+    payload: Payload,
+) -> Result<Response, Problem> {
+    let DatabaseReportBody { holder, group, report } = payload.json(BODY_BYTES).await?;
+    check_holder(&principal, &name, &holder, [&group])?;
+    command(&state, &principal, Action::Database { holder, group, report }).await
 }
 
 /// `PUT /v1/holders/{name}/return`.

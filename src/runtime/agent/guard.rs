@@ -1,72 +1,146 @@
-//! The watchdog device of an agent.
+//! The guard: a second process, which stops a database's primary at the end of its lease if no
+//! agent does. It lets a primary run while its agent restarts, and covers a killed or paused agent.
+//!
+//! The guard reads the leases that the agent stores, and uses no network. It never races with an
+//! agent that starts the server:
+//!
+//! - An agent adopts a primary only before the lease's `stop_at`. The guard fences only after it.
+//! - The guard fences under a lock, and reads the lease again once it has that lock. An agent
+//!   stores its new lease, and then waits until the lock is free, before it starts the server.
+//!
+//! Each agent starts its own guard, which watches at once and then makes the previous one exit.
 
-use std::path::PathBuf;
-use std::sync::Mutex;
-use std::time::Duration;
+mod keeper;
 
-use biplane_edge::agent::{Watchdog, WatchdogError, WatchdogState, WatchdogStatus};
-use biplane_edge::telemetry::names::{AGENT_WATCHDOG_FAILURES, AGENT_WATCHDOG_OPEN};
-use biplane_kernel::domain::{Moment, whole_ms};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
 
-use super::locked;
+use biplane_config::AgentSettings;
+use biplane_edge::agent::{FileLock, RunningHooks, StoredLease};
+use biplane_kernel::domain::{GroupName, Moment};
+use biplane_kernel::lease::{HookKind, LeaseRecord};
+pub use keeper::GuardCommand;
+pub(super) use keeper::GuardKeeper;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::database::{self, Database};
+use super::hooks::{HookOrder, HookRunner};
 use crate::clock::Clock;
+use crate::limits::{AGENT_ANSWER, GUARD_GRACE, GUARD_POLL};
 
-/// The watchdog device, if the agent's configuration names one.
-#[derive(Debug)]
-pub(super) struct AgentWatchdog {
-    settings: Option<(PathBuf, Duration)>,
-    device: Option<Mutex<Watchdog>>,
+/// The file in `data_dir` that the guard in charge locks.
+const LOCK: &str = "guard.lock";
+/// The file in `data_dir` that a new guard locks until it is in charge.
+const NEXT_LOCK: &str = "next-guard.lock";
+
+/// Returns whether a guard watches the leases in `data_dir`.
+pub(super) fn runs(data_dir: &Path) -> bool {
+    [NEXT_LOCK, LOCK].iter().any(|name| FileLock::is_taken(&data_dir.join(name)))
 }
 
-impl AgentWatchdog {
-    pub(super) fn new(settings: Option<(PathBuf, Duration)>) -> Result<Self, WatchdogError> {
-        let device = settings.as_ref().map(|(device, timeout)| Watchdog::at(device, *timeout));
-        Ok(Self { device: device.transpose()?.map(Mutex::new), settings })
+/// Runs the guard, until another one takes over, or until its agent has exited and no primary runs.
+///
+/// `orphaned` is cancelled when the agent has exited. `stop` is cancelled when the guard is asked
+/// to exit. Once both are, it stops the primaries without waiting for their leases to end.
+pub async fn run_guard(
+    settings: AgentSettings,
+    orphaned: CancellationToken,
+    stop: CancellationToken,
+) {
+    let settings = Arc::new(settings);
+    let hooks = Arc::new(HookRunner::unrecorded(Arc::clone(&settings)));
+    let databases = database::open(&settings, &hooks);
+    let replaced = CancellationToken::new();
+    let guard = Guard { settings: &settings, orphaned, stop, replaced: replaced.clone() };
+    let watches = databases.iter().map(|(group, database)| guard.watch(group, database));
+    tokio::select! {
+        _ = futures_util::future::join_all(watches) => {}
+        () = stay_in_charge(&settings.data_dir, &replaced) => {}
     }
+}
 
-    /// Restarts the watchdog's timer, unless the deadline `by` has passed. A timer that is
-    /// restarted later would reset the host too late.
-    pub(super) fn pet(&self, by: Moment) {
-        self.with_device("set", |device| {
-            if Clock.now() > by {
-                return Err(std::io::Error::other("this process was paused for too long"));
-            }
-            let closed = device.state() != WatchdogState::Open;
-            device.pet()?;
-            if closed {
-                tracing::info!(
-                    "the watchdog is armed: it resets this host unless leases are renewed"
-                );
-            }
-            Ok(())
-        });
+/// Takes over from the previous guard, and cancels `replaced` when the next one has come. Never
+/// returns, because the lock must be held while a fence is in progress.
+async fn stay_in_charge(data_dir: &Path, replaced: &CancellationToken) {
+    let (lock, next) = (data_dir.join(LOCK), data_dir.join(NEXT_LOCK));
+    let waiting = acquire(|| FileLock::try_take(&next)).await;
+    let _in_charge = acquire(|| FileLock::try_take(&lock)).await;
+    drop(waiting);
+    // An agent also takes the lock for a moment, to test it. A new guard keeps it.
+    let mut seen = 0;
+    while seen < 3 {
+        sleep(GUARD_POLL).await;
+        seen = if FileLock::is_taken(&next) { seen + 1 } else { 0 };
     }
+    replaced.cancel();
+    std::future::pending().await
+}
 
-    pub(super) fn disarm(&self) {
-        self.with_device("closed", |device| {
-            device.disarm()?;
-            tracing::info!("the watchdog is closed: no service runs that it would watch");
-            Ok(())
-        });
-    }
-
-    fn with_device(&self, what: &str, how: impl FnOnce(&mut Watchdog) -> std::io::Result<()>) {
-        let Some(device) = &self.device else { return };
-        let mut device = locked(device);
-        if let Err(why) = how(&mut device) {
-            tracing::error!(
-                "the watchdog was not {what}: {why}; it may fail to reset this host, or reset it without need"
-            );
-            metrics::counter!(AGENT_WATCHDOG_FAILURES).increment(1);
+async fn acquire(take: impl Fn() -> io::Result<Option<FileLock>>) -> FileLock {
+    loop {
+        if let Ok(Some(lock)) = take() {
+            return lock;
         }
-        let open = device.state() == WatchdogState::Open;
-        metrics::gauge!(AGENT_WATCHDOG_OPEN).set(f64::from(u8::from(open)));
+        sleep(GUARD_POLL).await;
+    }
+}
+
+struct Guard<'a> {
+    settings: &'a AgentSettings,
+    orphaned: CancellationToken,
+    stop: CancellationToken,
+    replaced: CancellationToken,
+}
+
+impl Guard<'_> {
+    async fn watch(&self, group: &GroupName, database: &Database) {
+        while !self.replaced.is_cancelled() {
+            // This must be known before the lease is read: a living agent may store one later.
+            let orphaned = self.orphaned.is_cancelled();
+            match database.files.lease() {
+                Ok(None) if orphaned => return,
+                Ok(Some(lease)) if self.is_due(&lease) => self.fence(group, database, lease).await,
+                Ok(_) | Err(_) => {}
+            }
+            sleep(GUARD_POLL).await;
+        }
     }
 
-    pub(super) fn status(&self) -> Option<WatchdogStatus> {
-        let (device, timeout) = self.settings.clone()?;
-        let state = self.device.as_ref().map(|device| locked(device).state())?;
-        let timeout_ms = whole_ms(timeout);
-        Some(WatchdogStatus { device, timeout_ms, state })
+    fn is_due(&self, lease: &StoredLease) -> bool {
+        let abandoned = self.orphaned.is_cancelled() && self.stop.is_cancelled();
+        abandoned || lease.record.as_ref().is_none_or(|record| Clock.now() >= fence_at(record))
     }
+
+    async fn fence(&self, group: &GroupName, database: &Database, seen: StoredLease) {
+        // An agent holds this lock only for a moment, unless it was paused in that moment.
+        let _lock = timeout(GUARD_POLL * 2, acquire(|| database.files.lock_fence())).await;
+        let lease = database.files.lease().unwrap_or(Some(seen));
+        let Some(lease) = lease.filter(|lease| self.is_due(lease)) else { return };
+        RunningHooks::kill_activation(&self.settings.data_dir, group);
+        let patience = self.settings.first_fence;
+        let order = HookOrder {
+            group: group.clone(),
+            hook: HookKind::Fence,
+            epoch: None,
+            reason: "no agent has renewed its lease",
+            by: Clock.now() + patience,
+        };
+        let kill = CancellationToken::new();
+        let fenced = super::within(patience, &kill, database.run(order, kill.clone())).await;
+        if !fenced {
+            sleep(AGENT_ANSWER).await;
+        } else if let Err(error) = database.files.note_fenced(&lease) {
+            tracing::warn!(%group, "the guard cannot record its fence, and repeats it: {error}");
+            sleep(AGENT_ANSWER).await;
+        }
+    }
+}
+
+/// Returns the time at which the guard fences. The agent goes first, but most of the time for
+/// stopping is left to the guard.
+fn fence_at(record: &LeaseRecord) -> Moment {
+    let stop = record.stopped_by().since(record.stop_at());
+    record.stop_at() + (stop / 5).min(GUARD_GRACE)
 }

@@ -31,18 +31,21 @@ pub(super) struct HookOrder {
 pub(super) struct HookRunner {
     settings: Arc<AgentSettings>,
     cgroups: Option<Cgroups>,
-    begun: Arc<Mutex<RunningHooks>>,
+    /// The record of running hooks. Only the process that has locked the data directory has it.
+    begun: Option<Arc<Mutex<RunningHooks>>>,
 }
 
 impl HookRunner {
-    /// Returns a problem if the group's `activate` or `fence` program is missing or not executable.
+    /// Returns a problem if the program of a required hook is missing or not executable.
     pub(super) fn missing(&self, group: &GroupName) -> Option<String> {
-        let Hooks { activate, fence, .. } = self.settings.groups.get(group)?;
+        let Hooks { activate, fence, state, follow, .. } = self.settings.groups.get(group)?;
         let runs = |program: &str| {
             std::fs::metadata(program)
                 .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
         };
-        [("activate", activate), ("fence", fence)].into_iter().find_map(|(hook, words)| {
+        let required =
+            [("activate", activate), ("fence", fence), ("state", state), ("follow", follow)];
+        required.into_iter().find_map(|(hook, words)| {
             let program = words.first().filter(|program| !runs(program))?;
             Some(format!("its hook `{hook}` cannot run: there is no program {program}"))
         })
@@ -74,13 +77,18 @@ impl HookRunner {
                 }
             },
         };
-        let hands = Self { settings, cgroups, begun: Arc::new(Mutex::new(begun)) };
+        let hands = Self { settings, cgroups, begun: Some(Arc::new(Mutex::new(begun))) };
         tracing::info!(
             kill_hooks_by = hands.kill_by(),
             "hooks are killed as a {}",
             hands.kill_by()
         );
         Ok(hands)
+    }
+
+    /// Creates a runner for a process other than the agent. It writes nothing to disk.
+    pub(super) const fn unrecorded(settings: Arc<AgentSettings>) -> Self {
+        Self { settings, cgroups: None, begun: None }
     }
 
     /// Returns the `kill_hooks_by` method in effect.
@@ -93,7 +101,7 @@ impl HookRunner {
 
     /// Runs a hook until it ends or `kill` is cancelled.
     pub(super) async fn run(&self, order: HookOrder, kill: CancellationToken) -> HookEnd {
-        let HookOrder { group, hook, epoch, reason, by } = order;
+        let HookOrder { group, hook, reason, by, .. } = order.clone();
         let left = by.since(Clock.now());
         // `check` hooks run often, so their start and success are not logged at the info level.
         let often = hook == HookKind::Check;
@@ -101,21 +109,7 @@ impl HookRunner {
             let left = (by != Moment::NEVER).then_some(tracing::field::debug(left));
             tracing::info!(%group, hook = hook.as_str(), left, "{reason}");
         }
-        let environment = vec![
-            ("BIPLANE_GROUP", group.to_string()),
-            ("BIPLANE_PLANE", self.settings.plane.to_string()),
-            ("BIPLANE_HOOK", hook.as_str().to_owned()),
-            ("BIPLANE_EPOCH", epoch.map(|epoch| epoch.to_string()).unwrap_or_default()),
-            ("BIPLANE_REASON", reason.to_owned()),
-            ("BIPLANE_DEADLINE_MS", left.as_millis().to_string()),
-        ];
-        let program = self.settings.groups.get(&group).map(|hooks| program(hooks, hook));
-        let program = program.unwrap_or_default();
-        let cgroup = self.cgroup(&group, hook);
-        let end = match WaitingHook::begin(HookRun { hook, program, environment, cgroup }) {
-            Ok(waiting) => self.run_noted(&group, waiting, by, kill).await,
-            Err(end) => end,
-        };
+        let end = self.execute(order, Vec::new(), kill).await;
         let name = hook.as_str();
         let said = &end.said;
         if end.well && often {
@@ -130,25 +124,61 @@ impl HookRunner {
         end
     }
 
-    /// Runs the `fence` hook of every group in turn.
-    pub(super) async fn fence_all(&self) {
-        for group in self.settings.groups.keys().cloned() {
-            let hook = HookKind::Fence;
-            let epoch = None;
-            let reason = "the agent cannot start";
-            let by = Clock.now() + self.settings.first_fence;
-            let kill = CancellationToken::new();
-            let late = kill.clone();
-            let run = self.run(HookOrder { group, hook, epoch, reason, by }, kill);
-            tokio::pin!(run);
-            if tokio::time::timeout(self.settings.first_fence, &mut run).await.is_err() {
-                late.cancel();
-                run.await;
-            }
+    /// Like [`Self::run`], but logs nothing, and adds the variables in `extra`.
+    pub(super) async fn execute(
+        &self,
+        order: HookOrder,
+        extra: Vec<(&'static str, String)>,
+        kill: CancellationToken,
+    ) -> HookEnd {
+        let environment = [self.environment(&order), extra].concat();
+        let HookOrder { group, hook, by, .. } = order;
+        let program = self.program(&group, hook).to_vec();
+        let cgroup = self.cgroup(&group, hook);
+        match WaitingHook::begin(HookRun { hook, program, environment, cgroup }) {
+            Ok(waiting) => self.run_noted(&group, waiting, by, kill).await,
+            Err(end) => end,
+        }
+    }
+
+    /// Returns the variables that every hook gets.
+    pub(super) fn environment(&self, order: &HookOrder) -> Vec<(&'static str, String)> {
+        // One program turns synchronous commits both on and off.
+        let hook = match order.hook {
+            HookKind::Asynchronous => HookKind::Synchronous,
+            hook => hook,
+        };
+        vec![
+            ("BIPLANE_GROUP", order.group.to_string()),
+            ("BIPLANE_PLANE", self.settings.plane.to_string()),
+            ("BIPLANE_HOOK", hook.as_str().to_owned()),
+            ("BIPLANE_EPOCH", order.epoch.map(|epoch| epoch.to_string()).unwrap_or_default()),
+            ("BIPLANE_REASON", order.reason.to_owned()),
+            ("BIPLANE_DEADLINE_MS", order.by.since(Clock.now()).as_millis().to_string()),
+        ]
+    }
+
+    /// Returns a hook's program and arguments, or nothing if it is not configured.
+    pub(super) fn program(&self, group: &GroupName, hook: HookKind) -> &[String] {
+        let Some(hooks) = self.settings.groups.get(group) else { return &[] };
+        match hook {
+            HookKind::Activate => &hooks.activate,
+            HookKind::Deactivate => &hooks.deactivate,
+            HookKind::Fence => &hooks.fence,
+            HookKind::Check => &hooks.check,
+            HookKind::Follow => &hooks.follow,
+            HookKind::Synchronous | HookKind::Asynchronous => &hooks.synchronous,
+            HookKind::State => &hooks.state,
+            HookKind::Mark => &hooks.mark,
         }
     }
 
     fn cgroup(&self, group: &GroupName, hook: HookKind) -> Option<HookCgroup> {
+        // A database's server outlives the hook that started it, and changes its role. A later hook
+        // that fails must not kill it.
+        if self.settings.databases.contains_key(group) {
+            return None;
+        }
         let made = self.cgroups.as_ref()?.of_hook(group, hook);
         made.inspect_err(|error| tracing::warn!(%group, "a hook runs without a cgroup: {error}"))
             .ok()
@@ -163,15 +193,14 @@ impl HookRunner {
         kill: CancellationToken,
     ) -> HookEnd {
         let hook = waiting.process().hook;
-        if hook == HookKind::Check {
-            // A `check` hook changes nothing, so it may outlive its agent and needs no record.
+        // A `check` hook changes nothing, so it may outlive its agent and needs no record.
+        let Some(begun) = self.begun.clone().filter(|_| hook != HookKind::Check) else {
             return waiting.run(kill).await;
-        }
+        };
         let end = match self.record_start(group, waiting.process(), by, &kill).await {
             Ok(()) => waiting.run(kill).await,
             Err(why) => HookEnd::not_run(&why),
         };
-        let begun = Arc::clone(&self.begun);
         let name = group.clone();
         let ended = tokio::task::spawn_blocking(move || locked(&begun).ended(&name));
         if let Ok(Ok(Err(why))) = tokio::time::timeout(HOOK_NOTED, ended).await {
@@ -205,7 +234,7 @@ impl HookRunner {
     }
 
     async fn begins(&self, group: GroupName, process: HookProcess) -> Result<(), String> {
-        let begun = Arc::clone(&self.begun);
+        let Some(begun) = self.begun.clone() else { return Ok(()) };
         let write = move || locked(&begun).begins(&group, process);
         let written =
             tokio::task::spawn_blocking(write).await.map_err(|error| error.to_string())?;
@@ -217,14 +246,5 @@ impl HookRunner {
         if let Some(cgroups) = &self.cgroups {
             cgroups.remove();
         }
-    }
-}
-
-fn program(hooks: &Hooks, hook: HookKind) -> Vec<String> {
-    match hook {
-        HookKind::Activate => hooks.activate.clone(),
-        HookKind::Deactivate => hooks.deactivate.clone(),
-        HookKind::Fence => hooks.fence.clone(),
-        HookKind::Check => hooks.check.clone(),
     }
 }

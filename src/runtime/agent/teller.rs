@@ -1,20 +1,24 @@
 //! Answers the queries that applications and operators send to an agent.
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use biplane_edge::agent::{AgentStatus, AgentStatusSource, GroupStatus, MayAct, Ready};
+use biplane_edge::agent::{
+    AgentStatus, AgentStatusSource, GroupStatus, MayAct, PeerKey, Ready, Signed,
+};
 use biplane_edge::kernel_gate::KernelGate;
 use biplane_edge::telemetry::Metrics;
-use biplane_edge::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING};
+use biplane_edge::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING, AGENT_DATABASE_ROLE};
 use biplane_kernel::domain::{GroupName, HolderName, PlaneName, whole_ms};
-use biplane_kernel::lease::{Agent, Phase};
+use biplane_kernel::lease::{Agent, DatabaseRole, Phase};
 
-use super::guard::AgentWatchdog;
+use super::database::{Databases, answer_peer};
 use super::hooks::HookRunner;
-use super::locked;
 use super::unheld::UnholdableGroups;
+use super::watchdog::AgentWatchdog;
+use super::{guard, locked};
 use crate::clock::Clock;
-use crate::holder_client::LastRequestError;
+use crate::holder_client::{LastRequestError, OccupiedGroups};
 use crate::kernel_gate;
 
 /// The source of an agent's responses. Each response uses a fresh clock reading.
@@ -24,7 +28,12 @@ pub(super) struct AgentResponder {
     pub(super) name: HolderName,
     pub(super) plane: PlaneName,
     pub(super) hooks: Arc<HookRunner>,
-    pub(super) guard: Arc<AgentWatchdog>,
+    pub(super) data_dir: PathBuf,
+    pub(super) databases: Databases,
+    /// The key of an agent that has a database.
+    pub(super) key: Option<Arc<PeerKey>>,
+    pub(super) occupied: OccupiedGroups,
+    pub(super) watchdog: Arc<AgentWatchdog>,
     pub(super) gate: Option<KernelGate>,
     pub(super) unheld: Arc<UnholdableGroups>,
     pub(super) unheard: LastRequestError,
@@ -32,6 +41,11 @@ pub(super) struct AgentResponder {
 }
 
 impl AgentResponder {
+    /// Returns why the agent cannot hold the group's lease, if it cannot.
+    fn obstacle(&self, group: &GroupName) -> Option<String> {
+        self.unheld.why(group).or_else(|| locked(&self.occupied).get(group).cloned())
+    }
+
     fn permission(&self, machine: &Agent, group: &GroupName, phase: Phase) -> MayAct {
         let now = Clock.now();
         let right = machine.right(group, now);
@@ -63,8 +77,10 @@ impl AgentStatusSource for AgentResponder {
         // noticed only during a switchover, after the other plane has stopped the service.
         let missing = self.hooks.missing(group).filter(|_| !acts);
         let why = match ready {
-            Ok(()) => missing,
-            Err(why) => self.unheld.why(group).or(missing).or_else(|| Some(why.to_owned())),
+            Ok(()) => {
+                missing.or_else(|| locked(&self.occupied).get(group).cloned().filter(|_| !acts))
+            }
+            Err(why) => self.obstacle(group).or(missing).or_else(|| Some(why.to_owned())),
         };
         let group = group.clone();
         let plane = self.plane.clone();
@@ -77,23 +93,26 @@ impl AgentStatusSource for AgentResponder {
     }
 
     fn status(&self) -> AgentStatus {
+        let guard = (!self.databases.is_empty()).then(|| guard::runs(&self.data_dir));
         let machine = locked(&self.machine);
         let group = |(group, phase)| GroupStatus {
             may: self.permission(&machine, group, phase),
-            problem: self.unheld.why(group).or_else(|| self.hooks.missing(group)),
+            problem: self.obstacle(group).or_else(|| self.hooks.missing(group)),
             check: machine.is_well(group).map(|well| if well { "well" } else { "failing" }),
             watched: machine.is_watched(group),
             kernel_gate: self
                 .gate
                 .as_ref()
                 .and_then(|gate| Some(gate.status(&(group.clone(), self.plane.clone()))?.as_str())),
+            database: machine.database_state(group).cloned(),
         };
         AgentStatus {
             name: self.name.clone(),
             plane: self.plane.clone(),
             problem: locked(&self.unheard).clone(),
             kill_hooks_by: self.hooks.kill_by(),
-            watchdog: self.guard.status(),
+            watchdog: self.watchdog.status(),
+            guard,
             groups: machine.phases().map(group).collect(),
         }
     }
@@ -101,8 +120,14 @@ impl AgentStatusSource for AgentResponder {
     fn metrics(&self) -> String {
         let Some(metrics) = &self.metrics else { return String::new() };
         let bool = |value| f64::from(u8::from(value));
-        for GroupStatus { may, check, .. } in self.status().groups {
+        for GroupStatus { may, check, database, .. } in self.status().groups {
             let group = may.group.to_string();
+            if let Some(state) = database {
+                for role in DatabaseRole::ALL {
+                    metrics::gauge!(AGENT_DATABASE_ROLE, "group" => group.clone(), "role" => role.as_str())
+                        .set(bool(role == state.role));
+                }
+            }
             metrics::gauge!(AGENT_ACTING, "group" => group.clone()).set(bool(may.may_act));
             metrics::gauge!(AGENT_CHECK_FAILING, "group" => group)
                 .set(bool(check == Some("failing")));
@@ -111,5 +136,9 @@ impl AgentStatusSource for AgentResponder {
             kernel_gate::observe(gate);
         }
         metrics.render()
+    }
+
+    fn peer(&self, request: &Signed) -> Option<Signed> {
+        answer_peer(&self.machine, &self.databases, self.key.as_ref()?, request)
     }
 }

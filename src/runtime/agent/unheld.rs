@@ -6,17 +6,20 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use biplane_config::AgentSettings;
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::domain::{Epoch, GroupName, Moment};
 use biplane_kernel::lease::Agent;
 
-use super::locked;
+use super::{database, locked};
 
 /// The groups that the agent cannot hold, each with an explanation. Only the agent can report them,
 /// because no controller hears of a group that does not exist.
 #[derive(Debug, Default)]
 pub(super) struct UnholdableGroups {
     missing: Mutex<BTreeMap<GroupName, String>>,
+    /// The groups about whose database `agent.toml` and the cluster file disagree.
+    mismatched: Mutex<BTreeMap<GroupName, String>>,
     /// For each group that is blocked by a newer epoch on disk: when that began, and the message
     /// once it has been logged.
     barred: Mutex<BTreeMap<GroupName, (Moment, Option<String>)>>,
@@ -42,9 +45,23 @@ impl UnholdableGroups {
         *before = unheld;
     }
 
+    /// Compares the configured databases with those in the route table, and logs changes.
+    pub(super) fn judge_databases(&self, settings: &AgentSettings, table: &RouteTable) {
+        let mismatch = |group: &GroupName| {
+            Some((group.clone(), database::mismatch(settings, group, table.leases.get(group)?)?))
+        };
+        let found: BTreeMap<_, _> = settings.groups.keys().filter_map(mismatch).collect();
+        let mut before = locked(&self.mismatched);
+        for (group, why) in found.iter().filter(|(group, why)| before.get(*group) != Some(*why)) {
+            tracing::error!(%group, "{why}");
+        }
+        *before = found;
+    }
+
     /// Returns why this agent cannot hold `group`, or `None` if it can.
     pub(super) fn why(&self, group: &GroupName) -> Option<String> {
         let missing = locked(&self.missing).get(group).cloned();
+        let missing = missing.or_else(|| locked(&self.mismatched).get(group).cloned());
         missing.or_else(|| locked(&self.barred).get(group)?.1.clone())
     }
 

@@ -17,6 +17,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::unleased::UnleasedGroups;
 use crate::clock::Clock;
 use crate::holder_client::{HolderClient, LastRequestError};
 use crate::kernel_gate;
@@ -38,6 +39,7 @@ pub(crate) struct GatewayLeases {
     gateway: Arc<Gateway>,
     holder_client: Arc<HolderClient>,
     sides: BTreeMap<PlaneName, PlaneLeases>,
+    unleased: UnleasedGroups,
     /// The gateway's earlier processes (runs), if it has a data directory.
     earlier: Option<Arc<PreviousRuns>>,
     inputs: mpsc::Receiver<PlaneInput>,
@@ -99,10 +101,20 @@ impl GatewayLeases {
             gateway: true,
             gate,
             last_error: unheard,
+            occupied: Arc::default(),
             retry_after_ms: patience,
             requests,
         };
-        Ok(Self { gateway, holder_client: Arc::new(speaker), sides, earlier, inputs, into, tasks })
+        Ok(Self {
+            gateway,
+            holder_client: Arc::new(speaker),
+            sides,
+            unleased: UnleasedGroups::default(),
+            earlier,
+            inputs,
+            into,
+            tasks,
+        })
     }
 
     /// Returns the client for lease requests, which remains usable after the lease task ends.
@@ -118,6 +130,9 @@ impl GatewayLeases {
     /// Acquires and renews leases until the future is dropped.
     pub(crate) async fn run(mut self, mut table: watch::Receiver<Arc<RouteTable>>) {
         let mut changes = self.gateway.changes();
+        // Stored routes may include groups that need no lease.
+        let first = Arc::clone(&table.borrow());
+        self.follow_unleased(&first);
         loop {
             let wake = self.sides.values().map(|side| side.wake).min().unwrap_or(Moment::NEVER);
             // Tokio's timers do not count time in suspend, but leases do, so cap the sleep.
@@ -149,10 +164,14 @@ impl GatewayLeases {
 
     fn follow(&mut self, table: &RouteTable) {
         self.holder_client.follow(&table.leases);
-        let groups = self.gateway.exclusive();
+        self.follow_unleased(table);
+        let mut groups = self.gateway.exclusive();
+        groups.retain(|group| !self.unleased.contains(group));
+        let mut leases = table.leases.clone();
+        leases.retain(|_, entry| entry.binds_gateways());
         let mine = table.routes.values().filter(|entry| groups.contains(&entry.group));
-        let planes: BTreeSet<PlaneName> =
-            mine.flat_map(|entry| entry.upstream.keys().cloned()).collect();
+        let planes = mine.flat_map(|entry| entry.upstream.keys());
+        let planes: BTreeSet<PlaneName> = planes.chain(self.sides.keys()).cloned().collect();
         for plane in planes {
             if !self.sides.contains_key(&plane) {
                 let (now, none) = (Clock.now(), BTreeMap::new());
@@ -164,7 +183,24 @@ impl GatewayLeases {
             if let Some(side) = self.sides.get_mut(&plane) {
                 groups.iter().for_each(|group| side.machine.take_up(group));
             }
-            self.handle_input(&plane, AgentInput::Followed(table.leases.clone()));
+            self.handle_input(&plane, AgentInput::Followed(leases.clone()));
+        }
+    }
+
+    /// Follows the groups that need no lease. If one needed a lease before, the gateway resigns, so
+    /// that no fence waits for it.
+    fn follow_unleased(&mut self, table: &RouteTable) {
+        let mut groups = self.unleased.follow(&self.gateway, table);
+        let filtered = self.gate().map(|gate| gate.ways()).unwrap_or_default();
+        for ((group, plane), _) in filtered.iter().filter(|(way, _)| groups.contains(&way.0)) {
+            tracing::error!(%group, %plane, "the packet-filter fence blocks this group, because gateways hold no lease with on_loss = \"peer\": remove its pass from [kernel_gate]");
+        }
+        let seats = self.seats();
+        groups.retain(|group| seats.iter().any(|(_, held)| held == group));
+        if !groups.is_empty() {
+            let client = self.holder_client();
+            // If the request is lost, the next fence waits until the last lease has expired.
+            self.tasks.spawn(async move { client.resign(groups).await });
         }
     }
 
@@ -182,7 +218,7 @@ impl GatewayLeases {
     fn admit_leased_groups(&self, plane: &PlaneName) {
         let Some(side) = self.sides.get(plane) else { return };
         let now = Clock.now();
-        for group in side.machine.groups() {
+        for group in side.machine.groups().filter(|group| !self.unleased.contains(group)) {
             if let Some(right) = side.machine.right(group, now) {
                 self.gateway.open(group, plane, right.until);
             }
@@ -232,6 +268,10 @@ impl GatewayLeases {
         let into = self.into.clone();
         let plane = plane.clone();
         let gate = self.gate();
+        if self.unleased.contains(&group) {
+            // The lease that the gateway once held no longer decides about connections.
+            return self.queue_input(plane, AgentInput::HookEnded { group, hook, well: true });
+        }
         let empty = (hook != HookKind::Activate).then(|| self.gateway.shut(&group, &plane));
         let what = if empty.is_some() { "connections are refused" } else { "connections pass" };
         let reason = if reason == "the agent starts" { "the gateway starts" } else { reason };

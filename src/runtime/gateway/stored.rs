@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use biplane_gateway::{Gateway, RoutesFrom, StoredRoutes};
 use biplane_kernel::controller::RouteTable;
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::limits::ROUTES_CONFIRMED_EVERY;
@@ -43,7 +44,11 @@ pub(crate) fn initial_routes(stored: Option<&StoredRoutes>) -> (RouteTable, Rout
 
 /// Writes the routes whenever they change, and records that a controller still confirms them. Runs
 /// until the future is dropped.
-pub(crate) async fn save_routes(gateway: Arc<Gateway>, stored: StoredRoutes) {
+pub(crate) async fn save_routes(
+    gateway: Arc<Gateway>,
+    table: watch::Receiver<Arc<RouteTable>>,
+    stored: StoredRoutes,
+) {
     let mut changes = gateway.changes();
     let mut last = None;
     let mut failed = false;
@@ -51,7 +56,12 @@ pub(crate) async fn save_routes(gateway: Arc<Gateway>, stored: StoredRoutes) {
         changes.mark_unchanged();
         // Unconfirmed routes must not get a newer timestamp.
         if gateway.source() == RoutesFrom::Controller {
-            let now = gateway.followed();
+            let mut now = gateway.followed();
+            let leases = table.borrow().leases.clone();
+            let is_served = |group: &_| now.routes.values().any(|route| route.group == *group);
+            let leases =
+                leases.into_iter().filter(|(group, it)| !it.binds_gateways() && is_served(group));
+            now.leases = leases.collect();
             let file = stored.clone();
             let change = (last.as_ref() != Some(&now)).then(|| now.clone());
             let write = move || change.map_or_else(|| file.confirm(), |now| file.write(now));

@@ -7,7 +7,7 @@ use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
 use super::{
     certificates, dns, followers, guides, hosts, http, incident, integrations, members, offline,
-    proxies, recovery, settings, tutorial, upgrades,
+    proxies, recovery, settings, tutorial, upgrades, valkey,
 };
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
@@ -70,6 +70,7 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         recovery::TOUR,
         upgrades::TOUR,
         members::TOUR,
+        valkey::TOUR,
     ]
     .concat();
     let mut named = Vec::new();

@@ -25,6 +25,7 @@ mod tour;
 mod transcript;
 mod tutorial;
 mod upgrades;
+mod valkey;
 
 fn assert_none(faults: &[String]) {
     assert!(faults.is_empty(), "{}", faults.join("\n"));

@@ -1,0 +1,127 @@
+//! An agent's databases. Each step of the state machine goes to a built-in engine, or to the
+//! user's hooks.
+//!
+//! - `steps`: the steps that change the server, and the rule that nothing changes before adoption.
+//! - `queries`: `state` and `mark`, which run beside those steps.
+//! - `stored`: what the guard and the agent's next process need on disk.
+//! - `peer`: the exchange with the other plane's agent.
+//! - `problems`: where `agent.toml` and the cluster file disagree.
+//! - `preflight`: the checks of `biplane database check`.
+
+mod peer;
+mod preflight;
+mod problems;
+mod queries;
+mod steps;
+mod stored;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+
+use biplane_config::AgentSettings;
+use biplane_database::{Engine, EngineContext, Topology};
+use biplane_edge::agent::{AgentStoreError, DatabaseFiles};
+use biplane_kernel::domain::{Address, GroupName, PlaneName};
+use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry};
+pub(super) use peer::{PeerAsker, answer_peer};
+pub use preflight::{PreflightError, preflight};
+pub(super) use problems::mismatch;
+pub(super) use stored::LeaseRecords;
+use tokio::sync::watch;
+
+use super::hooks::HookRunner;
+
+/// The databases of an agent, each under the name of its group.
+pub(super) type Databases = BTreeMap<GroupName, Arc<Database>>;
+
+/// The database server on this host.
+#[derive(Debug)]
+pub(super) struct Database {
+    group: GroupName,
+    plane: PlaneName,
+    /// `None` if the user's hooks control the server.
+    engine: Option<Arc<dyn Engine>>,
+    hooks: Arc<HookRunner>,
+    pub(super) files: DatabaseFiles,
+    /// The group's last entry in the lease table.
+    entry: watch::Sender<Option<LeaseEntry>>,
+    /// Whether this process has written the marker of adoption.
+    adoption_stored: AtomicBool,
+    /// Whether the guard can read the current lease.
+    lease_stored: AtomicBool,
+    /// The last failure of a step that is retried, until such a step succeeds.
+    failure: Mutex<Option<(HookKind, String)>>,
+}
+
+/// Opens the databases in `settings`. This changes nothing on disk.
+pub(super) fn open(settings: &AgentSettings, hooks: &Arc<HookRunner>) -> Databases {
+    let mut databases = Databases::new();
+    for (group, database) in &settings.databases {
+        let files = DatabaseFiles::new(&settings.data_dir, group);
+        let context =
+            EngineContext { plane: settings.plane.clone(), directory: files.engine_dir() };
+        let database = Database {
+            group: group.clone(),
+            plane: settings.plane.clone(),
+            engine: database.engine.clone().map(|engine| engine.open(context)),
+            hooks: Arc::clone(hooks),
+            entry: watch::Sender::new(files.entry().ok().flatten()),
+            files,
+            adoption_stored: AtomicBool::new(false),
+            lease_stored: AtomicBool::new(true),
+            failure: Mutex::default(),
+        };
+        databases.insert(group.clone(), Arc::new(database));
+    }
+    databases
+}
+
+/// Creates the directories of all databases.
+pub(super) fn create_directories(databases: &Databases) -> Result<(), AgentStoreError> {
+    databases.values().try_for_each(|database| database.files.create())
+}
+
+impl Database {
+    /// Records the group's entry in a new lease table.
+    pub(super) fn follow_entry(&self, entry: Option<&LeaseEntry>) {
+        // A controller that has no state yet sends an empty table.
+        if entry.is_some() && self.entry.borrow().as_ref() != entry {
+            self.entry.send_replace(entry.cloned());
+        }
+    }
+
+    /// Returns what the cluster file says about the database.
+    fn cluster(&self) -> Option<Box<DatabaseEntry>> {
+        self.entry.borrow().as_ref()?.database.clone()
+    }
+
+    fn topology(&self) -> Option<Topology> {
+        topology(self.cluster().as_deref()?, &self.plane)
+    }
+
+    /// Returns the variables that all hooks of a database get.
+    fn environment(&self) -> Vec<(&'static str, String)> {
+        self.topology().as_ref().map(endpoints).unwrap_or_default()
+    }
+}
+
+fn topology(database: &DatabaseEntry, plane: &PlaneName) -> Option<Topology> {
+    let own = database.endpoints.get(plane)?.clone();
+    let (_, other) = other_plane(&database.endpoints, plane)?;
+    Some(Topology { own, other: other.clone(), max_loss: database.max_loss })
+}
+
+fn other_plane<'a>(
+    addresses: &'a BTreeMap<PlaneName, Address>,
+    own: &PlaneName,
+) -> Option<(&'a PlaneName, &'a Address)> {
+    addresses.iter().find(|(plane, _)| *plane != own)
+}
+
+fn endpoints(topology: &Topology) -> Vec<(&'static str, String)> {
+    vec![
+        ("BIPLANE_OWN_ENDPOINT", topology.own.to_string()),
+        ("BIPLANE_OTHER_ENDPOINT", topology.other.to_string()),
+    ]
+}

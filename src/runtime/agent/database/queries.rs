@@ -1,0 +1,142 @@
+//! Reads a database's state, and writes the test rows of drills. Both run beside the other steps.
+
+use std::collections::BTreeSet;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex};
+
+use biplane_edge::agent::query_hook;
+use biplane_kernel::domain::Epoch;
+use biplane_kernel::lease::{Agent, AgentInput, DatabaseRole, DatabaseState, HookKind};
+use futures_util::FutureExt as _;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+
+use super::Database;
+use crate::agent::hooks::HookOrder;
+use crate::agent::locked;
+use crate::clock::Clock;
+use crate::limits::{
+    AGENT_POLL_EVERY, ENGINE_STATE_TIMEOUT, MARK_RETRY, MARK_TIMEOUT, STATE_TIMEOUT,
+};
+
+impl Database {
+    /// Returns the state for the state machine. A step that keeps failing explains itself in the
+    /// note, because operators see that in `biplane status`.
+    pub(in crate::agent) async fn noted_state(&self) -> DatabaseState {
+        let mut state = self.state().await;
+        if state.note.as_ref().is_none_or(String::is_empty) {
+            let failure = locked(&self.failure).clone();
+            state.note = failure.map(|(hook, why)| format!("{}: {why}", hook.as_str()));
+        }
+        state
+    }
+
+    /// Reads the server's state. This always ends, and describes a failure by role and note.
+    pub(super) async fn state(&self) -> DatabaseState {
+        let limit = if self.engine.is_some() { ENGINE_STATE_TIMEOUT } else { STATE_TIMEOUT };
+        let read = async {
+            match &self.engine {
+                Some(engine) => Ok(engine.state().await),
+                None => {
+                    let order = self.order(HookKind::State, None, STATE_TIMEOUT);
+                    parse_state(&self.query(&order, None).await?)
+                }
+            }
+        };
+        let (role, note) = match timeout(limit, AssertUnwindSafe(read).catch_unwind()).await {
+            Ok(Ok(Ok(state))) => return state,
+            Ok(Ok(Err(why))) => (DatabaseRole::Unknown, why),
+            Ok(Err(_)) => (DatabaseRole::Unknown, "it ended in a panic: this is a bug".to_owned()),
+            Err(_) => (DatabaseRole::Unresponsive, format!("no answer within {limit:?}")),
+        };
+        DatabaseState { note: Some(format!("state: {note}")), ..DatabaseState::of_role(role) }
+    }
+
+    /// Writes one test row for each drill and each epoch at which this server is the primary. Runs
+    /// until the future is dropped.
+    pub(in crate::agent) async fn mark_drills(
+        self: Arc<Self>,
+        machine: Arc<Mutex<Agent>>,
+        inputs: mpsc::Sender<AgentInput>,
+    ) {
+        let group = &self.group;
+        let mut marked: Option<(String, Epoch)> = None;
+        let mut last_failure = None;
+        while self.can(HookKind::Mark) {
+            sleep(AGENT_POLL_EVERY).await;
+            let drill = self.cluster().and_then(|database| database.drill);
+            // The rows of one drill must not be reported for the next one.
+            if marked.take_if(|(last, _)| drill.as_ref() != Some(&*last)).is_some() {
+                let marks = BTreeSet::new();
+                let _ = inputs.send(AgentInput::Marked { group: group.clone(), marks }).await;
+            }
+            let epoch = locked(&machine).right(group, Clock.now()).map(|right| right.epoch);
+            let due = drill.zip(epoch).filter(|due| marked.as_ref() != Some(due));
+            let Some((drill, epoch)) = due else { continue };
+            let marks = timeout(MARK_TIMEOUT, self.mark(&drill, epoch)).await;
+            match marks.unwrap_or_else(|_| Err(format!("no answer within {MARK_TIMEOUT:?}"))) {
+                Ok(marks) => {
+                    (marked, last_failure) = (Some((drill, epoch)), None);
+                    let _ = inputs.send(AgentInput::Marked { group: group.clone(), marks }).await;
+                }
+                Err(why) => {
+                    if last_failure.replace(why.clone()).as_ref() != Some(&why) {
+                        tracing::error!(%group, "cannot write the drill's test row: {why}; trying again");
+                    }
+                    sleep(MARK_RETRY).await;
+                }
+            }
+        }
+    }
+
+    async fn mark(&self, drill: &str, epoch: Epoch) -> Result<BTreeSet<Epoch>, String> {
+        if let Some(engine) = &self.engine {
+            return engine.mark(drill, epoch).await.map_err(|error| error.0);
+        }
+        let order = self.order(HookKind::Mark, Some(epoch), MARK_TIMEOUT);
+        parse_marks(&self.query(&order, Some(("BIPLANE_DRILL", drill.to_owned()))).await?)
+    }
+
+    fn order(&self, hook: HookKind, epoch: Option<Epoch>, time: std::time::Duration) -> HookOrder {
+        let reason = if hook == HookKind::Mark { "a drill runs" } else { "its state is read" };
+        HookOrder { group: self.group.clone(), hook, epoch, reason, by: Clock.now() + time }
+    }
+
+    async fn query(
+        &self,
+        order: &HookOrder,
+        argument: Option<(&'static str, String)>,
+    ) -> Result<String, String> {
+        let mut environment = self.hooks.environment(order);
+        environment.extend(self.environment().into_iter().chain(argument));
+        query_hook(self.hooks.program(&self.group, order.hook), &environment).await
+    }
+}
+
+fn parse_state(printed: &str) -> Result<DatabaseState, String> {
+    serde_json::from_str(printed).map_err(|error| {
+        format!("the hook must print JSON such as {{\"role\":\"stopped\"}}: {error}")
+    })
+}
+
+fn parse_marks(printed: &str) -> Result<BTreeSet<Epoch>, String> {
+    let lines = printed.lines().map(str::trim).filter(|line| !line.is_empty());
+    let why = "the hook `mark` must print one epoch on each line, and nothing else";
+    lines.map(|line| line.parse().map_err(|_| why.to_owned())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hook_output_may_have_windows_line_ends_but_no_other_text() {
+        let state = parse_state("{\"role\":\"standby\",\r\n\"position\":7}\r\n").unwrap();
+        assert_eq!((state.role, state.position), (DatabaseRole::Standby, Some(7)));
+        for printed in ["", "standby", "{}", "{\"role\":\"master\"}", "{\"role\":\"primary\"} x"] {
+            assert!(parse_state(printed).is_err(), "{printed}");
+        }
+        assert_eq!(parse_marks("1.2\r\n\r\n1.3\r\n").unwrap().len(), 2);
+        assert!(parse_marks("1.2\nOK\n").is_err());
+    }
+}

@@ -1,0 +1,174 @@
+//! Carries out the steps that change a database server.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::atomic::Ordering;
+
+use biplane_database::{Engine, EngineError, Topology};
+use biplane_edge::telemetry::names::AGENT_HOOK_FAILURES;
+use biplane_kernel::lease::{DatabaseRole, HookKind};
+use futures_util::FutureExt as _;
+use tokio_util::sync::CancellationToken;
+
+use super::Database;
+use crate::agent::hooks::HookOrder;
+use crate::agent::locked;
+use crate::clock::Clock;
+use crate::limits::GUARD_POLL;
+
+const CANCELLED: &str = "it was cancelled, or did not end by its deadline";
+
+impl Database {
+    /// Runs a step until it ends or `kill` is cancelled. Returns whether it succeeded.
+    pub(in crate::agent) async fn run(&self, order: HookOrder, kill: CancellationToken) -> bool {
+        let hook = order.hook;
+        let stops = matches!(hook, HookKind::Fence | HookKind::Deactivate);
+        let adopted = self.is_adopted();
+        if stops && !adopted {
+            return true;
+        }
+        if hook == HookKind::Deactivate && !self.can(hook) {
+            return false;
+        }
+        let repeats = locked(&self.failure).as_ref().is_some_and(|(failed, _)| *failed == hook);
+        if !repeats {
+            tracing::info!(group = %self.group, hook = hook.as_str(), "{}", order.reason);
+        }
+        let result = match hook {
+            HookKind::Activate if !adopted => {
+                let adopted = kill.run_until_cancelled(self.adopt_primary()).await;
+                adopted.unwrap_or_else(|| Err(CANCELLED.to_owned()))
+            }
+            HookKind::Activate | HookKind::Follow => self.start(order, &kill).await,
+            _ => self.execute(order, &kill).await,
+        };
+        let succeeded = result.is_ok();
+        self.record_result(hook, result, !stops && !kill.is_cancelled());
+        succeeded
+    }
+
+    /// Returns whether the engine or a hook implements this step.
+    pub(super) fn can(&self, hook: HookKind) -> bool {
+        self.engine.is_some() || !self.hooks.program(&self.group, hook).is_empty()
+    }
+
+    fn is_adopted(&self) -> bool {
+        self.cluster().is_some_and(|database| database.adopted) || self.files.is_adopted()
+    }
+
+    /// Takes over a primary as it is. Any other server is left alone, because the lease may be on
+    /// the wrong plane.
+    async fn adopt_primary(&self) -> Result<(), String> {
+        self.check_lease_stored()?;
+        let state = self.state().await;
+        if state.role != DatabaseRole::Primary {
+            let note = state.note.map(|note| format!(" ({note})")).unwrap_or_default();
+            return Err(format!(
+                "Biplane first needs a running primary, but this server's role is {}: start it, or set `home` or switch to the plane that has the primary{note}",
+                state.role.as_str()
+            ));
+        }
+        self.store_adoption().await?;
+        tracing::info!(group = %self.group, "the running primary is adopted");
+        Ok(())
+    }
+
+    /// Runs a step that may start the server.
+    async fn start(&self, order: HookOrder, kill: &CancellationToken) -> Result<(), String> {
+        let prepared = async {
+            if order.hook == HookKind::Activate {
+                self.check_lease_stored()?;
+            }
+            // The guard fences only a database that it knows to be adopted.
+            self.store_adoption().await?;
+            self.wait_for_guard().await
+        };
+        kill.run_until_cancelled(prepared).await.ok_or(CANCELLED)??;
+        if Clock.now() >= order.by {
+            return Err(CANCELLED.to_owned());
+        }
+        self.execute(order, kill).await
+    }
+
+    fn check_lease_stored(&self) -> Result<(), String> {
+        let stored = self.lease_stored.load(Ordering::SeqCst);
+        let why =
+            "the lease cannot be stored for the guard: check the disk of the agent's data_dir";
+        stored.then_some(()).ok_or_else(|| why.to_owned())
+    }
+
+    /// Waits for the end of a fence that the guard has begun. The guard reads the lease again under
+    /// this lock, so it begins no other fence for a lease that has since been replaced.
+    async fn wait_for_guard(&self) -> Result<(), String> {
+        let failed = |error| format!("cannot lock fence.lock in the agent's data_dir: {error}");
+        while self.files.lock_fence().map_err(failed)?.is_none() {
+            tokio::time::sleep(GUARD_POLL).await;
+        }
+        Ok(())
+    }
+
+    async fn execute(&self, order: HookOrder, kill: &CancellationToken) -> Result<(), String> {
+        let discard = self.cluster().and_then(|database| database.discard);
+        let topology = || {
+            let why = "the cluster file has no database in this group on this plane";
+            self.topology().ok_or_else(|| EngineError(why.to_owned()))
+        };
+        if let Some(engine) = &self.engine {
+            let step = engine_step(engine.as_ref(), order.hook, topology(), discard.as_deref());
+            // The state machine waits for the end of every step, even after a panic.
+            let ended = kill.run_until_cancelled(AssertUnwindSafe(step).catch_unwind()).await;
+            let ended =
+                ended.ok_or(CANCELLED)?.map_err(|_| "it ended in a panic: this is a bug")?;
+            return ended.map_err(|error| error.0);
+        }
+        let mut environment = self.environment();
+        environment.extend(match order.hook {
+            HookKind::Follow => Some(("BIPLANE_DISCARD", discard.unwrap_or_default())),
+            HookKind::Synchronous => Some(("BIPLANE_SYNCHRONOUS", "on".to_owned())),
+            HookKind::Asynchronous => Some(("BIPLANE_SYNCHRONOUS", "off".to_owned())),
+            _ => None,
+        });
+        let end = self.hooks.execute(order, environment, kill.clone()).await;
+        match end.said.lines().next_back() {
+            _ if end.well => Ok(()),
+            Some(last) => Err(format!("{last} ({})", end.how)),
+            None => Err(end.how),
+        }
+    }
+
+    /// Logs the result of a step. If `lasting`, a failure is kept for the state's note, and is not
+    /// logged again when it repeats.
+    fn record_result(&self, hook: HookKind, result: Result<(), String>, lasting: bool) {
+        let (group, name) = (&self.group, hook.as_str());
+        let failure = result.err().map(|why| (hook, why));
+        let repeats =
+            lasting && std::mem::replace(&mut *locked(&self.failure), failure.clone()) == failure;
+        let Some((_, why)) = failure else {
+            tracing::info!(%group, hook = name, "ended well");
+            return;
+        };
+        if !repeats {
+            tracing::error!(%group, hook = name, "the step failed: {why}");
+        }
+        let group = group.to_string();
+        metrics::counter!(AGENT_HOOK_FAILURES, "group" => group, "hook" => name).increment(1);
+    }
+}
+
+async fn engine_step(
+    engine: &dyn Engine,
+    hook: HookKind,
+    topology: Result<Topology, EngineError>,
+    discard: Option<&str>,
+) -> Result<(), EngineError> {
+    match hook {
+        HookKind::Activate => engine.activate(&topology?).await,
+        HookKind::Deactivate => engine.deactivate().await,
+        HookKind::Fence => engine.fence().await,
+        HookKind::Follow => engine.follow(&topology?, discard).await,
+        HookKind::Synchronous => engine.set_synchronous(true).await,
+        HookKind::Asynchronous => engine.set_synchronous(false).await,
+        HookKind::Check | HookKind::State | HookKind::Mark => {
+            Err(EngineError(format!("an engine has no step `{}`", hook.as_str())))
+        }
+    }
+}
