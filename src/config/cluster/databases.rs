@@ -22,7 +22,7 @@ use crate::reader::{Placed, Section};
 const TIME_TO_NOTICE: Duration = Duration::from_secs(2);
 
 /// Patroni needs longer than a single server to stop a site, so its defaults differ.
-const PATRONI_STOP: Duration = Duration::from_secs(5);
+const PATRONI_STOP: Duration = Duration::from_secs(3);
 const PATRONI_MAX_LOSS: Duration = Duration::from_secs(30);
 
 /// The databases, by the name of their group.

@@ -44,6 +44,9 @@ pub(super) struct Server {
     role_changed_at: Moment,
     /// The end of the last hook that turned synchronous commits on or off.
     commits_changed_at: Moment,
+    /// Whether the primary may be waiting for the standby at each commit. It is remembered, so that
+    /// the wait can be ended while the state cannot be read.
+    commits_wait: bool,
     /// The log index of the group's current fence, and the time since which this agent has known of
     /// it and run nothing.
     quiet: Option<(u64, Moment)>,
@@ -78,6 +81,7 @@ impl Server {
         match hook {
             HookKind::Synchronous | HookKind::Asynchronous => {
                 self.commits_changed_at = now;
+                self.commits_wait = hook == HookKind::Synchronous || !succeeded;
                 self.step_at = if succeeded { now } else { now + STEP_RETRY };
             }
             HookKind::Follow => {
@@ -142,6 +146,9 @@ impl AgentGroup {
         let acts = matches!(self.hold.phase(), Phase::Acting { .. });
         if acts && server.role(running) == Some(DatabaseRole::Primary) {
             let synchronous = server.state.synchronous && server.knows_commit_mode(running);
+            if server.knows_commit_mode(running) {
+                server.commits_wait = synchronous;
+            }
             let state = DatabaseState { synchronous, ..server.state.clone() };
             server.guarantor.iter_mut().for_each(|it| it.sample(began, &state));
         }
@@ -189,10 +196,13 @@ impl AgentGroup {
                 }
             }
             Phase::Stopped {} => {
-                if server.guarantor.take_if(|it| self.hold.is_fenced(it.epoch())).is_some() {
+                let active = self.entry.as_ref().and_then(|entry| entry.plane.as_ref());
+                if active != Some(self.hold.plane()) {
                     server.restart_at = None;
                 }
-                server.guarantor.take_if(|it| it.binding().is_none());
+                server
+                    .guarantor
+                    .take_if(|it| it.binding().is_none() || self.hold.is_fenced(it.epoch()));
                 // A restarted primary writes past the time that the guarantee allows.
                 let has_lease = self.hold.granted_until().is_some_and(|ends| ends > now);
                 if has_lease && server.restart_at.is_none_or(|at| at <= now) {
@@ -282,16 +292,18 @@ impl AgentGroup {
     ) {
         let Phase::Acting { epoch } = self.hold.phase() else { return };
         let (Some(server), Some(entry)) = (&mut self.server, &self.entry) else { return };
-        if server.role(None) != Some(DatabaseRole::Primary) || !server.knows_commit_mode(None) {
+        let Some(role) = server.role(None).filter(|_| server.knows_commit_mode(None)) else {
             return;
-        }
+        };
         let (Some(guarantor), Some(database)) = (&mut server.guarantor, &entry.database) else {
             return;
         };
-        let waits = server.state.synchronous;
+        let waits = server.commits_wait;
         let wanted = guarantor.wants_synchronous(database.max_loss, entry.length, waits, now);
         let (hook, reason) = match (waits, wanted) {
-            (false, true) => (HookKind::Synchronous, "the standby has caught up"),
+            (false, true) if role == DatabaseRole::Primary => {
+                (HookKind::Synchronous, "the standby has caught up")
+            }
             (true, false) => (HookKind::Asynchronous, "no failover relies on the standby"),
             _ => return,
         };
@@ -302,12 +314,11 @@ impl AgentGroup {
     /// Returns why the database makes this plane unhealthy, if it does.
     pub(super) fn database_problem(&self, now: Moment) -> Option<&'static str> {
         let server = self.server.as_ref()?;
-        let fenced = self.entry.as_ref().is_some_and(|entry| entry.fence.is_some());
         match (self.hold.phase(), server.state.role) {
             (Phase::Acting { .. }, DatabaseRole::Unresponsive) => {
                 Some("the database does not answer")
             }
-            (Phase::Stopped {}, _) if server.restart_at.is_some() && !fenced => {
+            (Phase::Stopped {}, _) if server.restart_at.is_some() => {
                 Some("the database has stopped by itself")
             }
             (Phase::Stopped {}, DatabaseRole::Forked) => {

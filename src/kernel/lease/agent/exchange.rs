@@ -51,6 +51,8 @@ pub struct CheckRule {
     pub every: Duration,
     /// Whether a failed check stops the service. Otherwise the failure is only reported.
     pub stops: bool,
+    /// The number of checks in a row that must fail before the failure counts.
+    pub fall: u32,
 }
 
 /// An input to the agent.

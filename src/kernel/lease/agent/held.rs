@@ -19,6 +19,7 @@ use super::exchange::{AgentOutput, CheckRule, HookKind, RETRY_INTERVAL};
 use super::watch::WatchdogState;
 use crate::domain::{Epoch, GroupName, Moment, PlaneName};
 use crate::lease::renewal::Unwell;
+use crate::mutants::{self, Mutant};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct AgentGroup {
@@ -69,6 +70,8 @@ pub(super) struct AgentGroup {
     /// The settings of the `check` hook, which is next due at `check_at`.
     pub(super) check: Option<CheckRule>,
     pub(super) check_at: Moment,
+    /// The number of `check` hooks in a row that have failed.
+    check_failures: u32,
     /// The result of the last `check` hook.
     pub(super) is_well: Option<bool>,
     /// Whether a watchdog covers the service while it runs.
@@ -114,6 +117,7 @@ impl AgentGroup {
             start_failed: false,
             check: None,
             check_at: Moment::ZERO,
+            check_failures: 0,
             is_well: None,
             watched: false,
             server: None,
@@ -146,7 +150,7 @@ impl AgentGroup {
             if let (Some(server), Some(database)) = (&mut self.server, &entry.database) {
                 let revoked = entry.fence.is_some();
                 self.hold.outdate(if revoked { entry.epoch } else { entry.epoch.previous() });
-                if database.adopted {
+                if database.adopted && !mutants::active(Mutant::M121PromisesForgotten) {
                     self.hold.keep_promises_until(server.started + database.promise);
                 }
                 if self.entry.as_ref() != Some(entry) {
@@ -312,6 +316,7 @@ impl AgentGroup {
                 self.hold.started();
                 let every = self.check.map_or(Duration::ZERO, |rule| rule.every);
                 (self.check_at, self.is_well, self.start_failed) = (now + every, None, false);
+                self.check_failures = 0;
                 if let Phase::Acting { epoch } = self.hold.phase() {
                     self.acts = Some(epoch);
                 }
@@ -361,6 +366,10 @@ impl AgentGroup {
     /// Records the result of a `check` hook. Only changes are reported, because the controllers
     /// assume that a running service is healthy.
     fn on_check_result(&mut self, epoch: Epoch, well: bool) {
+        self.check_failures = if well { 0 } else { self.check_failures.saturating_add(1) };
+        if !well && self.check.is_some_and(|rule| self.check_failures < rule.fall) {
+            return;
+        }
         let was_well = self.is_well.replace(well).unwrap_or(true);
         match (was_well, well) {
             (true, false) => {

@@ -55,7 +55,8 @@ pub(crate) fn check_only_agent(
     seat: &RegisteredHolder,
     after: &BTreeSet<Run>,
 ) -> Result<(), RefusalReason> {
-    let Some(tenure) = ledger.database(group).and(ledger.tenure(group)) else { return Ok(()) };
+    let tenure = ledger.database(group).and_then(|_| ledger.tenure(group));
+    let Some(tenure) = tenure else { return Ok(()) };
     let rival = tenure.seats().iter().find(|(other, known)| {
         other.plane == seat.plane
             && other.holder != seat.holder
@@ -86,11 +87,19 @@ pub(crate) fn agent_registered(
     }
 }
 
-/// Forgets the last primary's reports about its standby, because a plane has got a new lease.
-pub(crate) fn lease_began(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) {
+/// Ends the last primary's guarantee, because `plane` has got a new lease. If that primary resumes,
+/// its measurements remain: should it fail to start, they are all that a failover has.
+pub(crate) fn lease_began(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    group: &GroupName,
+    plane: &PlaneName,
+) {
     if ledger.database(group).is_some() {
         change(ledger, entry, group, |status| {
-            status.replication = None;
+            let resumes = status.last_primary.as_ref().is_some_and(|(last, _)| last == plane);
+            status.replication = status.replication.take().filter(|_| resumes);
+            status.replication.iter_mut().for_each(|it| it.report.guarantee = None);
             status.discard = None;
         });
     }
@@ -121,7 +130,10 @@ pub(crate) fn report(
     let (at, wall) = (ledger.time, ledger.wall);
     change(ledger, entry, &group, |status| {
         if let Some(replication) = report.replication.clone() {
-            status.adopted |= report.state.role == DatabaseRole::Primary;
+            if report.state.role == DatabaseRole::Primary {
+                status.adopted = true;
+                status.last_primary = Some((report.plane.clone(), report.state.history.clone()));
+            }
             status.replication =
                 Some(Logged { report: replication, holder: holder.clone(), at, wall });
         }

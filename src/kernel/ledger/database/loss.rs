@@ -9,6 +9,7 @@ use super::state::DatabaseStatus;
 use crate::domain::{GroupName, PlaneName, Reason, reasons, whole_ms};
 use crate::lease::{DatabaseRole, Fence, GroupLease, MaxLoss};
 use crate::ledger::{DATABASES_SINCE, Ledger};
+use crate::mutants::{self, Mutant};
 use crate::switchover::{AcceptedLoss, DataLoss, Switchover};
 
 /// The lag, in milliseconds, up to which a standby probably has every write of a primary that has
@@ -25,7 +26,10 @@ impl Ledger {
         if proven || !status.adopted || had_last_lease(tenure, to) {
             return Some(DataLoss { bound: Some(MaxLoss::None), ..DataLoss::default() });
         }
-        let Some(logged) = &status.replication else { return Some(DataLoss::default()) };
+        let restored = tenure.fence_standing().is_some_and(|fence| fence.restored.is_some());
+        let Some(logged) = status.replication.as_ref().filter(|_| !restored) else {
+            return Some(DataLoss::default());
+        };
         let replication = &logged.report;
         let follows = status.server(to).is_some_and(|server| {
             server.role == DatabaseRole::Standby && server.history == replication.history
@@ -42,9 +46,12 @@ impl Ledger {
         }
         // Without a guarantee, the primary may have been writing until its lease ended, and may do
         // so for one more lease if the standby's agent has renewed it.
-        let unguarded = replication.age_ms.map(|age| {
-            MaxLoss::AtMost(Duration::from_millis(age) + self.time.since(logged.at) + tenure.wait())
-        });
+        // The log's time stands still without a leader, while the primary writes on.
+        let by_wall = Duration::from_millis(self.wall.0.saturating_sub(logged.wall.0));
+        let since = self.time.since(logged.at).max(by_wall);
+        let unguarded = replication
+            .age_ms
+            .map(|age| MaxLoss::AtMost(Duration::from_millis(age) + since + tenure.wait()));
         let bound = replication.guarantee.or(unguarded);
         let estimate_ms = replication.lag_ms.filter(|_| bound != Some(MaxLoss::None));
         Some(DataLoss { bound, estimate_ms, ..DataLoss::default() })
@@ -71,6 +78,9 @@ impl Ledger {
             let stays = self.routes().get(group).is_some_and(|route| route.plane == *to);
             return (!misplaced && !stays)
                 .then(|| reasons::database_not_adopted(&settings.name, &from));
+        }
+        if was_never_promoted(status, from, to) {
+            return None;
         }
         let loss = self.data_loss(group, to)?;
         let replication = status.replication.as_ref().map(|logged| &logged.report);
@@ -135,6 +145,21 @@ fn had_last_lease(tenure: &GroupLease, plane: &PlaneName) -> bool {
     }
 }
 
+/// Returns whether the stopped server on `to` wrote the history that `from` is still on. A promotion
+/// begins a new history, so `from` has no write of its own.
+fn was_never_promoted(status: &DatabaseStatus, from: &PlaneName, to: &PlaneName) -> bool {
+    let (Some((last, history)), Some(source), Some(target)) =
+        (&status.last_primary, status.server(from), status.server(to))
+    else {
+        return false;
+    };
+    last == to
+        && !history.is_empty()
+        && (source.history == *history && target.history == *history)
+        && target.role == DatabaseRole::Stopped
+        && matches!(source.role, DatabaseRole::Standby | DatabaseRole::Stopped)
+}
+
 /// Returns whether `to` has reached the final position of the fenced plane.
 fn has_all(status: &DatabaseStatus, fence: &Fence, to: &PlaneName) -> bool {
     let after_fence = |plane| {
@@ -145,5 +170,7 @@ fn has_all(status: &DatabaseStatus, fence: &Fence, to: &PlaneName) -> bool {
     let (Some(source), Some(target)) = (after_fence(&fence.plane), after_fence(to)) else {
         return false;
     };
-    fence.plane != *to && source.position.is_some_and(|last| target.covers(&source.history, last))
+    let reached = source.position.is_some_and(|last| target.covers(&source.history, last));
+    let reached = reached || was_never_promoted(status, &fence.plane, to);
+    fence.plane != *to && (reached || mutants::active(Mutant::M124FinalPositionIgnored))
 }

@@ -26,8 +26,11 @@ pub struct DatabaseStatus {
     /// The last report of each plane's agent.
     pub servers: BTreeMap<PlaneName, Logged<DatabaseReport>>,
     /// The standby's progress, from the last report that had it. It outlasts the primary, and ends
-    /// when a plane gets a new lease.
+    /// when the other plane gets the lease.
     pub replication: Option<Logged<ReplicationReport>>,
+    /// The plane that last reported a primary under a lease, with that primary's history.
+    #[serde(default)]
+    pub last_primary: Option<(PlaneName, String)>,
     /// See [`DatabaseEntry::adopted`].
     pub adopted: bool,
     /// See [`DatabaseEntry::promise`].

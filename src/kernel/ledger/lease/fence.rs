@@ -314,7 +314,7 @@ pub(crate) fn open_plane(
     })?;
     ledger.routing.revise(entry.index);
     void_certificates(ledger, entry, group);
-    lease_began(ledger, entry, group);
+    lease_began(ledger, entry, group, plane);
     let how = match proof {
         Proof::Waited => reasons::leases_expired(),
         Proof::Accounted => reasons::holders_accounted_for(),

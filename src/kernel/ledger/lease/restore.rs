@@ -38,8 +38,9 @@ pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {
         opening.from = standby;
         opening.skipped = forced_skips();
         // The data is already on the plane that serves the users, so there is nothing to catch up
-        // with.
-        opening.handover.accepted_loss = Some(AcceptedLoss::Any);
+        // with. A database's agents must show that, because it may have moved since the backup.
+        let unproven = ledger.database(&moved.group).is_none();
+        opening.handover.accepted_loss = unproven.then_some(AcceptedLoss::Any);
         begin_switchover(ledger, entry, opening);
     }
 }

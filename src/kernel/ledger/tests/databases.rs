@@ -307,3 +307,16 @@ fn promise_does_not_shrink_with_the_lease() {
     assert!(matches!(book.configure(shorter), Outcome::Configured(_)));
     assert_eq!(promise(&book), before);
 }
+
+#[test]
+fn old_primary_resumes_without_loss_only_if_its_successor_was_never_promoted() {
+    for (history, resumes) in [("first", true), ("second", false)] {
+        let (mut book, _) = TestLedger::failed_over(Rejoin::Ask);
+        book.tell(server("east", DatabaseRole::Stopped, 100));
+        let mut west = server("west", DatabaseRole::Stopped, 120);
+        west.state.history = history.to_owned();
+        book.tell(west);
+        let against = book.ledger.against_fence(&group("shop"), &plane("east"), None);
+        assert_eq!(against.is_none(), resumes);
+    }
+}

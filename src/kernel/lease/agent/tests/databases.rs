@@ -344,3 +344,30 @@ fn activate_runs_for_as_long_as_the_lease_is_renewed() {
     bench.pass(4_000);
     assert_eq!(bench.kills, 1);
 }
+
+#[test]
+fn waiting_commits_are_released_although_the_state_cannot_be_read() {
+    let mut host = Host::primary(MaxLoss::None);
+    host.server.role = DatabaseRole::Unknown;
+    host.server.synchronous = false;
+    host.pass(5_000);
+    assert_eq!((host.guarantee(), &host.ran[..]), (None, &[HookKind::Asynchronous][..]));
+}
+
+#[test]
+fn crashed_primary_is_ready_again_as_a_standby() {
+    let mut host = Host::primary(FIVE_SECONDS);
+    host.replicates = false;
+    host.pass(3_000);
+    host.lose_controllers();
+    host.peer_answers = false;
+    host.server.role = DatabaseRole::Stopped;
+    host.put(AgentInput::TimePassed);
+    host.entry.plane = Some(plane("west"));
+    host.entry.epoch = epoch(2);
+    host.pass(300);
+    host.put(AgentInput::Followed([(shop(), host.entry.clone())].into()));
+    host.pass(2_000);
+    assert_eq!(host.server.role, DatabaseRole::Standby);
+    assert_eq!(host.agent.readiness(&shop(), host.now), Some(Ok(())));
+}
