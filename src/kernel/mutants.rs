@@ -233,6 +233,16 @@ listed! {
         M110OwnClockBelieved = 110,
         /// A log whose wall time is ahead of all clocks is never set back.
         M111TimeNeverRewound = 111,
+        /// A database's standby is promoted although its agent has promised not to.
+        M120PromiseIgnored = 120,
+        /// A restarted agent forgets the promises of its earlier process.
+        M121PromisesForgotten = 121,
+        /// A primary keeps running past the time that its guarantee allows.
+        M122DeadlineIgnored = 122,
+        /// The withdrawal of a guarantee counts before the log has recorded it.
+        M123WithdrawnUnlogged = 123,
+        /// A standby counts as complete without reaching the old primary's final position.
+        M124FinalPositionIgnored = 124,
     }
 }
 

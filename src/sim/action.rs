@@ -8,6 +8,7 @@ use biplane_kernel::switchover::Hook;
 
 use super::certificates::CertificateAction;
 use super::client::ClientOperation;
+use super::database::DatabaseTrouble;
 use super::frame::Kind;
 use super::lifecycle::LifecycleAction;
 use super::paths::{PathState, Via};
@@ -259,6 +260,8 @@ pub enum Action {
         /// Time until the agent restarts.
         down: Micros,
     },
+    /// Injects a temporary fault into the database, on one plane.
+    Database { plane: usize, trouble: DatabaseTrouble, span: Micros },
     /// Injects a temporary fault into the fencing device, with respect to one host.
     Device {
         /// Index of the agent on that host.
@@ -385,8 +388,8 @@ pub enum Action {
     Lifecycle(LifecycleAction),
     /// Renews certificates, or replaces their CA.
     Certificates(CertificateAction),
-    /// Ends the loss, duplication and delay on all links, and the faults of paths, hooks, agents
-    /// and fencing devices. Restores the usual disk latency, and cancels scheduled crashes. Cuts,
-    /// failed planes, other disk faults and the controllers' clocks stay as they are.
+    /// Ends the loss, duplication and delay on all links, and the faults of paths, hooks, agents,
+    /// databases and fencing devices. Restores the usual disk latency, and cancels scheduled
+    /// crashes. Cuts, failed planes, other disk faults and the controllers' clocks stay as they are.
     Calm,
 }

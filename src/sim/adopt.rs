@@ -42,6 +42,7 @@ pub fn adopt(own: &Cluster) -> Adopted {
     cluster.references.clear();
     cluster.notify.clear();
     cluster.freezes.clear();
+    cluster.groups.values_mut().for_each(|group| group.database = None);
     give_endpoints(&mut cluster);
     give_names(&mut cluster);
     Adopted { cluster: Arc::new(cluster), left_out }
@@ -116,6 +117,10 @@ fn left_out(own: &Cluster) -> Vec<String> {
     add(
         own.groups.values().any(|group| group.policy.license.is_some()),
         "[groups] license: trials assume that a drill has succeeded",
+    );
+    add(
+        own.groups.values().any(|group| group.database.is_some()),
+        "[databases]: each runs like any other exclusive group, without replication or renewals by the standby's agent",
     );
     add(!own.notify.is_empty(), "[notify]: no notifications are sent");
     add(!own.freezes.is_empty(), "[freezes]: only manual freezes are simulated");

@@ -90,6 +90,8 @@ pub enum ClientOperation {
     FinishUpgrade,
     /// Removes the registrations of the agent with this index.
     Remove(usize),
+    /// Lets a forked database server discard its transactions, if the contacted node knows one.
+    Rejoin,
     /// Excludes (drains) a plane, or allows it again.
     Drain {
         plane: PlaneName,
@@ -177,6 +179,8 @@ pub struct ContactedNodeState<'a> {
     pub drill: Option<DrillId>,
     /// The newest running shift.
     pub shift: Option<ShiftId>,
+    /// A database's group, and the id of the fork that waits for permission.
+    pub fork: Option<(&'a GroupName, &'a str)>,
 }
 
 impl ContactedNodeState<'_> {
@@ -307,6 +311,9 @@ impl Op {
             ClientOperation::Remove(which) => {
                 Action::RemoveHolder { name: holder_name(*which), reason }
             }
+            ClientOperation::Rejoin => known.fork.map_or(Action::Read, |(group, fork)| {
+                Action::Rejoin { group: group.clone(), fork: fork.to_owned(), reason }
+            }),
             ClientOperation::Drain { plane, on } => {
                 Action::Drain { plane: plane.clone(), on: *on, reason, for_ms: None }
             }

@@ -17,7 +17,7 @@ use biplane_kernel::domain::{
 };
 use biplane_kernel::drill::{AbortRule, DrillKind, RegularDrill};
 use biplane_kernel::health::{Check, Require, Service};
-use biplane_kernel::lease::{Enforcement, Exclusive, Terms};
+use biplane_kernel::lease::{Database, Enforcement, EngineKind, Exclusive, MaxLoss, Rejoin, Terms};
 use biplane_kernel::ledger::{
     Budget, Cluster, Device, FlapLimit, FreezeWindow, GatewayRoute, Group, Member, Mode, Notify,
     NotifyKind, Observer, OnSwitch, OutWhen, Plane, Policy, Role, Timing, WhenBothDown,
@@ -80,6 +80,17 @@ pub struct Shape {
     pub references: bool,
     /// Whether the third agent has the same name as the first.
     pub twins: bool,
+    /// The first group's database. It needs `exclusive`.
+    pub database: Option<DatabaseShape>,
+}
+
+/// The settings of the database that vary between runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DatabaseShape {
+    pub max_loss: MaxLoss,
+    pub rejoin: Rejoin,
+    /// Whether the standby's agent renews the primary's lease when the controllers do not.
+    pub peer: bool,
 }
 
 /// Optional group policies. All are off by default.
@@ -122,6 +133,7 @@ impl Default for Shape {
             arranged: OptionalPolicies::default(),
             references: false,
             twins: false,
+            database: None,
         }
     }
 }
@@ -159,9 +171,10 @@ pub fn cluster(shape: &Shape) -> Cluster {
     }
     if let (Some(lease), Some(shop)) = (shape.exclusive, groups.get_mut(&group("shop"))) {
         shop.exclusive = Some(exclusive(lease, shape.keep));
+        shop.database = shape.database.map(database).map(Box::new);
     }
     if let (true, Some(shop)) = (shape.hooks, groups.get_mut(&group("shop"))) {
-        shop.hooks = hooks(shop.exclusive.is_some());
+        shop.hooks = hooks(shop.exclusive.is_some() && shop.database.is_none());
     }
     if let (true, Some(shop)) = (shape.arranged.drills, groups.get_mut(&group("shop"))) {
         shop.drill = Some(each_minute());
@@ -302,6 +315,24 @@ fn exclusive(lease: Duration, keep: bool) -> Exclusive {
         keep,
     };
     Exclusive { terms, enforcement: Enforcement::Cooperative, start: ms(5_000), timeout: ms(200) }
+}
+
+/// Returns the settings of the database, whose health is that of the service `pay`.
+fn database(DatabaseShape { max_loss, rejoin, peer }: DatabaseShape) -> Database {
+    let addresses = |port: u16| {
+        let at = |(nth, name)| (plane(name), Address::Socket(([10, 2, nth, 2], port).into()));
+        (0u8..).zip(PLANES).map(at).collect()
+    };
+    Database {
+        name: service_name("pay"),
+        engine: EngineKind::Hooks,
+        endpoints: addresses(80),
+        agents: addresses(7470),
+        max_loss,
+        rejoin,
+        within: Duration::from_secs(3),
+        peer,
+    }
 }
 
 /// Returns hooks with timeouts that suit the simulation's short timings.

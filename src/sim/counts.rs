@@ -217,6 +217,14 @@ labelled! {
         AuthorityReplaced = "authority-replaced",
         /// A process had an expired certificate.
         CertificateExpired = "certificate-expired",
+        /// A database's standby agent renewed the primary's lease.
+        DatabasePromise = "database-promise",
+        /// A database's agent handed over to its next process.
+        DatabaseHandOver = "database-hand-over",
+        /// A database's new primary lacked an acknowledged write.
+        DatabaseWriteLost = "database-write-lost",
+        /// A database server discarded a fork in order to follow the primary.
+        DatabaseForkDiscarded = "database-fork-discarded",
     }
 }
 

@@ -42,6 +42,8 @@ pub struct Host {
     pub last_until: Micros,
     /// The host can neither send nor receive until this time.
     pub cut_until: Micros,
+    /// The agent reaches no controller until this time.
+    pub shut_out_until: Micros,
     /// Incoming messages are delayed until this time.
     pub late_until: Micros,
     /// The time until which requests are duplicated, and the delay of the duplicates.
@@ -91,6 +93,7 @@ impl Host {
             hang_until: 0,
             last_until: 0,
             cut_until: 0,
+            shut_out_until: 0,
             late_until: 0,
             echo: (0, 0),
             slow_until: 0,
@@ -116,6 +119,11 @@ impl Host {
         self.machine.is_some() && self.pause.is_none()
     }
 
+    /// Returns whether messages to and from the controllers are lost.
+    pub fn misses_controllers(&self, now: Micros) -> bool {
+        self.cut_until.max(self.shut_out_until) > now
+    }
+
     /// Returns whether the host is suspended.
     pub fn sleeps(&self, now: Micros) -> bool {
         self.asleep.is_some_and(|until| until > now)
@@ -137,6 +145,7 @@ impl Host {
         (self.hang_until, self.last_until, self.cut_until, self.late_until) = (0, 0, 0, 0);
         (self.echo, self.slow_until, self.stands_until) = ((0, 0), 0, 0);
         self.asleep = None;
+        self.shut_out_until = 0;
     }
 
     /// Sets the clock's rate according to the current faults.

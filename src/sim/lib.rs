@@ -17,6 +17,7 @@ pub mod comparison;
 mod compat;
 pub mod counts;
 pub mod cuts;
+pub mod database;
 pub mod disk;
 pub mod distance;
 pub mod drivers;

@@ -66,6 +66,10 @@ pub struct Planes {
     sees_lies: Vec<bool>,
     longest_timeout: Micros,
     states: [Vec<ServiceState>; 2],
+    /// The index of the service that shows the database's health, if there is a database.
+    database: Option<usize>,
+    /// Whether the database fails its health checks on each plane.
+    database_down: [bool; 2],
     /// Number of groups that each plane can serve. `load` is the number that it currently serves.
     room: [usize; 2],
     load: [usize; 2],
@@ -113,6 +117,8 @@ impl Planes {
         }
         let count = cluster.services.len();
         let places = cluster.members.len() + cluster.observers.len();
+        let databases = || cluster.groups.values().filter_map(|group| group.database.as_ref());
+        let is_database = |name: &ServiceName| databases().any(|database| database.name == *name);
         let mut planes = Self {
             probes,
             endpoints,
@@ -123,6 +129,8 @@ impl Planes {
             sees_lies: cluster.services.values().map(sees_lies).collect(),
             longest_timeout: cluster.services.values().map(longest_timeout).max().unwrap_or(0),
             states: [vec![ServiceState::Up; count], vec![ServiceState::Up; count]],
+            database: cluster.services.keys().position(is_database),
+            database_down: [false; 2],
             room: [usize::MAX; 2],
             load: [0; 2],
             cut: vec![<[Cuts; 2]>::default(); places],
@@ -153,6 +161,11 @@ impl Planes {
         };
     }
 
+    /// Sets the result of the database's health checks on a plane. Returns whether it changed.
+    pub const fn set_database_health(&mut self, plane: usize, healthy: bool) -> bool {
+        std::mem::replace(&mut self.database_down[plane], !healthy) == healthy
+    }
+
     /// Sets the number of groups routed to each plane. Returns whether an overload began or ended.
     pub fn carry(&mut self, load: [usize; 2]) -> bool {
         let before = [self.overloaded(0), self.overloaded(1)];
@@ -169,6 +182,7 @@ impl Planes {
     /// Returns a service's effective state, which includes an overload of its plane.
     fn state(&self, plane: usize, service: usize) -> ServiceState {
         match self.states[plane][service] {
+            _ if self.database_down[plane] && self.database == Some(service) => ServiceState::Dead,
             ServiceState::Up if self.overloaded(plane) => {
                 ServiceState::Slow(2 * self.longest_timeout)
             }
@@ -288,6 +302,7 @@ impl Planes {
     /// Returns whether no fault is active.
     pub fn all_well(&self) -> bool {
         self.states.iter().flatten().all(|state| *state == ServiceState::Up)
+            && self.database_down == [false; 2]
             && !self.overloaded(0)
             && !self.overloaded(1)
             && !self.any_cut()

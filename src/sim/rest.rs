@@ -1,6 +1,8 @@
 //! The liveness check. After the faults end, a quorum (the core) is healed and the other members
 //! stay broken. The cluster must then come to rest: converge, and finish all work in progress.
 
+mod database;
+
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
 use biplane_kernel::ledger::{AlarmKind, Cluster, Mode};
@@ -8,6 +10,7 @@ use biplane_kernel::policy::{Demand, Rule};
 use biplane_kernel::shift;
 use biplane_kernel::switchover::{Hooks, State, Switchover};
 
+pub(crate) use self::database::is_guaranteed;
 use super::gateway::Gateway;
 use super::queue::{Micros, SECOND};
 use super::world::World;
@@ -79,7 +82,7 @@ fn switchover_should_progress(world: &World, view: &View, s: &Switchover) -> boo
             let runs = |hooks: &Hooks| hooks.after.is_some();
             s.handover.owes_after && last == Some(s.id) && view.ledger.hooks(s).is_some_and(runs)
         }
-        State::Fencing => !(dead() && told()),
+        State::Fencing => !((dead() || database::awaits_acceptance(view, s)) && told()),
         state => !state.ended(),
     }
 }
@@ -92,7 +95,14 @@ fn gives_way(world: &World, group: &GroupName) -> bool {
 }
 
 fn stays(world: &World, view: &View, group: &GroupName, plane: usize) -> bool {
-    held_by_a_person(world, view, group, plane) || gives_way(world, group)
+    let other = &world.cluster().planes[1 - plane].name;
+    let lacks_data = view.ledger.against_fence(group, other, None).is_some()
+        || view.ledger.switchovers().values().any(|it| {
+            it.group == *group
+                && it.state == State::Fencing
+                && database::awaits_acceptance(view, it)
+        });
+    held_by_a_person(world, view, group, plane) || gives_way(world, group) || lacks_data
 }
 
 /// Returns whether the group has an open approval request, which may delay a move until it expires.
@@ -226,6 +236,9 @@ fn unrest_reason(world: &World, core: &[usize]) -> Option<String> {
                 "{group} is on {}, which is dead, although the other plane is healthy",
                 route.plane
             ));
+        }
+        if let Some(why) = database::unrest_reason(world, reference, group).filter(|_| held) {
+            return Some(why);
         }
         // A gateway cannot know that it follows a node outside the core.
         let follows = |gateway: &&Gateway| core.contains(&gateway.follows);

@@ -46,6 +46,10 @@ pub enum Stream {
     Drivers = 35,
     /// The distance between sites.
     Distance = 40,
+    /// Whether a run has a database, and its settings and faults.
+    Databases = 41,
+    /// The durations of a database's steps, and the delays between its agents.
+    DatabaseTiming = 42,
 }
 
 /// One stream of random numbers.

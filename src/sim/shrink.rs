@@ -233,6 +233,7 @@ const fn span_of(action: &mut Action) -> Option<&mut Micros> {
         | Action::Suspend { span, .. }
         | Action::Agent { span, .. }
         | Action::Device { span, .. }
+        | Action::Database { span, .. }
         | Action::Retire { down: span, .. }
         | Action::DiskStall { span, .. }
         | Action::DiskFail { mended: span, .. }

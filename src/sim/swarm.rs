@@ -7,6 +7,7 @@ mod around;
 mod carriers;
 mod certificates;
 mod created;
+mod database;
 mod devices;
 mod fault;
 mod lease;
@@ -97,11 +98,10 @@ impl Plan {
             ..Params::fair(seed)
         };
         let mut themes = Rng::stream(seed, Stream::Themes);
-        let theme = if profile == Profile::Swarm && params.cluster.is_none() {
-            Theme::draw(&mut themes)
-        } else {
-            Theme::Mixed
-        };
+        let mut databases = Rng::stream(seed, Stream::Databases);
+        let themed = profile == Profile::Swarm && params.cluster.is_none();
+        let has_database = themed && databases.chance(database::SHARE);
+        let theme = if themed && !has_database { Theme::draw(&mut themes) } else { Theme::Mixed };
         let mut devices = Rng::stream(seed, Stream::Devices);
         let mut params = params;
         let leases = profile == Profile::Leases || theme == Theme::Leases;
@@ -113,6 +113,9 @@ impl Plan {
         Self::with_carriers(&mut params.shape, &mut carriers);
         params.shape.rule = rule(&mut Rng::stream(seed, Stream::Rules));
         theme.settle(&mut params, &mut themes);
+        if has_database {
+            database::settle(&mut params.shape, &mut databases);
+        }
         if profile == Profile::Swarm && theme.is_wide() && params.cluster.is_none() {
             spread_sites(&mut params, &mut Rng::stream(seed, Stream::Distance));
         }
@@ -130,7 +133,8 @@ impl Plan {
             core: Vec::new(),
             dead: None,
         };
-        let calm = !theme.is_wide();
+        // A database needs quiet periods, or it never has the guarantee that a failover needs.
+        let calm = !theme.is_wide() || (has_database && databases.chance(650));
         if !calm || themes.chance(500) {
             plan.draw_faults(&mut Rng::stream(seed, Stream::Faults), calm);
         }
@@ -140,6 +144,9 @@ impl Plan {
             plan.draw_programs(&mut Rng::stream(seed, Stream::Programs));
             plan.draw_devices(&mut devices);
             plan.draw_carriers(&mut carriers);
+        }
+        if has_database {
+            plan.draw_database(&mut databases);
         }
         plan.draw_paths(profile, &mut Rng::stream(seed, Stream::Paths));
         let replaces = profile == Profile::Swarm && plan.draw_upkeep(seed);
@@ -153,7 +160,7 @@ impl Plan {
     /// certificates. Returns whether it replaces controllers.
     fn draw_upkeep(&mut self, seed: u64) -> bool {
         let replaces = self.draw_members(&mut Rng::stream(seed, Stream::Members));
-        if !replaces {
+        if !replaces && self.params.shape.database.is_none() {
             self.draw_lifecycle(&mut Rng::stream(seed, Stream::Lifecycle));
         }
         replaces
@@ -333,6 +340,7 @@ fn shape(rng: &mut Rng, observers: bool) -> Shape {
         arranged: arranged(rng),
         references: rng.chance(300),
         twins: false,
+        database: None,
     }
 }
 

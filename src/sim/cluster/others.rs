@@ -119,6 +119,7 @@ fn apart(cluster: &mut Cluster) {
     own.services = vec![service];
     own.home = cluster.planes[1].name.clone();
     own.hooks = Hooks::default();
+    own.database = None;
     (own.drill, own.shared) = (None, Vec::new());
     cluster.groups.insert(extra.clone(), own);
     for zone in cluster.zones.values_mut() {

@@ -83,6 +83,7 @@ impl Oracle for Durable {
                 | Command::Drain { reason, .. }
                 | Command::RemoveHolder { reason, .. }
                 | Command::Certify { reason, .. }
+                | Command::Rejoin { reason, .. }
                 | Command::RemoveGateway { reason, .. }
                 | Command::Members(MemberCommand::Request { reason, .. })
                 | Command::Intervene(InterveneCommand { reason, .. })

@@ -15,6 +15,7 @@ mod bounded;
 mod calendar;
 mod cluster_time;
 mod convergence;
+mod databases;
 mod delivered;
 mod drills;
 mod durable;
@@ -86,6 +87,7 @@ use biplane_kernel::ledger::{AuditRecord, Cluster, Ledger};
 
 use super::certificates::Party;
 use super::client::Op;
+use super::database::Observation;
 use super::gateway::Gateway;
 use super::paths::{PathState, Via, Visit};
 use super::queue::Micros;
@@ -269,6 +271,11 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
+    /// Something happened to the database.
+    fn database(&mut self, _observation: &Observation) -> Finding {
+        Ok(())
+    }
+
     /// A gateway's routes changed.
     fn gateway(&mut self, _at: Micros, _gateway: &Gateway) -> Finding {
         Ok(())
@@ -321,6 +328,7 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(never_older::NeverOlder::default()),
         Box::new(single_writer::SingleWriter::default()),
         Box::new(epoch_owner::EpochOwner::default()),
+        Box::new(databases::Databases::default()),
         Box::new(fences::Fences),
         Box::new(waits::Waits::default()),
         Box::new(restores::Restores::default()),

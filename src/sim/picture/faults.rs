@@ -344,6 +344,10 @@ impl Recorder {
                 };
                 (self.plane(*plane), "path", format!("the path from {from} is {state}"))
             }
+            Action::Database { plane, trouble, span: length } => {
+                let text = format!("the database {trouble} for {}", span(*length));
+                (self.plane(*plane), "sick", text)
+            }
             Action::Calm => (network, "calm", "all faults end".to_owned()),
             _ => return None,
         })

@@ -6,13 +6,16 @@ use std::fmt;
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{GroupName, PlaneName, ServiceName, Verdict, VerificationResult};
 use biplane_kernel::health::Verdict as Health;
+use biplane_kernel::lease::DatabaseRole;
 use biplane_kernel::ledger::Evidence;
 use biplane_kernel::switchover::{Kind, State};
 
 use super::words::{group, micros, plane, plane_name, service_name, time};
 use crate::certificates::Step;
 use crate::cluster::PLANES;
+use crate::database::DatabaseFact;
 use crate::queue::{MS, Micros, SECOND};
+use crate::rest::is_guaranteed;
 use crate::world::{Mark, World};
 
 /// The way in which a fact is expected.
@@ -75,6 +78,7 @@ pub enum Fact {
     Users(GroupName, PlaneName),
     /// An exclusive group's service writes on the plane (`true`), or does not (`false`).
     Acts(GroupName, PlaneName, bool),
+    Database(DatabaseFact),
     /// Every running node reports that the group could fail over. Checked only at the end.
     Ready(GroupName),
     /// There is a leader. Checked only at the end.
@@ -147,6 +151,7 @@ impl Expectation {
                 | Fact::Users(..)
                 | Fact::Acts(..)
                 | Fact::Ready(_)
+                | Fact::Database(DatabaseFact::Role(..) | DatabaseFact::Guarantee)
                 | Fact::Leader
         );
         if in_the_end && !state {
@@ -227,7 +232,10 @@ impl Expectation {
     /// while one last process still sends users to the plane.
     fn holds_for_none(&self, world: &World) -> bool {
         match &self.fact {
-            Fact::Leader | Fact::Acts(..) => !self.holds(world),
+            Fact::Leader | Fact::Acts(..) | Fact::Database(DatabaseFact::Role(..)) => {
+                !self.holds(world)
+            }
+            Fact::Database(DatabaseFact::Guarantee) => all_show(world, |view| !has_guarantee(view)),
             Fact::Ready(group) => all_show(world, |view| !is_ready(view, group)),
             Fact::Gateway(group, plane) => {
                 let planes = world.gateways().iter().map(|gateway| gateway.plane(group));
@@ -251,6 +259,10 @@ impl Expectation {
     fn holds(&self, world: &World) -> bool {
         match &self.fact {
             Fact::Leader => world.leader().is_some(),
+            Fact::Database(DatabaseFact::Role(plane, role)) => {
+                world.database().is_some_and(|it| it.servers[*plane].role == *role)
+            }
+            Fact::Database(DatabaseFact::Guarantee) => all_show(world, has_guarantee),
             Fact::Ready(group) => all_show(world, |view| is_ready(view, group)),
             Fact::Gateway(group, plane) => {
                 world.gateways().iter().all(|gateway| gateway.plane(group) == Some(plane))
@@ -273,6 +285,10 @@ impl Expectation {
             _ => false,
         }
     }
+}
+
+fn has_guarantee(view: &View) -> bool {
+    view.routes.keys().any(|group| is_guaranteed(view, group))
 }
 
 fn is_ready(view: &View, group: &GroupName) -> bool {
@@ -302,6 +318,7 @@ impl Fact {
             (Self::Verification(wanted), Mark::Verification(_, result)) => wanted == result,
             (Self::Drill(wanted), Mark::Drilled(_, verdict, _))
             | (Self::Shift(wanted), Mark::Shifted(_, verdict, _)) => wanted == verdict,
+            (Self::Database(wanted), Mark::Database(fact)) => wanted == fact,
             (Self::Rotation(wanted), Mark::Rotated(step)) => wanted == step,
             (Self::Held, Mark::Held(_))
             | (Self::Question, Mark::Question)
@@ -350,6 +367,13 @@ fn fact(words: &[&str]) -> Result<Fact, String> {
         ["shift", "interrupted"] => Fact::Shift(Verdict::Interrupted),
         ["shift", "refused"] => Fact::Shift(Verdict::Refused),
         ["old", "write", "refused"] => Fact::OldWrite,
+        ["a", "guarantee"] => Fact::Database(DatabaseFact::Guarantee),
+        ["write", "lost"] => Fact::Database(DatabaseFact::WriteLost),
+        ["fork", "discarded"] => Fact::Database(DatabaseFact::ForkDiscarded),
+        ["database", role @ ("primary" | "standby" | "stopped" | "forked"), "on", at] => {
+            let role = DatabaseRole::ALL.into_iter().find(|it| it.as_str() == *role);
+            Fact::Database(DatabaseFact::Role(plane(at)?, role.unwrap_or_default()))
+        }
         ["a", "leader"] => Fact::Leader,
         ["switchover", "done"] => Fact::Ended(State::Done),
         ["switchover", "verified"] => Fact::Verification(VerificationResult::Verified),
@@ -374,7 +398,8 @@ fn fact(words: &[&str]) -> Result<Fact, String> {
             return Err(format!(
                 "`{}` cannot be seen: write [automatic|planned|forced|approved] switchover [of GROUP] [to PLANE], \
                  switchover done|undone|stuck|overtaken|verified|unverified|broken, GROUP ready, held decision, question, leader change, resumed \
-                 switchover, people asked, replacement, new ruleset, rotate-ca prepare|issue|finish, old controller stopped, old write refused, drill or shift succeeded|failed|interrupted|refused, crash, GROUP on PLANE, GROUP acts|rests on PLANE, SERVICE down on PLANE, gateway GROUP on PLANE, users of GROUP on PLANE or a leader",
+                 switchover, people asked, replacement, new ruleset, rotate-ca prepare|issue|finish, old controller stopped, old write refused, drill or shift succeeded|failed|interrupted|refused, crash, GROUP on PLANE, GROUP acts|rests on PLANE, SERVICE down on PLANE, gateway GROUP on PLANE, users of GROUP on PLANE, \
+                 database primary|standby|stopped|forked on PLANE, a guarantee, write lost, fork discarded or a leader",
                 words.join(" ")
             ));
         }

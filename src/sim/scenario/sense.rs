@@ -29,6 +29,8 @@ const PPM_MOST: i64 = 500_000;
 const NO_HOOKS: &str = "no switchover runs a program: write `cluster hooks on` above";
 const NO_DEVICES: &str = "there is no such device: write `cluster exclusive TIME` and `cluster devices` above, and 1 to 3";
 const NO_AGENTS: &str = "there is no such agent: write `cluster exclusive TIME` above, and 1 to 3";
+const NO_DATABASE: &str =
+    "there is no database: write `cluster exclusive TIME` and `cluster database …` above";
 const NO_CARRIERS: &str = "there is no such gateway that holds leases: write `cluster exclusive TIME` and `cluster gateways hold leases` above";
 const OBSERVERS: &str = "there is no such observer: write `cluster observers N` above";
 const GATEWAYS: &str = "there is one gateway: write `world gateways 2` above";
@@ -144,6 +146,7 @@ fn lacks(params: &Params, absent: &AbsentGroups, action: &Action) -> Option<&'st
         ),
         Action::Lifecycle(_) => (observers == 0, "only clusters without observers are restored"),
         Action::Certificates(action) => (action.member().is_none_or(place), OBSERVERS),
+        Action::Database { .. } => (has_database(params), NO_DATABASE),
         Action::Program { .. } => (params.shape.hooks, NO_HOOKS),
         Action::Device { which, .. } => {
             let there = params.shape.exclusive.is_some() && params.shape.devices;
@@ -178,9 +181,14 @@ fn request_subject_exists(
         ClientOperation::Remove(which) => {
             (params.shape.exclusive.is_some() && *which < AGENTS, NO_AGENTS)
         }
+        ClientOperation::Rejoin => (has_database(params), NO_DATABASE),
         ClientOperation::Configure(which) => (*which < OTHERS, "configurations are 0 to 8"),
         _ => (true, ""),
     }
+}
+
+const fn has_database(params: &Params) -> bool {
+    params.shape.exclusive.is_some() && params.shape.database.is_some()
 }
 
 /// Returns the duration of an action, if it has one.
@@ -194,6 +202,7 @@ const fn lasts(action: &Action) -> Option<Micros> {
         | Action::Suspend { span, .. }
         | Action::Agent { span, .. }
         | Action::Device { span, .. }
+        | Action::Database { span, .. }
         | Action::Lifecycle(LifecycleAction::OldControllers(_, span))
         | Action::DiskStall { span, .. } => Some(*span),
         _ => None,
@@ -221,6 +230,9 @@ fn expectation_error(
     };
     if matches!(demand.fact, Fact::Acts(..) | Fact::OldWrite) && params.shape.exclusive.is_none() {
         return Some("both planes act for a shared group: write `cluster exclusive TIME` above");
+    }
+    if matches!(demand.fact, Fact::Database(_)) && !has_database(params) {
+        return Some(NO_DATABASE);
     }
     // A fact about a missing group can never occur, so even `never` is a mistake.
     absent.get(group).copied()

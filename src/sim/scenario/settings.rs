@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 
 use biplane_kernel::domain::{GroupName, SiteName};
+use biplane_kernel::lease::{MaxLoss, Rejoin};
 use biplane_kernel::ledger::{Budget, FlapLimit, Mode, WhenBothDown};
 use biplane_kernel::policy::{Demand, Rule};
 
 use super::words::{duration, micros, number, span, thousandths, time};
-use crate::cluster::{OptionalPolicies, Shape, group};
+use crate::cluster::{DatabaseShape, OptionalPolicies, Shape, group};
 use crate::disk::DiskLatency;
 use crate::distance::Distance;
 use crate::network::NetworkConditions;
@@ -33,6 +34,7 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
         ["exclusive", span] => {
             shape.exclusive = Some(at_least(span, 500 * MS)?);
         }
+        ["database", settings @ ..] => shape.database = Some(read_database(settings)?),
         ["hooks", "off"] => shape.hooks = false,
         ["hooks", "on"] => shape.hooks = true,
         ["devices"] => shape.devices = true,
@@ -61,13 +63,45 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
         _ => {
             return Err(format!(
                 "`cluster {}` is not a setting: write mode auto|ask|observe, both_down keep|refuse, dwell TIME, failback TIME, rule …, \
-                 interval TIME, election TIME, groups 1|2, observers 0|1|2, exclusive TIME, on_loss stop|keep, devices, gateways hold leases, hooks on|off, two_persons, license TIME, abort TIME, shared log, drills, freezes TIME, \
+                 interval TIME, election TIME, groups 1|2, observers 0|1|2, exclusive TIME, database …, on_loss stop|keep, devices, gateways hold leases, hooks on|off, two_persons, license TIME, abort TIME, shared log, drills, freezes TIME, \
                  references, twins, fall N rise N, budget N in TIME or flap_limit N in TIME",
                 words.join(" ")
             ));
         }
     }
     Ok(())
+}
+
+/// Parses the pairs of key and value that follow `cluster database`.
+fn read_database(words: &[&str]) -> Result<DatabaseShape, String> {
+    let max_loss = MaxLoss::AtMost(std::time::Duration::from_secs(10));
+    let mut database = DatabaseShape { max_loss, rejoin: Rejoin::Ask, peer: true };
+    for pair in words.chunks(2) {
+        match pair {
+            ["max_loss", "none"] => database.max_loss = MaxLoss::None,
+            ["max_loss", span] => database.max_loss = MaxLoss::AtMost(at_least(span, 3 * SECOND)?),
+            ["rejoin", "ask"] => database.rejoin = Rejoin::Ask,
+            ["rejoin", "auto"] => database.rejoin = Rejoin::Auto,
+            ["on_loss", "peer"] => database.peer = true,
+            ["on_loss", "stop"] => database.peer = false,
+            _ => {
+                return Err(format!(
+                    "`{}` is not a setting of a database: write max_loss TIME|none, rejoin ask|auto or on_loss peer|stop",
+                    pair.join(" ")
+                ));
+            }
+        }
+    }
+    Ok(database)
+}
+
+fn write_database(DatabaseShape { max_loss, rejoin, peer }: DatabaseShape) -> String {
+    let max_loss = match max_loss {
+        MaxLoss::None => "none".to_owned(),
+        MaxLoss::AtMost(limit) => span(limit),
+    };
+    let on_loss = if peer { "peer" } else { "stop" };
+    format!("cluster database max_loss {max_loss} rejoin {rejoin} on_loss {on_loss}")
 }
 
 /// Parses a safety rule, which constrains where the groups `mail` and `shop` may be and how they
@@ -262,6 +296,7 @@ fn write_shape(shape: &Shape, usual: &Shape) -> Vec<String> {
     if let Some(lease) = shape.exclusive {
         lines.push(format!("cluster exclusive {}", span(lease)));
     }
+    lines.extend(shape.database.map(write_database));
     if shape.hooks {
         lines.push("cluster hooks on".to_owned());
     }

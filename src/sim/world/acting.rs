@@ -74,6 +74,10 @@ impl World {
             Action::Agent { which, trouble, span } => {
                 self.holders.trouble_agent(&mut self.env, &mut self.gateways, which, trouble, span)
             }
+            Action::Database { plane, trouble, span } => {
+                let Self { holders, env, gateways, .. } = self;
+                holders.trouble_database(env, gateways, plane, trouble, span);
+            }
             Action::Ask { who, wish } => {
                 self.each_node(who, |w, node| w.clients.wish(&mut w.env, node, wish.clone()))
             }

@@ -3,6 +3,7 @@
 //! A holder is an agent or a gateway. The lease table is a controller's list of all exclusive
 //! groups and the state of their leases.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use biplane_kernel::controller::{
@@ -44,7 +45,7 @@ impl Holders {
         } else {
             self.hosts[which].follows
         };
-        if self.hosts[which].cut_until > env.now {
+        if self.hosts[which].misses_controllers(env.now) {
             return;
         }
         let Some(passage) = env.passes(node, Self::way(which)) else { return };
@@ -78,6 +79,7 @@ impl Holders {
                 let (fences, after) = Default::default();
                 Asked::Return { holder, fences, after, resigns }
             }
+            AgentOutput::Report { group, report } => Asked::Database { holder, group, report },
             _ => return,
         };
         let after = 100 + env.streams.workload.small(2 * MS);
@@ -156,7 +158,7 @@ impl Holders {
             renewed(env, sent, answers);
         }
         let Some(passage) = env.passes(node, Self::way(which)) else { return true };
-        let (refused, unseated) = match response {
+        let (refused, unseated): (BTreeSet<_>, _) = match response {
             Response::Leases { refused } => {
                 let unseated = refused.iter().filter(|(_, why)| why.is_unseated());
                 let unseated = unseated.map(|(group, _)| group.clone()).collect();
@@ -182,9 +184,12 @@ impl Holders {
             (AgentOutput::Unwell(told), _) => AgentInput::UnwellTold { told, unseated },
             (AgentOutput::Return(fences), _) => AgentInput::Returned(fences),
             (AgentOutput::Resign(groups), _) => AgentInput::Resigned(groups),
+            (AgentOutput::Report { group, report }, _) if refused.is_empty() => {
+                AgentInput::Reported { group, report }
+            }
             _ => return true,
         };
-        if self.hosts[which].cut_until > env.now {
+        if self.hosts[which].misses_controllers(env.now) {
             return true;
         }
         let after = 100 + env.streams.workload.small(2 * MS);
@@ -233,8 +238,10 @@ impl Holders {
 
     /// Sends a controller's lease table to an agent, with the extra delay `late`.
     pub(super) fn send_table(&mut self, env: &mut Env, which: usize, view: &View, late: Micros) {
-        let input = Box::new(AgentInput::Followed(view.ledger.lease_entries()));
-        if self.hosts[which].cut_until > env.now {
+        let mut table = view.ledger.lease_entries();
+        table.retain(|_, entry| gateway_of(which).is_none() || entry.binds_gateways());
+        let input = Box::new(AgentInput::Followed(table));
+        if self.hosts[which].misses_controllers(env.now) {
             return;
         }
         let host = &mut self.hosts[which];
@@ -257,7 +264,7 @@ impl Holders {
         let follows = self.hosts[which].follows;
         let node = &processes.nodes[follows];
         let view = node.view.clone().filter(|view| view.in_quorum && node.pause.is_none());
-        let cut = self.hosts[which].cut_until > env.now;
+        let cut = self.hosts[which].misses_controllers(env.now);
         match view.filter(|_| !cut && !env.ways.is_shut(follows, Self::way(which))) {
             Some(view) => self.show_lease(env, processes, which, follows, &view),
             None => self.hosts[which].follows = (follows + 1) % env.cluster.members.len(),

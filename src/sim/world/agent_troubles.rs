@@ -29,6 +29,7 @@ impl Holders {
             host.hooks.clear();
             gateways.all[gateway].up = false;
         }
+        self.drop_step(which);
         env.watch.agent_crashed(env.now, which);
         env.see(Class::AgentCrash);
     }
@@ -82,6 +83,7 @@ impl Holders {
         span: Micros,
     ) {
         let now = env.now;
+        self.befall_database(which, trouble, now + span);
         match trouble {
             AgentTrouble::Crash => self.kill_agent(env, gateways, which),
             AgentTrouble::Down | AgentTrouble::Wiped => {
@@ -126,15 +128,27 @@ impl Holders {
         match &mut self.hosts[which].doom {
             None => {}
             Some((0, down)) => {
-                let back = env.now + *down;
+                let down = *down;
                 self.hosts[which].doom = None;
-                for which in one_process(which) {
-                    self.kill_agent(env, gateways, which);
-                    let life = self.hosts[which].life;
-                    env.queue.put(back, Event::Holder(HolderEvent::AgentBack { which, life }));
-                }
+                self.disturb_database(which, env.now + down);
+                self.restart_agent(env, gateways, which, down);
             }
             Some((left, _)) => *left -= 1,
+        }
+    }
+
+    /// Ends a holder's process, and starts the next one `down` later.
+    pub(super) fn restart_agent(
+        &mut self,
+        env: &mut Env,
+        gateways: &mut Gateways,
+        which: usize,
+        down: Micros,
+    ) {
+        for which in one_process(which) {
+            self.kill_agent(env, gateways, which);
+            let life = self.hosts[which].life;
+            env.queue.put(env.now + down, Event::Holder(HolderEvent::AgentBack { which, life }));
         }
     }
 
@@ -255,5 +269,6 @@ impl Holders {
             self.agent_back(env, gateways, which, life);
         }
         self.device_troubles.clear();
+        self.mend_database();
     }
 }

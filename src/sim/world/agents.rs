@@ -9,6 +9,7 @@ use biplane_kernel::domain::{Epoch, GroupName, PlaneName, first_index_of};
 use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, CheckRule, Holder, HookKind, Run};
 
 use super::agent_requests::PendingAgentRequest;
+use super::database::DatabaseWorld;
 use super::devices::DeviceTroubles;
 use super::env::Env;
 use super::event::{Event, HolderEvent, HookEnd};
@@ -44,6 +45,7 @@ pub(super) struct Holders {
     pub(super) written: ExclusiveWrites,
     /// The (holder, group) pairs that had a valid lease when their application last checked.
     pub(super) held: BTreeSet<(usize, GroupName)>,
+    pub(super) database: Option<DatabaseWorld>,
 }
 
 impl Holders {
@@ -74,6 +76,7 @@ impl Holders {
                 self.write_arrives(env, &group, plane, epoch);
             }
             HolderEvent::DeviceActs { which, back } => self.device_acts(env, gateways, which, back),
+            HolderEvent::Database(event) => self.handle_database(env, gateways, event),
         }
     }
 
@@ -83,6 +86,7 @@ impl Holders {
         if exclusive(env).is_empty() {
             return;
         }
+        self.database = DatabaseWorld::new(env);
         let holding = if env.params.shape.carriers { gateways.all.len() } else { 0 };
         for place in 0..gateway_at(holding) {
             let follows = gateway_of(place).unwrap_or(place) % env.cluster.members.len();
@@ -123,22 +127,29 @@ impl Holders {
         self.hosts[which].life += 1;
         let holder = self.holder(env, which);
         let plane = self.plane_name(env, which);
-        let groups = exclusive(env);
+        let mut groups = exclusive(env);
+        let databases = self.database_setups(which);
+        // A database has one agent on each plane.
+        let is_spare = databases.is_empty() && gateway_of(which).is_none();
+        groups.retain(|group| !(is_spare && self.is_database(group)));
+        let with_database: BTreeSet<GroupName> = databases.keys().cloned().collect();
         let now = env.now;
         let host = &mut self.hosts[which];
         let fenced =
             groups.into_iter().map(|group| (group.clone(), host.kept.get(&group).copied()));
-        let agent = Agent::new(
+        let agent = Agent::with_databases(
             &holder,
             &plane,
             fenced.collect(),
+            databases,
             FIRST_FENCE_TIMEOUT,
             host.clock.read(now),
         );
         // Do not stop an unhealthy service. That is local to the agent, and tests nothing in the
         // cluster.
-        let rule = CheckRule { every: SERVICE_CHECK_INTERVAL, stops: false };
+        let rule = CheckRule { every: SERVICE_CHECK_INTERVAL, stops: false, fall: 1 };
         let agents = agent.groups().filter(|_| gateway_of(which).is_none());
+        let agents = agents.filter(|group| !with_database.contains(*group));
         let checks = agents.map(|group| (group.clone(), rule)).collect();
         let agent = agent.with_checks(checks);
         host.machine = Some(Box::new(agent));
@@ -163,7 +174,10 @@ impl Holders {
         if host.life != life || !host.lives() {
             return;
         }
-        let from_here = matches!(input, AgentInput::Kept { .. } | AgentInput::HookEnded { .. });
+        let from_here = matches!(
+            input,
+            AgentInput::Kept { .. } | AgentInput::HookEnded { .. } | AgentInput::StateRead { .. }
+        );
         if host.sleeps(env.now) && !from_here {
             return;
         }
@@ -207,6 +221,7 @@ impl Holders {
         let moment = self.hosts[which].clock.read(env.now);
         let Some(mut machine) = self.hosts[which].machine.take() else { return };
         env.trace.digest.word(env.now ^ ((which as u64) << 56));
+        self.store_entry(which, &input);
         let rights = outlasting(&machine, moment, &input);
         let handled = catch_unwind(AssertUnwindSafe(|| machine.handle(moment, input)));
         if let Err(panic) = handled {
@@ -219,11 +234,15 @@ impl Holders {
     }
 
     fn poll_agent(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
+        self.store_record(which);
         loop {
             let machine = self.hosts[which].machine.as_mut();
             let Some(output) = machine.and_then(|machine| machine.poll()) else { break };
             self.carry_out_agent(env, which, output);
             self.crash_if_due(env, gateways, which);
+        }
+        if let Some(down) = self.has_handed_over(which) {
+            self.restart_agent(env, gateways, which, down);
         }
         self.queue_wake_agent(env, which);
     }
@@ -235,6 +254,15 @@ impl Holders {
                 let host = &mut self.hosts[which];
                 host.wake = host.clock.when(moment).unwrap_or(Micros::MAX);
             }
+            AgentOutput::Run { group, hook, epoch, by, .. } if self.runs_engine(which, &group) => {
+                let number = env.next_number();
+                let takes = self.begin_step(env, which, (hook, epoch), by);
+                self.hosts[which].hooks.insert(group.clone(), (hook, epoch, number));
+                let end = HookEnd { which, life, group, number, killed: false };
+                env.queue.put(env.now + takes, Event::Holder(HolderEvent::HookEnds(end)));
+            }
+            AgentOutput::ReadState { .. } => self.read_state(env, which),
+            AgentOutput::AskPeer(request) => self.ask_peer(env, which, &request),
             AgentOutput::Run { group, hook, epoch, by, .. } => {
                 let number = env.next_number();
                 if hook == HookKind::Check {
@@ -356,6 +384,11 @@ impl Holders {
                 life,
                 AgentInput::HookEnded { group, hook, well },
             );
+        }
+        if self.runs_engine(which, &group) {
+            let well = !killed && self.finish_step(env, which, hook);
+            let ended = AgentInput::HookEnded { group, hook, well };
+            return self.tell_agent(env, gateways, which, life, ended);
         }
         let well = !killed;
         if well && matches!(hook, HookKind::Deactivate | HookKind::Fence) {

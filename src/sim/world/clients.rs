@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::{ClientRequest, Input, RequestId, Response};
-use biplane_kernel::ledger::AskState;
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::lease::DatabaseRole;
+use biplane_kernel::ledger::{AskState, Ledger};
 
 use super::drawing::{draw_answer, draw_request};
 use super::env::Env;
@@ -25,6 +27,16 @@ pub(super) struct Clients {
     pub(super) history: Vec<Op>,
     /// Requests that a node has received and not answered.
     requests: BTreeMap<RequestId, ReceivedRequest>,
+}
+
+/// Returns the group and the id of a fork that keeps a database server from following.
+fn waiting_fork(ledger: &Ledger) -> Option<(&GroupName, &str)> {
+    ledger.groups().keys().find_map(|group| {
+        let (_, status) = ledger.database(group)?;
+        let mut states = status.servers.values().map(|logged| &logged.report.state);
+        let forked = states.find(|state| state.role == DatabaseRole::Forked)?;
+        Some((group, forked.fork.as_ref()?.id.as_str()))
+    })
 }
 
 impl Clients {
@@ -107,8 +119,9 @@ impl Clients {
         let drill = view.and_then(|view| view.ledger.drills().live.values().max().copied());
         let shift = view.and_then(|view| view.ledger.shifts().live.values().max().copied());
         let config = view.and_then(|view| view.cluster.as_deref());
+        let fork = view.and_then(|view| waiting_fork(&view.ledger));
         let action = self.history[op]
-            .action(&env.cluster, ContactedNodeState { config, open, newest, drill, shift });
+            .action(&env.cluster, ContactedNodeState { config, open, newest, drill, shift, fork });
         let principal = self.history[op].principal().to_owned();
         self.requests.insert(id, goals.taken(env, processes, op, node));
         env.note(Note::Client(self.history[op].serial, "arrives"));

@@ -123,6 +123,7 @@ fn wish(op: &Op) -> String {
         ClientOperation::Members(_) => "a change of the controllers".to_owned(),
         ClientOperation::Certify { group, .. } => format!("a certificate for {group}"),
         ClientOperation::FinishUpgrade => "the new ruleset".to_owned(),
+        ClientOperation::Rejoin => "let the database rejoin".to_owned(),
         ClientOperation::Read => "read".to_owned(),
         ClientOperation::Switch { group, to, forced, .. } => {
             let to = to.as_ref().map_or("the other plane", |plane| plane.as_str());

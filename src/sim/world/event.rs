@@ -7,6 +7,7 @@ use biplane_kernel::domain::{Epoch, GroupName, MemberId, Moment, ProbeFault, Pro
 use biplane_kernel::lease::AgentInput;
 use bytes::Bytes;
 
+use super::database::DatabaseEvent;
 use crate::action::Action;
 use crate::client::ClientResponse;
 use crate::plane::Target;
@@ -64,6 +65,7 @@ pub(super) enum Event {
     },
     UsersTick,
     PathsTick,
+    DatabaseTick,
     GatewayTake {
         which: usize,
         from: usize,
@@ -144,4 +146,5 @@ pub(super) enum HolderEvent {
     AppWrites { which: usize },
     WriteArrives { group: GroupName, plane: usize, epoch: Epoch },
     DeviceActs { which: usize, back: Micros },
+    Database(DatabaseEvent),
 }

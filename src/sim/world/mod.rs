@@ -15,6 +15,7 @@ mod certificates;
 mod checker;
 mod clients;
 mod cutting;
+mod database;
 mod devices;
 mod drawing;
 mod env;
@@ -75,6 +76,7 @@ use using::Resolvers;
 
 use crate::action::{Action, ProcessSelector};
 use crate::counts::{Class, Counts};
+use crate::database::Database;
 use crate::gateway::Gateway;
 use crate::oracle::End;
 use crate::picture::{Picture, Recorder};
@@ -212,6 +214,11 @@ impl World {
     /// Returns whether an exclusive group's service is writing on a plane.
     pub fn acts(&self, group: &GroupName, plane: usize) -> bool {
         self.holders.written.writers.acts(group, plane)
+    }
+
+    /// Returns the database, if the cluster has one.
+    pub fn database(&self) -> Option<&Database> {
+        self.holders.database.as_ref().map(|it| &it.database)
     }
 
     pub fn gateways(&self) -> &[Gateway] {

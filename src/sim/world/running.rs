@@ -60,6 +60,7 @@ impl World {
                 }
             }
             Event::PathsTick => self.path_checks.tick(env, processes, planes, gateways),
+            Event::DatabaseTick => self.holders.database_tick(env, planes),
             Event::ClientAsks { op, node } => {
                 if let Some(request) = self.clients.arrives(env, processes, &self.goals, op, node) {
                     self.feed(node, request);

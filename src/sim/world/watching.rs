@@ -17,9 +17,11 @@ use biplane_kernel::switchover::{Kind, State};
 
 use crate::certificates::Step;
 use crate::counts::{Class, Counts};
+use crate::database::DatabaseFact;
 use crate::holders::holder_name;
 use crate::lifecycle::OLD_RULESET;
 use crate::queue::{MS, Micros, SECOND};
+use crate::rest::is_guaranteed;
 
 /// A notable occurrence in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,6 +77,7 @@ pub enum Mark {
     Rotated(Step),
     /// A controller from before a restore learned of the restore, and stopped.
     OldControllerStopped,
+    Database(DatabaseFact),
 }
 
 impl Mark {
@@ -124,6 +127,12 @@ impl Mark {
             Self::Upgraded => "the new ruleset is in force".to_owned(),
             Self::Rotated(step) => format!("rotate-ca {step} is done"),
             Self::OldControllerStopped => "an old controller is told to stop".to_owned(),
+            Self::Database(DatabaseFact::Role(plane, role)) => {
+                format!("the database on {} is {role}", cluster.planes[*plane].name)
+            }
+            Self::Database(DatabaseFact::Guarantee) => "the database has a guarantee".to_owned(),
+            Self::Database(DatabaseFact::WriteLost) => "acknowledged writes are lost".to_owned(),
+            Self::Database(DatabaseFact::ForkDiscarded) => "a fork is discarded".to_owned(),
             Self::Snapshot(node) => format!("{} takes over a snapshot", name(*node)),
         }
     }
@@ -142,7 +151,11 @@ pub struct Watch {
     applied: u64,
     configured: u64,
     ruleset: u32,
+    /// Whether the log has a guarantee for the database.
+    guaranteed: bool,
     states: BTreeMap<SwitchoverId, (State, bool)>,
+    /// The switchovers that have changed their route.
+    routed: BTreeSet<SwitchoverId>,
     shown: BTreeMap<(usize, GroupName), PlaneName>,
     gateways: BTreeMap<(usize, GroupName), PlaneName>,
     down: BTreeSet<(ServiceName, usize)>,
@@ -289,6 +302,10 @@ impl Watch {
                 self.mark(at, Mark::Upgraded);
             }
             self.switchovers(at, view, partition, counts);
+            let guaranteed = view.routes.keys().any(|group| is_guaranteed(view, group));
+            if !std::mem::replace(&mut self.guaranteed, guaranteed) && guaranteed {
+                self.mark(at, Mark::Database(DatabaseFact::Guarantee));
+            }
             self.asks(at, view);
             self.drills(at, view, counts);
             self.shifts(at, view, counts);
@@ -379,8 +396,10 @@ impl Watch {
             }
             let routed_before = before.is_some_and(|(state, _)| {
                 use State::{Activating, Fencing, Planned, Prechecking};
-                !matches!(state, Planned | Prechecking | Fencing | Activating)
+                let starts_late = state == State::Stuck && !self.routed.contains(&s.id);
+                !matches!(state, Planned | Prechecking | Fencing | Activating) && !starts_late
             });
+            self.routed.extend(s.routed_in().map(|_| s.id));
             if s.routed_in().is_some() && !routed_before {
                 self.mark(at, Mark::Routed(group.clone(), s.kind, to));
                 counts.see(if s.kind == Kind::Automatic {

@@ -35,7 +35,7 @@ impl Holders {
     pub(super) fn app_writes_for(&mut self, env: &mut Env, which: usize, group: &GroupName) {
         let now = env.now;
         let host = &self.hosts[which];
-        if host.sleeps(now) {
+        if host.sleeps(now) || (self.is_database(group) && gateway_of(which).is_none()) {
             return;
         }
         let moment = host.clock.read(now);

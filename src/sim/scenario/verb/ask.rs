@@ -18,7 +18,7 @@ const STAY: Micros = 5 * SECOND;
 
 pub(super) const VERB: Verb = Verb {
     usage: "[ask WHO] switch GROUP [to P] [forced [losing TIME|any]] · propose GROUP [to P] · retry · skip [losing TIME|any] · abort · pause · resume · freeze GROUP|all · thaw GROUP|all · drain P · undrain P · \
-            drill GROUP [outage|controllers|dry-run] [for TIME] · abort drill · evacuate P · shift GROUP for TIME · pause|resume|skip|abort shift · approve|deny [own] · remove agent N · configure N · read · read WHO",
+            drill GROUP [outage|controllers|dry-run] [for TIME] · abort drill · evacuate P · shift GROUP for TIME · pause|resume|skip|abort shift · approve|deny [own] · remove agent N · rejoin · configure N · read · read WHO",
     read,
     write,
 };
@@ -29,7 +29,7 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
         ["ask", name, rest @ ..] => {
             let wish = read_wish(rest).unwrap_or_else(|| {
                 Err(format!(
-                    "`{}` cannot be asked for: switch, propose, freeze, thaw, drain, undrain, approve, deny, drill, evacuate, shift, retry, skip, abort, pause, resume, remove, configure or read",
+                    "`{}` cannot be asked for: switch, propose, freeze, thaw, drain, undrain, approve, deny, drill, evacuate, shift, retry, skip, abort, pause, resume, remove, rejoin, configure or read",
                     rest.join(" ")
                 ))
             });
@@ -96,6 +96,7 @@ fn read_wish(words: &[&str]) -> Option<Result<ClientOperation, String>> {
         ["deny", rest @ ..] => answer(false, rest),
         ["remove", "agent", which] => agent(which).map(ClientOperation::Remove),
         ["configure", which] => number(which).map(ClientOperation::Configure),
+        ["rejoin"] => Ok(ClientOperation::Rejoin),
         ["read"] => Ok(ClientOperation::Read),
         _ => return None,
     })
@@ -133,6 +134,7 @@ fn write(action: &Action) -> Option<String> {
         ClientOperation::Members(_)
         | ClientOperation::Certify { .. }
         | ClientOperation::FinishUpgrade => return None,
+        ClientOperation::Rejoin => "rejoin".to_owned(),
         ClientOperation::Read => "read".to_owned(),
         ClientOperation::Intervene { what, loss } => format!("{what}{}", losing(*loss)),
         ClientOperation::Switch { group, to, forced, loss } => {

@@ -9,6 +9,7 @@ mod certificates;
 mod clock;
 mod crash;
 mod cut;
+mod database;
 mod device;
 mod disk;
 mod doom;
@@ -36,7 +37,7 @@ pub(super) struct Verb {
 }
 
 /// All verbs, in the order in which they are tried.
-pub(super) const VERBS: [Verb; 21] = [
+pub(super) const VERBS: [Verb; 22] = [
     plane::VERB,
     room::VERB,
     sight::VERB,
@@ -54,6 +55,7 @@ pub(super) const VERBS: [Verb; 21] = [
     gateway::VERB,
     path::VERB,
     agent::VERB,
+    database::VERB,
     program::VERB,
     device::VERB,
     api::VERB,

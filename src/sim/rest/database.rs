@@ -1,0 +1,41 @@
+//! The liveness check of a database: after the faults, the primary accepts writes, the other server
+//! follows it, and the log has a guarantee.
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::lease::{DatabaseRole, MaxLoss, Rejoin};
+use biplane_kernel::switchover::Switchover;
+
+use crate::world::World;
+
+/// Returns whether the log has a guarantee for the group's database.
+pub(crate) fn is_guaranteed(view: &View, group: &GroupName) -> bool {
+    let replication = view.ledger.database(group).and_then(|(_, it)| it.replication.as_ref());
+    replication.is_some_and(|logged| logged.report.guarantee.is_some())
+}
+
+/// Returns whether a switchover may wait for an operator to accept its loss.
+pub(super) fn awaits_acceptance(view: &View, switchover: &Switchover) -> bool {
+    let Switchover { group, to, .. } = switchover;
+    let Some((settings, _)) = view.ledger.database(group) else { return false };
+    let limit = if switchover.graceful() { MaxLoss::None } else { settings.max_loss };
+    view.ledger.data_loss(group, to).is_some_and(|loss| !loss.is_within(limit))
+}
+
+/// Returns what keeps a group's database from being at rest.
+pub(super) fn unrest_reason(world: &World, view: &View, group: &GroupName) -> Option<String> {
+    let (settings, _) = view.ledger.database(group)?;
+    let (active, _) = view.ledger.tenure(group)?.active()?;
+    let plane = world.cluster().plane_index(active)?;
+    let standby = &world.database()?.servers[1 - plane];
+    if !world.acts(group, plane) {
+        return Some(format!("the database acknowledges no write on {active}"));
+    }
+    if standby.role == DatabaseRole::Forked && settings.rejoin == Rejoin::Ask {
+        return None;
+    }
+    if !standby.streaming {
+        return Some(format!("the other server is {}, and does not follow {active}", standby.role));
+    }
+    (!is_guaranteed(view, group)).then(|| "the database has no guarantee".to_owned())
+}
