@@ -86,6 +86,18 @@ fn shortest_timeout_ms(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
     whole_ms(patience)
 }
 
+/// Returns whether `next` asks for nothing that `pending` does not. Each repetition of a database
+/// report has a new number and newer positions, which are no reason for another log entry.
+fn repeats(next: &AgentOutput, pending: &AgentOutput) -> bool {
+    let decisive = |said: &AgentOutput| {
+        let AgentOutput::Report { group, report } = said else { return None };
+        let guarantee = report.replication.as_ref().map(|it| (it.epoch, it.guarantee));
+        let position = report.fence.map(|fence| (fence, report.state.position));
+        Some((group.clone(), report.state.role, guarantee, position))
+    };
+    next == pending || decisive(next).is_some_and(|next| Some(next) == decisive(pending))
+}
+
 impl HolderClient {
     /// Returns the timeout to use until a route table has been received.
     pub(super) fn default_retry_after() -> AtomicU64 {
@@ -100,7 +112,7 @@ impl HolderClient {
     fn begin(&self, plane: &PlaneName, said: &AgentOutput) -> Option<InFlight<'_>> {
         let request = (plane.clone(), said.clone());
         let in_flight = &mut self.requests().in_flight;
-        if in_flight.contains(&request) {
+        if in_flight.iter().any(|(at, pending)| at == plane && repeats(said, pending)) {
             return None;
         }
         in_flight.push(request.clone());

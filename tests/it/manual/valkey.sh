@@ -23,7 +23,7 @@ write_numbers() {
 has_all() {
     sort acknowledged > expected && [ -s expected ] || return
     valkey-cli -p "$1" SMEMBERS numbers | sort > found
-    ! comm -23 expected found | grep .
+    [ -z "$(comm -23 expected found)" ]
 }
 
 # keeps_writing SECONDS: succeeds if writes go on for that time, and none was refused since `refused` was removed.
