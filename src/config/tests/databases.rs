@@ -46,7 +46,7 @@ fn database_joins_a_group_of_the_file() {
 fn patroni_has_longer_defaults() {
     let cluster = cluster(&with_orders("").replace("'postgresql'", "'patroni'"));
     let group = &cluster.groups["orders"];
-    assert_eq!(group.exclusive.unwrap().terms.lease.as_millis(), 8100);
+    assert_eq!(group.exclusive.unwrap().terms.lease.as_millis(), 6100);
     assert_eq!(group.database.as_ref().unwrap().max_loss.span().as_secs(), 30);
 }
 
