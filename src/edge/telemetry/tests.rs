@@ -150,6 +150,32 @@ fn status_is_exported_as_gauges() {
 }
 
 #[test]
+fn database_is_exported_with_roles_lag_and_guarantee() {
+    let mut status = status(1);
+    let database = serde_json::json!({
+        "name": "orders", "engine": "mysql", "max_loss": "none", "adopted": true, "lag_ms": 2_500,
+        "servers": {
+            "east": { "role": "standby", "streaming": true, "synchronous": false, "stale_since": 1 },
+            "west": { "role": "primary", "streaming": false, "synchronous": false },
+        },
+    });
+    status.groups[0].database = serde_json::from_value(database).unwrap();
+    let (recorder, metrics) = local();
+    ::metrics::with_local_recorder(&recorder, || record_status(&status));
+    let text = metrics.render();
+    for line in [
+        "biplane_database_guarantee{group=\"g0\"} 0",
+        "biplane_database_role{group=\"g0\",plane=\"west\",role=\"primary\"} 1",
+        "biplane_database_role{group=\"g0\",plane=\"east\",role=\"standby\"} 0",
+        "biplane_database_role{group=\"g0\",plane=\"east\",role=\"unknown\"} 1",
+        "biplane_replication_lag_seconds{group=\"g0\",plane=\"east\"} 2.5",
+        "biplane_replication_lag_seconds{group=\"g0\",plane=\"west\"} 0",
+    ] {
+        assert!(text.lines().any(|l| l == line), "{line}: {text}");
+    }
+}
+
+#[test]
 fn number_of_groups_with_gauges_is_limited() {
     for groups in [LABELLED_GROUPS, LABELLED_GROUPS + 1, 10_000] {
         let (recorder, metrics) = local();

@@ -292,6 +292,19 @@ async fn freeze_and_drain_reach_the_kernel() {
 }
 
 #[tokio::test]
+async fn rejoin_reaches_the_kernel_only_with_a_fork() {
+    let node = Node::with_table(4, "east");
+    let server = start(&node, Limits::default()).await;
+    let path = "/v1/groups/shop/rejoin";
+    post(server.address, path, r#"{"reason":"seen"}"#).await.problem(422);
+    post(server.address, path, &format!(r#"{{"fork":"{}"}}"#, "f".repeat(513))).await.problem(422);
+    assert_eq!(post(server.address, path, r#"{"fork":"f1","reason":"seen"}"#).await.status, 204);
+    let asked: Vec<_> = node.asked.lock().unwrap().drain(..).map(|(_, action)| action).collect();
+    let (fork, reason) = ("f1".to_owned(), "seen".to_owned());
+    assert_eq!(asked, [Action::Rejoin { group: shop(), fork, reason }]);
+}
+
+#[tokio::test]
 async fn gateway_report_is_queued_only_if_valid_and_names_match() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
