@@ -321,7 +321,7 @@ impl RunningAgent {
             if let AgentInput::Followed(leases) = &input {
                 self.holder_client.follow(leases);
                 for (group, database) in &self.databases {
-                    database.follow_entry(leases.get(group));
+                    database.follow_and_review(leases.get(group));
                 }
             }
             if let AgentInput::HookEnded {

@@ -11,7 +11,7 @@
 //!
 //! Each file has one writer, so the guard cannot remove a lease that the agent has just renewed.
 
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
 use biplane_kernel::domain::GroupName;
@@ -27,6 +27,9 @@ const ENTRY: &str = "entry.json";
 const LEASE: &str = "lease.json";
 const FENCED_LEASE: &str = "fenced-lease.json";
 const FENCE_LOCK: &str = "fence.lock";
+
+/// The size to which `lease.json` is padded, so that it can be overwritten on a full disk.
+const LEASE_BYTES: usize = 2_048;
 
 /// The content of `lease.json`.
 #[derive(Serialize, Deserialize)]
@@ -89,6 +92,14 @@ impl DatabaseFiles {
         written.map_err(|why| AgentStoreError::File { file, why })
     }
 
+    /// Removes the record of adoption, so that the server is left alone until it is adopted again.
+    ///
+    /// # Errors
+    /// Fails on an I/O error.
+    pub fn forget_adoption(&self) -> io::Result<()> {
+        remove_if_present(&self.dir.join(ADOPTED))
+    }
+
     /// Reads the last entry of the lease table.
     ///
     /// # Errors
@@ -129,8 +140,17 @@ impl DatabaseFiles {
     pub fn store_lease(&self, record: &LeaseRecord) -> io::Result<()> {
         let content = LeaseFile { boot: self.boot.clone(), record: record.clone() };
         let new = self.dir.join(format!("{LEASE}.new"));
-        std::fs::write(&new, serde_json::to_vec(&content)?)?;
-        std::fs::rename(new, self.dir.join(LEASE))
+        let mut bytes = serde_json::to_vec(&content)?;
+        bytes.resize(bytes.len().max(LEASE_BYTES), b' ');
+        match std::fs::write(&new, &bytes) {
+            // A full disk must not stop the primary. If the guard reads a mix of both contents, it
+            // reads the file again before it fences.
+            Err(error) if error.kind() == ErrorKind::StorageFull => {
+                let file = std::fs::File::options().write(true).open(self.dir.join(LEASE));
+                file.map_err(|_| error)?.write_all(&bytes)
+            }
+            written => written.and_then(|()| std::fs::rename(new, self.dir.join(LEASE))),
+        }
     }
 
     /// Removes the lease, because the agent has stopped all writes.
@@ -138,10 +158,7 @@ impl DatabaseFiles {
     /// # Errors
     /// Fails on an I/O error.
     pub fn remove_lease(&self) -> io::Result<()> {
-        match std::fs::remove_file(self.dir.join(LEASE)) {
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            removed => removed,
-        }
+        remove_if_present(&self.dir.join(LEASE))
     }
 
     /// Records that the guard has stopped all writes under this lease.
@@ -158,5 +175,12 @@ impl DatabaseFiles {
     /// Fails if the file cannot be opened or locked.
     pub fn lock_fence(&self) -> io::Result<Option<FileLock>> {
         FileLock::try_take(&self.dir.join(FENCE_LOCK))
+    }
+}
+
+fn remove_if_present(file: &Path) -> io::Result<()> {
+    match std::fs::remove_file(file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed,
     }
 }

@@ -84,7 +84,7 @@ pub(super) fn create_directories(databases: &Databases) -> Result<(), AgentStore
 
 impl Database {
     /// Records the group's entry in a new lease table.
-    pub(super) fn follow_entry(&self, entry: Option<&LeaseEntry>) {
+    fn follow_entry(&self, entry: Option<&LeaseEntry>) {
         // A controller that has no state yet sends an empty table.
         if entry.is_some() && self.entry.borrow().as_ref() != entry {
             self.entry.send_replace(entry.cloned());

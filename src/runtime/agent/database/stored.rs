@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use biplane_kernel::domain::GroupName;
-use biplane_kernel::lease::{Agent, DatabaseSetup, LeaseRecord};
+use biplane_kernel::lease::{Agent, DatabaseSetup, LeaseEntry, LeaseRecord};
 
 use super::{Database, Databases};
 use crate::clock::Clock;
@@ -14,12 +14,36 @@ use crate::reload::off_thread;
 
 impl Database {
     /// Returns what earlier processes have left. `knows_epochs` is whether `fenced.json` names the
-    /// group. Operators delete that file after a restore, which must also discard the old entry.
+    /// group. Operators delete that file after a restore, which must also discard the old entry
+    /// and the adoption.
     pub(in crate::agent) fn setup(&self, key: String, knows_epochs: bool) -> DatabaseSetup {
         if !knows_epochs {
             self.entry.send_replace(None);
+            if !self.has_lease() {
+                self.forget_adoption();
+            }
         }
         DatabaseSetup { key, entry: self.entry.borrow().clone(), record: self.stored_record() }
+    }
+
+    /// Like `follow_entry`, and forgets the adoption if the database was removed from the cluster
+    /// file and has returned. Its primary may have been moved by hand in between.
+    pub(in crate::agent) fn follow_and_review(&self, entry: Option<&LeaseEntry>) {
+        let last = self.entry.borrow().as_ref().map(|last| last.since);
+        if let Some((last, entry)) = last.zip(entry)
+            && last != entry.since
+            && entry.database.as_ref().is_some_and(|database| !database.adopted)
+        {
+            self.forget_adoption();
+        }
+        self.follow_entry(entry);
+    }
+
+    fn forget_adoption(&self) {
+        self.adoption_stored.store(false, Ordering::SeqCst);
+        if let Err(error) = self.files.forget_adoption() {
+            tracing::warn!(group = %self.group, "cannot remove the file `adopted` in data_dir: {error}");
+        }
     }
 
     /// Returns whether the stored lease still lets the primary run.
