@@ -46,7 +46,7 @@ const SEEDS: u64 = 5_000;
 /// Four out of five faults must be detected within this many seeds.
 const SOON: u64 = 200;
 /// Faults whose trigger is too rare in random runs, each with a scenario that sets it up.
-const BY_SCENARIO: [(Mutant, &str); 8] = [
+const BY_SCENARIO: [(Mutant, &str); 13] = [
     (Mutant::M25FencesForgotten, "exclusive-old-controllers-return-from-copies"),
     (Mutant::M89RemovedLeaderStays, "replace-the-leader-that-cannot-hand-over"),
     (Mutant::M90ChangeBelowSnapshot, "replace-and-a-snapshot-overtakes-the-change"),
@@ -55,6 +55,14 @@ const BY_SCENARIO: [(Mutant, &str); 8] = [
     (Mutant::M106ReturnsToHome, "group-is-renamed-removed-and-restored"),
     (Mutant::M110OwnClockBelieved, "one-wall-clock-jumps"),
     (Mutant::M111TimeNeverRewound, "all-wall-clocks-jump-and-return"),
+    (Mutant::M120PromiseIgnored, "database-fails-over-after-a-promise"),
+    (Mutant::M121PromisesForgotten, "database-standby-agent-restarts-after-a-promise"),
+    (Mutant::M122DeadlineIgnored, "database-guarantee-stops-a-primary-that-cannot-withdraw-it"),
+    (Mutant::M123WithdrawnUnlogged, "database-guarantee-stops-a-primary-that-cannot-withdraw-it"),
+    (
+        Mutant::M124FinalPositionIgnored,
+        "database-planned-switch-is-undone-if-the-standby-misses-the-end",
+    ),
 ];
 /// The number of seeds between progress reports for the unmodified kernel.
 const PROGRESS: u64 = 500;

@@ -1,4 +1,4 @@
-//! Oracle for a database, judged by what its clients were told:
+//! Oracle for a database, based on the acknowledgements that its clients received:
 //!
 //! - Only the server that was promoted last accepts writes.
 //! - A planned switchover, a drill or a rollback loses no acknowledged write, and a failover loses
