@@ -405,7 +405,7 @@ impl HeldLease {
             (Phase::Stopped {}, Some((lease, stops_at)))
                 if now < stops_at && self.may_hold(lease.epoch) =>
             {
-                if now < self.promised_until {
+                if now < self.promised_until && !mutants::active(Mutant::M120PromiseIgnored) {
                     return None;
                 }
                 self.phase = Phase::Starting { epoch: lease.epoch };

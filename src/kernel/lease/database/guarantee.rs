@@ -16,6 +16,7 @@ use super::settings::MaxLoss;
 use super::state::{DatabaseRole, DatabaseState};
 use crate::domain::{Epoch, Moment, whole_ms};
 use crate::lease::limits::POSITIONS;
+use crate::mutants::{self, Mutant};
 
 /// The shortest time without a covered sample after which a guarantee is withdrawn. With a healthy
 /// standby, the newest covered sample is up to three polls and a round trip old.
@@ -93,7 +94,11 @@ impl Guarantor {
     /// Returns the time by which the primary must have stopped to keep the guarantee.
     pub(crate) fn deadline(&self) -> Moment {
         match (self.binding(), self.covered) {
-            (Some(MaxLoss::AtMost(span)), Some(covered)) => covered.at + span,
+            (Some(MaxLoss::AtMost(span)), Some(covered))
+                if !mutants::active(Mutant::M122DeadlineIgnored) =>
+            {
+                covered.at + span
+            }
             _ => Moment::NEVER,
         }
     }
@@ -163,9 +168,12 @@ impl Guarantor {
     }
 
     /// Begins to withdraw the guarantee. `seq` is that of the last report.
-    pub(crate) const fn withdraw(&mut self, seq: u64) {
+    pub(crate) fn withdraw(&mut self, seq: u64) {
         if let Guarantee::Given(limit) = self.guarantee {
             self.guarantee = Guarantee::Withdrawn { limit, after: seq };
+            if mutants::active(Mutant::M123WithdrawnUnlogged) {
+                self.guarantee = Guarantee::None;
+            }
         }
     }
 
