@@ -1,5 +1,7 @@
 //! Runs `biplane demo` as a user would.
 
+mod database;
+
 use std::process::Command;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

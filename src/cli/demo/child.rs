@@ -147,7 +147,8 @@ impl Child {
     }
 }
 
-fn last_line(log: &Path) -> Option<String> {
+/// Returns the last line of a log that is not blank.
+pub(super) fn last_line(log: &Path) -> Option<String> {
     let text = std::fs::read(log).ok()?;
     let text = String::from_utf8_lossy(&text);
     text.lines().rev().find(|line| !line.trim().is_empty()).map(str::to_owned)

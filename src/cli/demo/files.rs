@@ -24,6 +24,9 @@ pub(super) const LOGS: &str = "log";
 /// The subdirectory that serves as the client directory (`BIPLANE_DIR`).
 pub(super) const CLIENT: &str = "cluster";
 
+/// The address that `init` gives the gateway for a route without a `front_door`.
+const GATEWAY_LISTEN: &str = "127.0.0.1:7480";
+
 /// The sites of the controllers, in order. The planes are at the first two.
 const SITES: [&str; 3] = ["east", "west", "third"];
 
@@ -38,6 +41,15 @@ const fn checks(profile: Profile) -> (&'static str, &'static str, &'static str, 
 
 /// Writes all configuration files into `dir`.
 pub(super) fn write(dir: &Path, block: &Block, profile: Profile) -> Result<(), Failure> {
+    write_cluster(dir, block, cluster_file(block, profile))
+}
+
+/// Writes the files of the controllers, the gateway and the CLI, with this cluster file.
+pub(super) fn write_cluster(
+    dir: &Path,
+    block: &Block,
+    cluster_toml: String,
+) -> Result<(), Failure> {
     let bad =
         |error: String| Failure::failed(format!("cannot create the demo's files: {error}"), "");
     let member = |node: usize| -> Result<NewMember, String> {
@@ -56,22 +68,20 @@ pub(super) fn write(dir: &Path, block: &Block, profile: Profile) -> Result<(), F
         dir: cluster.clone(),
         cluster: MemberName::new("demo").map_err(|error| bad(error.to_string()))?,
         members: (0..NODES.len()).map(member).collect::<Result<_, _>>().map_err(bad)?,
-        cluster_toml: Some(cluster_file(block, profile)),
+        cluster_toml: Some(cluster_toml),
         entropy: entropy(entropy_needed(NODES.len())),
     };
     init(&options).map_err(|error| bad(error.to_string()))?;
-    // `init` gives the gateway the default admin port, but the demo must stay in its own port
-    // block.
+    // `init` gives the gateway the default ports, but the demo must stay in its own port block.
     let gateway = cluster.join("gateway.toml");
     let text = std::fs::read_to_string(&gateway).map_err(|error| bad(error.to_string()))?;
     let text = text.replacen(GATEWAY_ADMIN, &block.gateway_admin().to_string(), 1);
+    let text = text.replacen(GATEWAY_LISTEN, &block.gateway().to_string(), 1);
     std::fs::write(&gateway, text).map_err(|error| bad(error.to_string()))
 }
 
-/// Returns the demo's cluster file: automatic failover and three sites, with a cooldown, a budget
-/// and a `flap_limit` (the number of recent failures that rules a plane out as a target) that allow
-/// the scenario.
-fn cluster_file(block: &Block, profile: Profile) -> String {
+/// Returns the beginning of a cluster file, with two planes and three controllers at three sites.
+pub(super) fn planes_and_members(block: &Block) -> String {
     let mut text = String::from("# The cluster of `biplane demo`.\ncluster = \"demo\"\n\n");
     // Writing to a String cannot fail.
     for (plane, site) in PLANES.iter().zip(SITES) {
@@ -87,6 +97,14 @@ fn cluster_file(block: &Block, profile: Profile) -> String {
              member = \"{member}\"\napi = \"{api}\"\ndns = \"{dns}\"\n"
         );
     }
+    text
+}
+
+/// Returns the demo's cluster file: automatic failover and three sites, with a cooldown, a budget
+/// and a `flap_limit` (the number of recent failures that rules a plane out as a target) that allow
+/// the scenario.
+fn cluster_file(block: &Block, profile: Profile) -> String {
+    let mut text = planes_and_members(block);
     let both = |service: usize| {
         let [east, west] = [0, 1].map(|plane| block.service(plane, service));
         format!("{{ {} = \"{east}\", {} = \"{west}\" }}", PLANES[0], PLANES[1])

@@ -8,15 +8,19 @@ use super::story::GROUP;
 
 /// Returns shell commands to run in order. Each works unchanged.
 pub(super) fn lines(block: &Block, client: &Path) -> Vec<String> {
-    let mut lines = Vec::new();
-    lines.extend(path_line());
-    lines.push(format!("export BIPLANE_DIR={}", quoted(&client.display().to_string())));
+    let mut lines = exports(client);
     lines.push(format!("dig @{} -p {} {NAME} +short", block.dns(0).ip(), block.dns(0).port()));
     lines.push(format!("curl -i http://{}/", block.gateway()));
     lines.push("biplane status".to_owned());
     lines.push(format!("biplane switch {GROUP} --to {}", PLANES[1]));
     lines.push("biplane explain last".to_owned());
     lines
+}
+
+/// Returns the commands that let `biplane` in a shell reach the demo's cluster.
+pub(super) fn exports(client: &Path) -> Vec<String> {
+    let dir = format!("export BIPLANE_DIR={}", quoted(&client.display().to_string()));
+    path_line().into_iter().chain([dir]).collect()
 }
 
 /// Returns a command that puts this binary first on `PATH`, or `None` if `biplane` already resolves
@@ -34,7 +38,7 @@ fn path_line() -> Option<String> {
 }
 
 /// Quotes a word for a POSIX shell.
-fn quoted(word: &str) -> String {
+pub(super) fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
         return word.to_owned();

@@ -102,6 +102,16 @@ impl Block {
         let service = u16::try_from(service).expect("there are three services");
         SocketAddr::new(Self::plane(plane).into(), self.base + 90 + service)
     }
+
+    /// Returns the address of a plane's database server, which takes the place of a service.
+    pub(super) fn database(&self, plane: usize) -> SocketAddr {
+        self.service(plane, 0)
+    }
+
+    /// Returns the address of a plane's agent, which takes the place of a service.
+    pub(super) fn agent(&self, plane: usize) -> SocketAddr {
+        self.service(plane, 1)
+    }
 }
 
 #[cfg(test)]

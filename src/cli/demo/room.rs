@@ -1,10 +1,15 @@
 //! Creates and cleans up the working directory of a demo.
 
-use std::os::unix::fs::DirBuilderExt as _;
+use std::fs::Permissions;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 
 use super::files;
+use super::tether::Account;
 use crate::exit::Failure;
+
+/// The file with the log of the demo's client.
+const CLIENT_LOG: &str = "client.csv";
 
 /// The demo's working directory, created with mode 0700.
 #[derive(Debug)]
@@ -48,6 +53,37 @@ impl DemoDir {
         &self.path
     }
 
+    pub(super) fn client_log(&self) -> PathBuf {
+        self.path.join(CLIENT_LOG)
+    }
+
+    /// Lets `account` pass through this directory, to the subdirectories that it owns.
+    pub(super) fn admit(&self, account: Account) -> Result<(), Failure> {
+        let closed = |dir: &&Path| {
+            dir.metadata().is_ok_and(|it| {
+                let group = if it.gid() == account.gid { 0o010 } else { 0o001 };
+                it.mode() & if it.uid() == account.uid { 0o100 } else { group } == 0
+            })
+        };
+        let next = "use --keep DIR with another directory, or run the demo as another user";
+        if let Some(dir) = self.path.ancestors().skip(1).find(closed) {
+            let what = format!(
+                "PostgreSQL does not run as root, and its user cannot enter {}",
+                dir.display()
+            );
+            return Err(Failure::failed(what, next));
+        }
+        if !closed(&self.path()) {
+            return Ok(());
+        }
+        let opened = chown(&self.path, None, Some(account.gid))
+            .and_then(|()| std::fs::set_permissions(&self.path, Permissions::from_mode(0o710)));
+        opened.map_err(|error| {
+            let what = format!("cannot open {} to PostgreSQL's user: {error}", self.path.display());
+            Failure::failed(what, next)
+        })
+    }
+
     /// Removes keys and data, unless `--keep` was given.
     pub(super) fn leave(&self) {
         if self.keep {
@@ -56,7 +92,7 @@ impl DemoDir {
         // Files that cannot be removed do no harm: only this user can read them.
         for entry in std::fs::read_dir(&self.path).into_iter().flatten().flatten() {
             let name = entry.file_name();
-            if name == files::LOGS || name == "client.csv" {
+            if name == files::LOGS || name == CLIENT_LOG {
                 continue;
             }
             let _ = std::fs::remove_dir_all(entry.path())
@@ -76,6 +112,15 @@ mod tests {
         let failure = DemoDir::make(Some(dir.path().to_owned()), 7400).unwrap_err();
         assert!(failure.what.contains("not empty"), "{failure}");
         assert!(dir.path().join("precious").exists());
+    }
+
+    #[test]
+    fn directory_that_the_server_cannot_reach_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::set_permissions(dir.path(), Permissions::from_mode(0o700)).unwrap();
+        let room = DemoDir::make(Some(dir.path().join("demo")), 7400).unwrap();
+        let failure = room.admit(Account { uid: 54_321, gid: 54_321 }).unwrap_err();
+        assert!(failure.what.contains("cannot enter"), "{failure}");
     }
 
     #[test]

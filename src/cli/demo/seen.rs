@@ -1,7 +1,7 @@
 //! Checks on the status that the cluster itself reports. They do not replace the demo's checks as a
 //! user, through the gateway and DNS.
 
-use biplane_kernel::controller::{Explanation, GroupStatus, Status};
+use biplane_kernel::controller::{DatabaseSummary, Explanation, GroupStatus, Status};
 
 use super::ports::NODES;
 use crate::client::reach::Reach;
@@ -28,6 +28,11 @@ impl ClusterSnapshot {
 
     fn group(&self) -> &GroupStatus {
         &self.group.group
+    }
+
+    /// Returns the group's database.
+    pub(super) fn database(&self) -> Result<&DatabaseSummary, String> {
+        self.group().database.as_ref().ok_or_else(|| "the group has no database".to_owned())
     }
 
     /// Returns the leader's name.

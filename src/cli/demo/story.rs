@@ -1,25 +1,26 @@
 //! The demo's scenario: the active plane fails and recovers, then fails together with the leader
 //! and recovers. Every step is verified from outside, through the gateway and every DNS server.
 
+use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use biplane_edge::api::client::{ANY, ApiResponse};
-use biplane_edge::api::{AcceptedBody, SwitchBody};
-use biplane_kernel::controller::SwitchoverRecord;
-use biplane_kernel::domain::bits::hex;
-use biplane_kernel::domain::{PlaneName, whole_ms};
-use biplane_runtime::clock::Clock;
+use biplane_kernel::domain::whole_ms;
+use serde::Serialize;
 
+use super::load::Load;
 use super::log::{ClientLog, Destination, RequestOutcome};
 use super::onlooker::ClusterPoller;
-use super::ports::{NODES, PLANES};
+use super::ports::{Block, NODES, PLANES};
+use super::room::DemoDir;
+use super::scenario::{Scenario, Stopped};
 use super::seen::{ClusterSnapshot, dns_word};
 use super::summary::{Outage, Step, Summary, Timing};
 use super::tell::Timeline;
 use super::world::{Fault, World};
+use super::{DemoArgs, files, hints};
 use crate::client::reach::Reach;
-use crate::operate::follow;
+use crate::exit::Failure;
 
 /// The group of the demo.
 pub(super) const GROUP: &str = "shop";
@@ -27,10 +28,8 @@ pub(super) const GROUP: &str = "shop";
 const HOME: usize = 0;
 /// Index of the other plane in the demo.
 const AWAY: usize = 1;
-/// Timeout for each condition that a step of the demo waits for.
-const STEP_TIMEOUT: Duration = Duration::from_secs(20);
-/// Interval at which a step of the demo polls its condition.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Age up to which responses show which plane serves users, once the scenario has ended.
+const RECENT: Duration = Duration::from_millis(300);
 /// Number of consecutive successful responses (half a second) that the demo counts as steady.
 const STEADY: usize = 50;
 /// Number of consecutive gateway responses from one plane that confirm it in the demo.
@@ -38,24 +37,47 @@ const REQUESTS: usize = 10;
 /// Number of consecutive answers from a DNS server that confirm a plane in the demo.
 const QUERIES: usize = 3;
 
-/// The error for a failed step. The reason is in the summary.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Stopped;
-
 /// The state of the running scenario.
 #[derive(Debug)]
 pub(super) struct Story {
-    pub(super) world: World,
-    pub(super) log: Arc<ClientLog>,
-    pub(super) reach: Reach,
-    pub(super) timeline: Timeline,
-    pub(super) summary: Summary,
-    pub(super) fault: Fault,
+    world: World,
+    log: Arc<ClientLog>,
+    load: Option<Load>,
+    reach: Reach,
+    timeline: Timeline,
+    summary: Summary,
+    fault: Fault,
 }
 
 impl Story {
+    /// Writes the cluster's files into `room`, and starts nothing yet.
+    pub(super) fn prepare(
+        args: &DemoArgs,
+        block: Block,
+        room: &DemoDir,
+        timeline: Timeline,
+    ) -> Result<Self, Failure> {
+        files::write(room.path(), &block, args.profile)?;
+        let csv = room.client_log();
+        let log = ClientLog::create(&csv, PLANES).map_err(|error| {
+            Failure::failed(
+                format!("cannot write {}: {error}", csv.display()),
+                "choose another directory with --keep DIR",
+            )
+        })?;
+        Ok(Self {
+            reach: Reach::in_directory(&room.path().join(files::CLIENT))?,
+            world: World::new(block, room.path()),
+            log: Arc::new(log),
+            load: None,
+            timeline,
+            summary: Summary { log: csv.display().to_string(), ..Summary::default() },
+            fault: args.fault,
+        })
+    }
+
     /// Runs the scenario, up to the first step that fails.
-    pub(super) async fn run(&mut self) -> Result<(), Stopped> {
+    async fn run(&mut self) -> Result<(), Stopped> {
         self.step("start", async |story| {
             story.wait_until_healthy(HOME).await?;
             Ok("three controllers, a gateway and two planes are up; users are on east".to_owned())
@@ -70,49 +92,6 @@ impl Story {
         self.summary.plane_and_leader = self.plane_out(Some(leader)).await?;
         self.step("start-again", async |story| story.start_again(leader).await).await?;
         self.step("switch-home", Self::switch_home).await.map(|_| ())
-    }
-
-    /// Runs one step and records its result.
-    async fn step<T>(
-        &mut self,
-        name: &'static str,
-        act: impl AsyncFnOnce(&mut Self) -> Result<T, String>,
-    ) -> Result<T, Stopped>
-    where
-        T: StepResult,
-    {
-        let began = Instant::now();
-        let acted = act(self).await;
-        let ms = whole_ms(began.elapsed());
-        let missing = acted.as_ref().err().cloned();
-        match &acted {
-            Ok(told) => self.timeline.event(&format!("ok  {name}: {}", told.words())),
-            Err(missing) => self.timeline.event(&format!("NOT {name}: {missing}")),
-        }
-        self.summary.steps.push(Step { name, ok: missing.is_none(), ms, missing });
-        acted.map_err(|_| Stopped)
-    }
-
-    /// Polls `look` until it succeeds. Shows the unmet condition while waiting, and returns it as
-    /// the error after a timeout.
-    async fn until<T>(
-        &mut self,
-        stage: &str,
-        mut look: impl AsyncFnMut(&mut Self) -> Result<T, String>,
-    ) -> Result<T, String> {
-        let began = Instant::now();
-        loop {
-            let missing = match look(self).await {
-                Ok(found) => return Ok(found),
-                Err(missing) => missing,
-            };
-            self.world.alive()?;
-            if began.elapsed() > STEP_TIMEOUT {
-                return Err(format!("{stage}: {missing}"));
-            }
-            self.timeline.waiting(stage, &missing);
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
     }
 
     async fn steady(&mut self) -> Result<String, String> {
@@ -132,11 +111,11 @@ impl Story {
         } else {
             ["plane-out", "switchover"]
         };
-        let before = self.last_switchover().await;
+        let before = self.switchover("last").await.ok().map(|record| record.id);
         let (onlooker, _) = self.step(names[0], async |story| story.make_fault(node).await).await?;
         let (made, onlooker) = onlooker;
         self.step(names[1], async |story| {
-            let record = story.automatic_switchover(before.as_deref()).await?;
+            let record = story.failover(PLANES[AWAY], before.as_deref()).await?;
             story.users_moved(AWAY, story.log.now()).await?;
             story.onlooker_saw_the_end(made, before.as_deref()).await?;
             Ok(format!(
@@ -182,34 +161,6 @@ impl Story {
         .await
     }
 
-    async fn automatic_switchover(
-        &mut self,
-        before: Option<&str>,
-    ) -> Result<SwitchoverRecord, String> {
-        self.until("health votes, then a failover", async |story| {
-            let look = ClusterSnapshot::at(&story.reach, GROUP).await?;
-            let record: SwitchoverRecord = story
-                .reach
-                .client
-                .get_json("/v1/switchovers/last")
-                .await
-                .map_err(|_| format!("no switchover yet; {}", look.decision_text()))?;
-            if before == Some(record.id.as_str()) {
-                return Err(look.decision_text());
-            }
-            if !follow::is_final(&record.state) {
-                return Err(format!("{} is {}", record.id, record.state));
-            }
-            if record.state != "done" || record.kind != "automatic" {
-                let SwitchoverRecord { id, kind, state, outcome, .. } = &record;
-                return Err(format!("{id} ({kind}) ended {state}: {outcome}"));
-            }
-            look.route_is(PLANES[AWAY])?;
-            Ok(record)
-        })
-        .await
-    }
-
     async fn plane_back(&mut self) -> Result<String, String> {
         self.world.mend_plane(HOME, self.fault).await?;
         self.wait_until_healthy(AWAY).await?;
@@ -225,27 +176,8 @@ impl Story {
 
     /// Switches the group back to the preferred plane, as an operator would.
     async fn switch_home(&mut self) -> Result<String, String> {
-        let home = PlaneName::new(PLANES[HOME]).map_err(|error| error.to_string())?;
-        let reason = "the demo's operator returns it to the preferred plane".to_owned();
-        let body = SwitchBody { to: Some(home), reason, ..SwitchBody::default() };
-        let key = hex(&Clock.entropy()[..8]);
-        let path = format!("/v1/groups/{GROUP}/switch");
-        let client = &self.reach.client;
-        let answer: ApiResponse<AcceptedBody> = client
-            .post_json_over(&path, &body, ANY, Some(&key))
-            .await
-            .map_err(|e| e.to_string())?;
-        let id = answer.body.switchover;
-        let path = format!("/v1/switchovers/{id}");
-        self.until("the operator's switchover", async |story| {
-            let record: SwitchoverRecord =
-                story.reach.client.get_json(&path).await.map_err(|error| error.to_string())?;
-            match record.state.as_str() {
-                "done" => Ok(()),
-                state => Err(format!("{} is {state} {}", record.id, record.outcome)),
-            }
-        })
-        .await?;
+        let reason = "the demo's operator returns it to the preferred plane";
+        let id = self.switch(PLANES[HOME], reason).await?.id;
         self.wait_until_healthy(HOME).await?;
         Ok(format!("the operator switched {GROUP} back to {} ({id})", PLANES[HOME]))
     }
@@ -308,11 +240,6 @@ impl Story {
         }
     }
 
-    async fn last_switchover(&self) -> Option<String> {
-        let last = self.reach.client.get_json::<SwitchoverRecord>("/v1/switchovers/last").await;
-        last.ok().map(|record| record.id)
-    }
-
     /// Computes the durations of an outage that began at `made`, from the client's log.
     fn timing(&self, made: Duration, before: Option<&str>) -> Timing {
         let moved: Option<Vec<Duration>> =
@@ -327,19 +254,57 @@ impl Story {
     }
 }
 
-/// A step's result that includes a description for the timeline.
-trait StepResult {
-    fn words(&self) -> &str;
-}
+impl Scenario for Story {
+    const GROUP: &str = GROUP;
+    const STEP_TIMEOUT: Duration = Duration::from_secs(20);
 
-impl StepResult for String {
-    fn words(&self) -> &str {
-        self
+    async fn play(&mut self) -> Result<(), Failure> {
+        let next = format!("see {}", self.world.logs().display());
+        self.world.start().await.map_err(|why| Failure::failed(why, next))?;
+        self.load = Some(Load::start(&self.world.block, &self.log));
+        // The summary records any failure.
+        let _ = self.run().await;
+        self.summary.requests = self.log.requests().into();
+        self.log.flush().map_err(|why| {
+            let next = "check that the disk has free space";
+            Failure::failed(format!("the client's log is incomplete: {why}"), next)
+        })?;
+        self.timeline.text(&self.summary.render());
+        Ok(())
     }
-}
 
-impl<T> StepResult for (T, String) {
-    fn words(&self) -> &str {
-        &self.1
+    fn hints(&self, client: &Path) -> Vec<String> {
+        hints::lines(&self.world.block, client)
+    }
+
+    fn serving(&self) -> Option<usize> {
+        // Write errors were reported earlier, and nothing here depends on the file.
+        let _ = self.log.flush();
+        self.log.agreed(Destination::Gateway, self.log.now().saturating_sub(RECENT), 5)
+    }
+
+    fn alive(&mut self) -> Result<(), String> {
+        self.world.alive()
+    }
+
+    async fn end(&mut self) {
+        self.load = None;
+        self.world.end().await;
+    }
+
+    fn summary(&self) -> &impl Serialize {
+        &self.summary
+    }
+
+    fn steps(&mut self) -> &mut Vec<Step> {
+        &mut self.summary.steps
+    }
+
+    fn timeline(&mut self) -> &mut Timeline {
+        &mut self.timeline
+    }
+
+    fn reach(&self) -> &Reach {
+        &self.reach
     }
 }

@@ -69,12 +69,12 @@ impl From<Count> for Requests {
     }
 }
 
-impl Summary {
-    /// Returns whether at least one step ran and all steps succeeded.
-    pub(super) fn ok(&self) -> bool {
-        !self.steps.is_empty() && self.steps.iter().all(|step| step.ok)
-    }
+/// Returns whether at least one step ran and all steps succeeded.
+pub(super) fn succeeded(steps: &[Step]) -> bool {
+    !steps.is_empty() && steps.iter().all(|step| step.ok)
+}
 
+impl Summary {
     /// Renders the summary as human-readable text.
     pub(super) fn render(&self) -> String {
         let mut text = String::from("\nOn loopback, as the client saw it:\n");
@@ -127,9 +127,8 @@ mod tests {
 
     #[test]
     fn summary_without_steps_or_with_a_failed_step_is_not_ok() {
-        assert!(!Summary::default().ok());
+        assert!(!succeeded(&[]));
         let step = |ok| Step { name: "steady", ok, ms: 7, missing: None };
-        let both = Summary { steps: vec![step(true), step(false)], ..Summary::default() };
-        assert!(!both.ok());
+        assert!(!succeeded(&[step(true), step(false)]));
     }
 }

@@ -4,7 +4,7 @@
 use std::io::{self, IsTerminal as _, Write};
 use std::time::{Duration, Instant};
 
-use crate::output::render::printable;
+use crate::output::render::{printable, wrapped};
 
 /// The writer of the timeline.
 pub(super) struct Timeline {
@@ -12,6 +12,8 @@ pub(super) struct Timeline {
     out: Box<dyn Write + Send>,
     live: bool,
     width: usize,
+    /// Whether a long event continues on further lines.
+    wraps: bool,
     /// The stage that the demo is currently waiting for.
     waiting: String,
 }
@@ -46,7 +48,12 @@ impl Timeline {
     }
 
     fn with(out: Box<dyn Write + Send>, live: bool, width: usize) -> Self {
-        Self { began: Instant::now(), out, live, width, waiting: String::new() }
+        Self { began: Instant::now(), out, live, width, wraps: false, waiting: String::new() }
+    }
+
+    /// Wraps all further events at 80 columns.
+    pub(super) const fn wrap(&mut self) {
+        self.wraps = true;
     }
 
     /// Returns the time since the demo began.
@@ -56,7 +63,10 @@ impl Timeline {
 
     /// Prints an event with a timestamp.
     pub(super) fn event(&mut self, text: &str) {
-        let line = format!("{} {}\n", self.stamp(), printable(text));
+        let stamp = self.stamp();
+        let line = format!("{stamp} {}", printable(text));
+        let indent = " ".repeat(stamp.len() + " ok  ".len());
+        let line = if self.wraps { wrapped(&line, &indent) } else { line + "\n" };
         self.wipe();
         self.write(&line);
         self.waiting.clear();

@@ -64,6 +64,11 @@ impl World {
         for plane in 0..PLANES.len() {
             self.start_plane(plane).await?;
         }
+        self.start_cluster()
+    }
+
+    /// Starts the controllers and the gateway, and does not wait for them.
+    pub(super) fn start_cluster(&mut self) -> Result<(), String> {
         for node in 0..NODES.len() {
             self.start_node(node)?;
         }
@@ -77,8 +82,13 @@ impl World {
         Reach::in_directory(&self.dir.join(files::CLIENT)).map_err(|failure| failure.to_string())
     }
 
+    /// Returns the directory with the logs of the processes.
+    pub(super) fn logs(&self) -> PathBuf {
+        self.dir.join(files::LOGS)
+    }
+
     fn log(&self, name: &str) -> PathBuf {
-        self.dir.join(files::LOGS).join(format!("{name}.log"))
+        self.logs().join(format!("{name}.log"))
     }
 
     /// Starts or restarts a controller on its data directory.
@@ -87,6 +97,13 @@ impl World {
         let child = Child::start(name, files::node_args(&self.dir, name), &self.log(name))?;
         self.nodes[node] = Some(child);
         Ok(())
+    }
+
+    /// Kills a controller, and waits for it.
+    pub(super) async fn kill_node(&mut self, node: usize) -> Result<(), String> {
+        let mut killed = self.nodes[node].take().ok_or("the controller is not running")?;
+        killed.kill()?;
+        killed.wait_for_exit().await
     }
 
     async fn start_plane(&mut self, plane: usize) -> Result<(), String> {
