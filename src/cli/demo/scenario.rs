@@ -18,9 +18,6 @@ use crate::client::reach::Reach;
 use crate::exit::Failure;
 use crate::operate::follow;
 
-/// Interval at which a step of the demo polls its condition.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
 /// The error for a failed step. The reason is in the summary.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stopped;
@@ -31,6 +28,8 @@ pub(super) trait Scenario: Sized {
     const GROUP: &str;
     /// Timeout for each condition that a step waits for.
     const STEP_TIMEOUT: Duration;
+    /// Interval at which a step polls its condition.
+    const POLL_INTERVAL: Duration;
 
     /// Starts the processes, runs the steps up to the first that fails, and prints the summary.
     async fn play(&mut self) -> Result<(), Failure>;
@@ -92,7 +91,7 @@ pub(super) trait Scenario: Sized {
                 return Err(format!("{stage}: {missing}"));
             }
             self.timeline().waiting(stage, &missing);
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(Self::POLL_INTERVAL).await;
         }
     }
 

@@ -257,6 +257,7 @@ impl Story {
 impl Scenario for Story {
     const GROUP: &str = GROUP;
     const STEP_TIMEOUT: Duration = Duration::from_secs(20);
+    const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
     async fn play(&mut self) -> Result<(), Failure> {
         let next = format!("see {}", self.world.logs().display());

@@ -296,6 +296,8 @@ impl DatabaseStory {
 impl Scenario for DatabaseStory {
     const GROUP: &str = GROUP;
     const STEP_TIMEOUT: Duration = Duration::from_secs(60);
+    // No figure depends on this interval, and a busy machine needs its time for the servers.
+    const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
     async fn play(&mut self) -> Result<(), Failure> {
         // The summary records any failure.
