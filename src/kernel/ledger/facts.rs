@@ -47,6 +47,7 @@ impl Ledger {
             target_drained: self.drained().get(&target.name),
             target_unstable: self.unstable(group, &target.name),
             target_lacks_data: self.against_fence(group, &target.name, None),
+            follows: settings.follows.as_ref(),
             in_flight: self.in_flight(group) || self.is_starting_late(group),
             member_sites: self.member_sites(),
             two_sites_voted: two_sites_voted(

@@ -186,6 +186,7 @@ fn against_move(
         against.push(RefusalReason::AlreadyThere(to.clone()));
     }
     let mut held = |hold| against.push(RefusalReason::Held(vec![hold]));
+    ledger.against_leaving_leader(group, to).into_iter().for_each(&mut held);
     if ledger.in_flight(group) && !(forced && waits_for_holders(ledger, group)) {
         held(Hold::InFlight);
     }
@@ -200,6 +201,7 @@ fn against_move(
         if refuses_for_both(ledger, group) {
             held(Hold::BothDown);
         }
+        ledger.followers_not_up(group, to).into_iter().for_each(held);
     }
     against
 }

@@ -43,6 +43,7 @@ fn outage(policy: &Policy) -> Facts<'_> {
         target_drained: None,
         target_unstable: false,
         target_lacks_data: None,
+        follows: None,
         in_flight: false,
         member_sites: 3,
         two_sites_voted: true,
