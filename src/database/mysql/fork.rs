@@ -38,7 +38,7 @@ impl Mysql {
         let is_replica = own.channel.as_ref().is_some_and(|it| it.source_uuid() == primary.uuid);
         let is_unrelated = !is_replica
             && !own.executed.intersects(&primary.logged())
-            && (!extra.is_empty() || has_schemas(session).await?);
+            && (!extra.is_empty() || has_own_schemas(session, primary).await?);
         let record = self.record.read()?;
         if extra.is_empty() && !is_unrelated {
             if own.channel.is_none() || record.phase != Phase::Settled {
@@ -122,10 +122,13 @@ fn fork_id(transactions: &GtidSet, primary: &Snapshot) -> String {
     digest.iter().take(6).map(|byte| format!("{byte:02x}")).collect()
 }
 
-async fn has_schemas(session: &mut Session) -> Result<bool, EngineError> {
+/// Returns whether a server without transactions has data that did not come from `primary`.
+async fn has_own_schemas(session: &mut Session, primary: &Snapshot) -> Result<bool, EngineError> {
     let query = "SELECT 1 FROM information_schema.SCHEMATA \
          WHERE SCHEMA_NAME NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')";
-    Ok(!session.rows(query).await?.is_empty())
+    let has_schemas = !session.rows(query).await?.is_empty();
+    // A new replica may have received its first schema a moment ago.
+    Ok(has_schemas && !Snapshot::read(session).await?.logged().intersects(&primary.logged()))
 }
 
 /// Returns the names of the binary logs from the first that has a part of `extra`.

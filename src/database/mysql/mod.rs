@@ -6,8 +6,9 @@
 //! - `state`, `fence`, `promote`, `follow`, `semisync`, `mark`, `preflight`: the steps.
 //! - `fork` and `clone`: saving and discarding the transactions that the primary lacks.
 //! - `session`, `snapshot`, `gtid`: talking to a server.
-//! - `process`, `record`: the server's process, and what outlives it.
+//! - `process`, `record`, `binlog`: the server's process, and what outlives it.
 
+mod binlog;
 mod clone;
 mod fence;
 mod follow;
@@ -51,6 +52,7 @@ pub(crate) struct Mysql {
     directory: PathBuf,
     record: RecordFile,
     watch: tokio::sync::Mutex<state::Watch>,
+    counter: tokio::sync::Mutex<binlog::Counter>,
     progress: Progress,
 }
 
@@ -61,6 +63,7 @@ impl Mysql {
             record: RecordFile::new(&context.directory),
             directory: context.directory,
             watch: tokio::sync::Mutex::default(),
+            counter: tokio::sync::Mutex::default(),
             progress: Progress::default(),
         }
     }

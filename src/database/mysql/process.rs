@@ -91,11 +91,15 @@ impl Process {
 impl Mysql {
     /// Finds the process of this engine's server.
     pub(super) fn process(&self) -> Result<Option<Process>, EngineError> {
-        let data_dir = match &self.settings.data_dir {
-            Some(data_dir) => Some(data_dir.clone()),
-            None => self.record.read()?.data_dir,
-        };
-        Process::find(data_dir.as_deref())
+        Process::find(self.data_dir()?.as_deref())
+    }
+
+    /// Returns the server's data directory on this host, if it is known.
+    pub(super) fn data_dir(&self) -> Result<Option<PathBuf>, EngineError> {
+        match &self.settings.data_dir {
+            Some(data_dir) => Ok(Some(data_dir.clone())),
+            None => Ok(self.record.read()?.data_dir),
+        }
     }
 
     /// Opens the session of a step. It first starts the server if necessary, and waits for as long

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use biplane_kernel::lease::Fork;
 use serde::{Deserialize, Serialize};
 
+use super::binlog::Binlog;
 use super::gtid::GtidSet;
 use crate::engine::EngineError;
 
@@ -21,6 +22,8 @@ pub(super) struct Record {
     /// Whether `activate` has begun since the last `follow`.
     pub(super) is_promoting: bool,
     pub(super) source: Option<Source>,
+    /// The binary log, if it is known to have every write of a server that was last no replica.
+    pub(super) binlog: Option<Binlog>,
     /// The result of the last comparison with the primary.
     pub(super) fork: Option<Fork>,
     pub(super) phase: Phase,

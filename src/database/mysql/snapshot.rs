@@ -1,7 +1,10 @@
 //! A server's role and transactions, as it reports them.
 
+use std::path::Path;
+
 use biplane_kernel::domain::Address;
 
+use super::binlog::Binlog;
 use super::gtid::GtidSet;
 use super::session::{Failure, Row, Session, host_of};
 use crate::engine::EngineError;
@@ -20,6 +23,8 @@ pub(super) struct Snapshot {
     /// The transactions that are no longer in the binary log.
     pub(super) purged: GtidSet,
     pub(super) channel: Option<Channel>,
+    /// The binary log, if the server is no replica and each commit there survives a power cut.
+    pub(super) binlog: Option<Binlog>,
 }
 
 /// A replica's link to its source.
@@ -37,7 +42,9 @@ impl Snapshot {
         // when the server is read-only. Reading in this order misses none.
         let mut channels = session.rows("SHOW REPLICA STATUS").await?;
         let query = "SELECT @@server_uuid AS uuid, @@datadir AS data_dir, @@gtid_mode AS gtids, \
-             @@read_only AS read_only, @@super_read_only AS closed, @@global.gtid_owned AS owned";
+             @@read_only AS read_only, @@super_read_only AS closed, @@global.gtid_owned AS owned, \
+             @@log_bin_index AS log_index, @@log_bin_basename AS log_base, \
+             @@log_bin AND @@sync_binlog = 1 AS log_is_durable";
         let server = session.row(query).await?;
         let query = "SELECT @@global.gtid_executed AS executed, @@global.gtid_purged AS purged";
         let sets = session.row(query).await?;
@@ -52,6 +59,18 @@ impl Snapshot {
             Some(status) => Some(Channel { received: status.gtids("Retrieved_Gtid_Set")?, status }),
             None => None,
         };
+        let purged = sets.gtids("purged")?;
+        // A server in a container knows its data directory by another path than the agent.
+        let relative = |column| {
+            let path = Path::new(server.text(column));
+            path.strip_prefix(server.text("data_dir")).unwrap_or(path).to_owned()
+        };
+        let binlog = (channel.is_none() && server.is_on("log_is_durable")).then(|| Binlog {
+            uuid: server.text("uuid").to_owned(),
+            index: relative("log_index"),
+            base: relative("log_base"),
+            purged: purged.clone(),
+        });
         Ok(Self {
             uuid: server.text("uuid").to_owned(),
             data_dir: server.text("data_dir").to_owned(),
@@ -59,8 +78,9 @@ impl Snapshot {
             is_closed: server.is_on("closed"),
             executed: sets.gtids("executed")?,
             committing: server.gtids("owned")?,
-            purged: sets.gtids("purged")?,
+            purged,
             channel,
+            binlog,
         })
     }
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use biplane_kernel::lease::{DatabaseRole, DatabaseState};
 use tokio::time::timeout;
 
+use super::binlog::Binlog;
 use super::process::Process;
 use super::record::{Phase, Record, Source};
 use super::session::{Cause, Failure, Purpose, Session};
@@ -20,6 +21,8 @@ const SOURCE_TIMEOUT: Duration = Duration::from_millis(1_200);
 /// The pause between two such questions.
 const SOURCE_PAUSE: Duration = Duration::from_secs(3);
 
+const NOT_RUNNING: &str = "MySQL is not running";
+
 /// The connection and the timer that last from one reading of the state to the next.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
@@ -29,6 +32,7 @@ pub(super) struct Watch {
 
 impl Mysql {
     pub(super) async fn read_state(&self) -> DatabaseState {
+        let began = Instant::now();
         let read = timeout(STATE_TIMEOUT, self.ask_server()).await;
         let read = read.unwrap_or_else(|_| Err(Failure::timeout(&self.settings.local)));
         let mut state = read.unwrap_or_else(|failure| self.state_without_answer(failure));
@@ -36,6 +40,12 @@ impl Mysql {
             Ok(record) => record,
             Err(error) => return DatabaseState { note: Some(error.0), ..DatabaseState::default() },
         };
+        if state.role == DatabaseRole::Stopped
+            && state.position.is_none()
+            && let Some(binlog) = record.binlog
+        {
+            state = self.final_state(binlog, STATE_TIMEOUT.saturating_sub(began.elapsed())).await;
+        }
         match record.phase {
             _ if state.role == DatabaseRole::Primary => {}
             Phase::Settled => {}
@@ -50,7 +60,7 @@ impl Mysql {
             Cause::Server(_) | Cause::Unusable => (DatabaseRole::Unknown, failure.text),
             Cause::Refused | Cause::Lost => match self.process() {
                 Ok(None) if failure.cause == Cause::Refused => {
-                    (DatabaseRole::Stopped, "MySQL is not running".to_owned())
+                    (DatabaseRole::Stopped, NOT_RUNNING.to_owned())
                 }
                 Err(error) if failure.cause == Cause::Refused => {
                     (DatabaseRole::Unknown, format!("{}; {error}", failure.text))
@@ -59,6 +69,22 @@ impl Mysql {
             },
         };
         without_position(role, Some(note))
+    }
+
+    /// Returns the state of a former primary without a process. Its position lets a failover prove
+    /// that it loses nothing.
+    async fn final_state(&self, binlog: Binlog, limit: Duration) -> DatabaseState {
+        let count = async {
+            let data_dir = self.data_dir().map_err(|error| error.0)?.ok_or("set `data_dir`")?;
+            self.counter.lock().await.count(&binlog, &data_dir).await
+        };
+        let (position, note) = match timeout(limit, count).await {
+            Ok(Ok(position)) => (Some(position), NOT_RUNNING.to_owned()),
+            Ok(Err(why)) => (None, format!("{NOT_RUNNING}; cannot read its binary log: {why}")),
+            Err(_) => (None, format!("{NOT_RUNNING}; reading its binary log")),
+        };
+        let state = without_position(DatabaseRole::Stopped, Some(note));
+        DatabaseState { history: binlog.uuid, position, ..state }
     }
 
     async fn ask_server(&self) -> Result<DatabaseState, Failure> {
@@ -98,6 +124,7 @@ impl Mysql {
             && matches!(Process::find(Some(data_dir)), Ok(Some(_)));
         self.record.update(|record| {
             record.is_standby = snapshot.as_standby().is_some();
+            record.binlog.clone_from(&snapshot.binlog);
             if is_new {
                 record.data_dir = Some(data_dir.to_owned());
             }

@@ -126,7 +126,7 @@ async fn failover_applies_the_relay_log_and_old_primary_is_counted_and_cloned_ov
     eventually(async || east.link.is_cut()).await;
     assert!(!west.covers(&east).await);
     east.crash().await;
-    assert_eq!(east.engine.state().await.role, Stopped);
+    assert_eq!(east.final_position().await, before.position.unwrap() + 7);
     east.engine.fence().await.unwrap();
 
     // The backlog and the history outlive a restart and a `follow` without the primary.
@@ -174,6 +174,13 @@ async fn failover_applies_the_relay_log_and_old_primary_is_counted_and_cloned_ov
 
     let without_tls = west.engine_with(|settings| settings.login.tls = None);
     assert_eq!(without_tls.state().await.role, Unknown);
+
+    // The final position includes the transactions of a clone, which are in no binary log.
+    east.activate().await;
+    let position = east.engine.state().await.position.unwrap();
+    east.insert([62]).await;
+    east.crash().await;
+    assert_eq!(east.final_position().await, position + 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -242,12 +249,34 @@ async fn fence_kills_a_primary_that_hangs_or_refuses_and_spares_a_standby() {
     // Without `data_dir`, a guard uses the directory that the agent has learned.
     let without_data_dir = || east.engine_with(|settings| settings.data_dir = None);
     assert_eq!(without_data_dir().state().await.role, Primary);
+    let tagged = "SET gtid_next = 'AUTOMATIC:red'; INSERT INTO shop.orders (id) VALUES";
+    east.sql(&format!("{tagged} (1); FLUSH BINARY LOGS")).await;
+    east.sql(&format!("{tagged} (2)")).await;
+    east.insert(3..=5).await;
+    west.wait_until_applied(&east).await;
     east.signal(Signal::STOP);
     assert_eq!(east.engine.state().await.role, Unresponsive);
     without_data_dir().fence().await.unwrap();
     assert!(east.process().is_none() && west.process().is_some());
 
+    // The killed server's position has the commits that no agent saw, but no partial transaction.
+    let position = east.final_position().await;
+    assert_eq!(west.engine.state().await.position, Some(position));
+    assert!(west.covers(&east).await);
+    let data = east.directory.path().join("data");
+    let index = fs::read_to_string(data.join("binlog.index")).unwrap();
+    let log = data.join(index.lines().last().unwrap());
+    let whole = fs::read(&log).unwrap();
+    let position_with = async |content: &[u8]| {
+        fs::write(&log, content).unwrap();
+        without_data_dir().state().await.position
+    };
+    assert_eq!(position_with(&whole[..whole.len() - 1]).await, Some(position - 1));
+    assert_eq!(position_with(&[&whole[..], &[0; 100]].concat()).await, None);
+    assert_eq!(position_with(&whole).await, Some(position));
+
     east.activate().await;
+    east.insert([6]).await;
     let wrong = east.directory.path().join("wrong");
     fs::write(&wrong, "not the password").unwrap();
     let refused = east.engine_with(|settings| settings.login.password = Some(wrong));
@@ -256,6 +285,7 @@ async fn fence_kills_a_primary_that_hangs_or_refuses_and_spares_a_standby() {
     assert!(state.note.unwrap().contains("Access denied"));
     refused.fence().await.unwrap();
     assert!(east.process().is_none());
+    assert_eq!(east.final_position().await, position + 1);
 
     // A server with unrelated data is a fork that cannot be counted.
     west.activate().await;

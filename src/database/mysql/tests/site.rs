@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use biplane_kernel::domain::PlaneName;
-use biplane_kernel::lease::MaxLoss;
+use biplane_kernel::lease::{DatabaseRole, MaxLoss};
 use rustix::process::{Signal, kill_process};
 use tempfile::TempDir;
 
@@ -138,6 +138,13 @@ impl Site {
         let state = primary.engine.state().await;
         let standby = self.engine.state().await;
         state.position.is_some_and(|position| standby.covers(&state.history, position))
+    }
+
+    /// Returns the position of a former primary that does not run.
+    pub(super) async fn final_position(&self) -> u64 {
+        let state = self.engine.state().await;
+        assert_eq!(state.role, DatabaseRole::Stopped);
+        state.position.unwrap_or_else(|| panic!("{state:?}"))
     }
 
     pub(super) async fn wait_until_applied(&self, primary: &Self) {
