@@ -29,7 +29,7 @@ mod event {
     pub(super) const TAGGED_GTID: u8 = 42;
 }
 
-/// What a running server has said about its binary log. Paths are absolute, or relative to the data
+/// The binary log, as the running server described it. Paths are absolute, or relative to the data
 /// directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Binlog {
