@@ -48,6 +48,15 @@ impl Server {
             }
             self.reconcile(topology, &primary, standby, discard).await?;
         }
+        if standby && primary.waits_for_another_name && self.start_with_own_connection().await? {
+            // Under our name, the standby would confirm no commit, and each would wait for ever.
+            return Err(EngineError(
+                "the standby keeps its own connection, because the primary has its own \
+                 synchronous_standby_names: remove that setting, and set max_loss = \"none\" in \
+                 the cluster file"
+                    .into(),
+            ));
+        }
         self.stream_from(&primary).await
     }
 
@@ -56,15 +65,19 @@ impl Server {
         if self.records.load::<Comparison>()?.is_some_and(|comparison| comparison.waits) {
             return Err(why);
         }
-        if self.postmaster()?.is_some() {
-            let session = self.wait_until_ready().await?;
-            let ours = session.setting("primary_conninfo").await?.contains(STANDBY_NAME);
-            if !ours && self.progress(&session).await?.streaming {
-                // Its own login works, and ours may not.
-                return Err(why);
-            }
+        if self.start_with_own_connection().await? {
+            // Our login may not work, and the primary may wait for the standby's present name.
+            return Err(why);
         }
         self.start_standby(other).await.map(drop)
+    }
+
+    /// Starts a standby without changing its `primary_conninfo`, and returns whether an
+    /// administrator wrote that.
+    async fn start_with_own_connection(&self) -> Result<bool> {
+        self.write_standby_signal()?;
+        let conninfo = self.start_recovery().await?.setting("primary_conninfo").await?;
+        Ok(!conninfo.is_empty() && !conninfo.contains(STANDBY_NAME))
     }
 
     /// Returns whether a standby runs, and has nothing that the primary lacks.
@@ -119,11 +132,13 @@ impl Server {
     pub(super) async fn start_standby(&self, other: &Address) -> Result<Session> {
         self.write_standby_signal()?;
         let conninfo = self.conninfo(other, STANDBY_NAME, self.data_dir(), self.owner()?)?;
-        self.configure(&[
-            ("primary_conninfo", &conninfo),
-            ("recovery_target_timeline", "latest"),
-            ("hot_standby", "on"),
-        ])?;
+        self.configure(&[("primary_conninfo", &conninfo)])?;
+        self.start_recovery().await
+    }
+
+    /// Starts or reloads a server that has `standby.signal`.
+    async fn start_recovery(&self) -> Result<Session> {
+        self.configure(&[("recovery_target_timeline", "latest"), ("hot_standby", "on")])?;
         self.stop_waiting_for_standby()?;
         self.start().await?;
         self.wait_until_ready().await

@@ -6,7 +6,7 @@ use biplane_kernel::lease::MaxLoss;
 use tokio::time::timeout;
 
 use super::session::{Row, Session};
-use super::synchronous::{STANDBY_NAME, weak_commit_levels};
+use super::synchronous::{is_foreign, weak_commit_levels};
 use super::{Result, Server, files};
 use crate::engine::{EngineError, Finding, Severity, Topology};
 use crate::tool;
@@ -233,9 +233,9 @@ async fn check_settings(
     let slots = facts.text("idle_slots");
     let what = format!("keeps WAL without limit for unused slots: {slots}");
     flag(!slots.is_empty(), Warning, &what, "drop them, or set max_slot_wal_keep_size");
-    let foreign = !["", STANDBY_NAME].contains(&facts.text("waits_for"));
-    let what = "has its own synchronous_standby_names, which the agent will replace";
-    flag(foreign, Warning, what, "remove it, and set max_loss = \"none\" in the cluster file");
+    let what = "has its own synchronous_standby_names, which a switchover would not keep";
+    let advice = "remove it, and set max_loss = \"none\" in the cluster file";
+    flag(is_foreign(facts.text("waits_for")), Error, what, advice);
     for level in weak_commit_levels(session).await? {
         let what = format!("has synchronous_commit = {level} for itself, a user or a database");
         let unflushed = ["off", "false", "no", "0"].contains(&level.to_lowercase().as_str());

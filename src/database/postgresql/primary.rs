@@ -7,6 +7,7 @@ use biplane_kernel::domain::Address;
 use tokio::time::timeout;
 
 use super::session::{Session, failure};
+use super::synchronous::is_foreign;
 use super::timeline::{Lineage, Lsn, history_file_name};
 use super::wal::Segment;
 use super::{Result, Server};
@@ -23,7 +24,8 @@ const DESCRIBE: &str = "
            (SELECT name FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
              ORDER BY substr(name, 9) COLLATE \"C\" LIMIT 1) AS oldest,
            current_setting('server_version_num')::int / 10000 AS major,
-           current_setting('primary_slot_name') AS former_slot";
+           current_setting('primary_slot_name') AS former_slot,
+           current_setting('synchronous_standby_names') AS waits_for";
 
 /// The other plane's server, while it is a primary.
 #[derive(Debug)]
@@ -39,6 +41,8 @@ pub(super) struct Primary {
     pub(super) oldest: Lsn,
     /// The replication slot that it used as a standby, or empty.
     pub(super) former_slot: String,
+    /// Whether an administrator has set its `synchronous_standby_names`.
+    pub(super) waits_for_another_name: bool,
 }
 
 impl Primary {
@@ -80,6 +84,7 @@ impl Server {
             position: row.get("position")?,
             oldest: Lsn(segment("oldest")?.number * size.get()),
             former_slot: row.text("former_slot").to_owned(),
+            waits_for_another_name: is_foreign(row.text("waits_for")),
             session,
         })
     }

@@ -18,6 +18,11 @@ impl Server {
             )));
         }
         let standby = self.has_standby_data()?;
+        if standby {
+            // If the agent is paused from here on, the guard must stop the server. Otherwise the
+            // agent could wake up after its lease, and promote it.
+            self.records.set(Flag::Promoting)?;
+        }
         let phase = self.postmaster()?.map(|postmaster| postmaster.phase);
         if standby || phase != Some(Phase::Ready) {
             self.stop_waiting_for_standby()?;
@@ -29,7 +34,10 @@ impl Server {
         }
         let session = self.wait_until_ready().await?;
         if in_recovery(&session).await? {
-            self.records.set(Flag::Promoting)?;
+            if !standby {
+                // A former primary that had `standby.signal` has started as a standby.
+                self.records.set(Flag::Promoting)?;
+            }
             // Its own wait would poll only ten times a second, and has a deadline.
             let asked = session.run("SELECT pg_promote(wait => false)").await;
             while in_recovery(&session).await? {

@@ -12,7 +12,7 @@ use crate::engine::EngineError;
 /// A fact that is true while a file of its name exists.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Flag {
-    /// The standby may have been told to promote itself, so a fence must not spare it.
+    /// The activation of the standby has begun, so a fence must not spare it.
     Promoting,
     /// Every process of the server has applied our `synchronous_standby_names`.
     Synchronous,

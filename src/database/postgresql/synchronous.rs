@@ -30,6 +30,11 @@ const WEAK_COMMITS: &str = "
     ) AS found (value)
     WHERE lower(value) NOT IN ('on', 'true', 'yes', '1', 'remote_apply')";
 
+/// Returns whether a value of `synchronous_standby_names` is an administrator's.
+pub(super) fn is_foreign(names: &str) -> bool {
+    !["", STANDBY_NAME].contains(&names)
+}
+
 pub(super) async fn weak_commit_levels(session: &Session) -> Result<Vec<String>> {
     Ok(session.rows(WEAK_COMMITS).await?.iter().map(|row| row.text("value").to_owned()).collect())
 }

@@ -2,6 +2,8 @@
 
 mod lab;
 
+use std::future::poll_fn;
+use std::task::Poll;
 use std::time::Duration;
 
 use biplane_kernel::lease::DatabaseRole::{
@@ -14,7 +16,7 @@ use self::lab::{Lab, PASSWORD, Site, Style, eventually};
 use super::control::ClusterState;
 use super::process::SERVER;
 use super::record::{Flag, Rejoin, Stage};
-use crate::engine::{Engine as _, Severity};
+use crate::engine::{Engine as _, Severity, Topology};
 
 /// Moves the primary as the agents do in a planned switchover.
 async fn switch(from: &Site, to: &Site) {
@@ -241,6 +243,30 @@ async fn standby_that_is_ahead_of_the_new_primary_is_a_fork() {
 #[ignore = "needs PostgreSQL"]
 async fn synchronous_commits_wait_until_released_and_block_no_step() {
     let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
+
+    // The standby keeps the name for which an administrator has made the primary wait.
+    let wait_for = async |names: &str| {
+        east.server().configure(&[("synchronous_standby_names", names)]).unwrap();
+        east.server().reload().unwrap();
+        let sql = "SELECT current_setting('synchronous_standby_names') AS it";
+        eventually("the primary reloads", async || east.sql(sql).await == names).await;
+    };
+    wait_for("walreceiver").await;
+    let findings = east.engine.preflight(&east.topology).await;
+    let finding = findings.iter().find(|it| it.text.contains("synchronous_standby_names"));
+    assert_eq!(finding.unwrap().severity, Severity::Error);
+    let no_primary = Topology { other: west.topology.own.clone(), ..west.topology.clone() };
+    for (stopped, topology) in [(false, &west.topology), (true, &no_primary)] {
+        if stopped {
+            west.server().halt().await.unwrap();
+        }
+        assert!(west.engine.follow(topology, None).await.is_err());
+        let sql = "SELECT application_name || sync_state AS it FROM pg_stat_replication";
+        eventually("it confirms commits", async || east.sql(sql).await == "walreceiversync").await;
+        east.insert(1).await;
+    }
+    wait_for("").await;
+
     west.follow().await;
     east.sql("ALTER DATABASE template1 SET synchronous_commit = local").await;
     assert!(east.engine.set_synchronous(true).await.unwrap_err().0.contains("synchronous_commit"));
@@ -264,14 +290,19 @@ async fn synchronous_commits_wait_until_released_and_block_no_step() {
     east.server().records.clear(Flag::Synchronous).unwrap();
     eventually("it is confirmed", async || east.state().await.synchronous).await;
 
-    // A promotion that has begun is fenced, and a restarted primary waits for nobody.
-    west.server().records.set(Flag::Promoting).unwrap();
-    west.engine.fence().await.unwrap();
+    // The guard stops a standby whose agent was paused before it could ask for the promotion.
+    let mut paused = west.engine.activate(&west.topology);
+    assert!(poll_fn(|context| Poll::Ready(paused.as_mut().poll(context))).await.is_pending());
+    west.second_engine(|_| {}).fence().await.unwrap();
     assert_eq!(west.pid(), None);
+    assert!(paused.await.is_err());
+
+    // A restarted primary waits for nobody, and a standby that follows again is spared again.
     east.engine.fence().await.unwrap();
     east.activate().await;
     east.insert(1).await;
     west.follow().await;
+    west.engine.fence().await.unwrap();
     west.catch_up_with(east).await;
 
     let wrong = east.home.join("wrong");
