@@ -6,8 +6,8 @@
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
 use super::{
-    certificates, dns, followers, guides, hosts, http, incident, integrations, members, offline,
-    proxies, recovery, settings, tutorial, upgrades, valkey,
+    certificates, dns, followers, guides, hosts, http, incident, integrations, members, mysql,
+    offline, patroni, postgresql, proxies, recovery, settings, tutorial, upgrades, valkey,
 };
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
@@ -71,6 +71,9 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         upgrades::TOUR,
         members::TOUR,
         valkey::TOUR,
+        mysql::TOUR,
+        postgresql::TOUR,
+        patroni::TOUR,
     ]
     .concat();
     let mut named = Vec::new();

@@ -34,6 +34,8 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("health-checks", "kind =", "cluster/services/web/checks/added"),
     ("health-checks", "/secrets/", CHECK),
     ("monitoring", "[log]", "node"),
+    ("mysql", "controllers =", "agent"),
+    ("postgresql", "controllers =", "agent"),
     ("pull-interfaces", "[pull]", "node"),
     ("readiness", "kind =", "cluster/services/web/checks/added"),
     ("zone-transfers", "[secondaries.", "node"),
@@ -68,6 +70,9 @@ const TABLES: &[(&str, &str, &[&str])] = &[
     ("http-mode", "protocol", &["gateway/upstreams/web"]),
     ("incident-replay", "journal_mib", &["node"]),
     ("monitoring", "level", &["node/log"]),
+    ("mysql", "mysqlbinlog", &["agent/databases/mysql"]),
+    ("patroni", "api", &["agent/databases/patroni"]),
+    ("postgresql", "unit", &["agent/databases/postgresql"]),
     ("pull-interfaces", "agent_check", &["node/pull"]),
     ("zone-transfers", "notify", &["node/secondaries/example"]),
     ("switchover-hooks", "before", &["cluster/groups/db/hooks"]),
@@ -78,6 +83,20 @@ const TABLES: &[(&str, &str, &[&str])] = &[
 /// `yields` only in a `[rules.NAME]` table with `at_most`.
 const TABLES_WITH_MORE_KEYS: &str = "services.web.checks.certificate.kind = 'tls'
     rules.limit = { at_most = 1, of = ['web', 'job'], on = 'west', yields = ['job'] }";
+
+/// A database of each engine for PostgreSQL, for the agent's base file.
+const POSTGRESQL_ENGINES: &str = "[databases]
+    postgresql = { engine = 'postgresql', login.user = 'biplane', data_dir = '/srv/data' }
+    [databases.patroni]
+    engine = 'patroni'
+    login.user = 'biplane'
+    api = ['http://192.0.2.51:8008']
+    config = '/etc/patroni/config.yml'";
+
+/// The database that the guides refer to, for the base cluster file.
+const DATABASE: &str = "[databases.orders]
+    engine = 'postgresql'
+    endpoints = { east = 'orders.east:1', west = 'orders.west:1' }";
 
 /// Returns the example file of this kind. The cluster file also gets the groups that the guides
 /// refer to.
@@ -113,6 +132,13 @@ fn base(kind: &str) -> Table {
             file.remove("timing");
             file["services"]["search"]["critical"] = true.into();
             merge(&mut file, TABLES_WITH_MORE_KEYS.parse().unwrap());
+            merge(&mut file, DATABASE.parse().unwrap());
+        }
+        // The keys of a database depend on its engine.
+        "agent" => {
+            let mysql = "databases.mysql = { engine = 'mysql', login.user = 'biplane' }";
+            merge(&mut file, mysql.parse().unwrap());
+            merge(&mut file, POSTGRESQL_ENGINES.parse().unwrap());
         }
         // The guide replaces the token by a certificate.
         "client" => drop(file.remove("token")),
@@ -233,6 +259,9 @@ fn table_faults(manual: &Manual) -> Vec<String> {
 fn span_faults(manual: &Manual) -> Vec<String> {
     let mut places: Vec<&str> = TABLES.iter().flat_map(|row| row.2).copied().collect();
     places.extend([
+        "agent/databases/postgresql/login",
+        "cluster/databases/orders",
+        "cluster/groups/orders/lease",
         "cluster/members/c",
         "cluster/services/web/checks/certificate",
         "cluster/comparison/prometheus",
