@@ -31,7 +31,9 @@ impl EngineSettings {
     }
 
     /// Creates the engine. This does no I/O.
-    pub fn open(self, context: EngineContext) -> Arc<dyn Engine> {
+    pub fn open(self, mut context: EngineContext) -> Arc<dyn Engine> {
+        // A database's programs run in another working directory than the agent.
+        context.directory = std::path::absolute(&context.directory).unwrap_or(context.directory);
         match self {
             Self::Postgresql(settings) => Arc::new(Postgresql::new(settings, context)),
             Self::Mysql(settings) => Arc::new(Mysql::new(settings, context)),

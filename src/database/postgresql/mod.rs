@@ -105,15 +105,14 @@ impl Postgresql {
     pub(crate) fn new(mut settings: PostgresqlSettings, context: EngineContext) -> Self {
         // PostgreSQL's programs run in another working directory than the agent.
         let optional = settings.bin_dir.iter_mut().chain(&mut settings.config_file);
-        let mut directory = context.directory;
-        for path in optional.chain([&mut settings.data_dir, &mut directory]) {
+        for path in optional.chain([&mut settings.data_dir]) {
             if let Ok(absolute) = std::path::absolute(&path) {
                 *path = absolute;
             }
         }
         Self(Arc::new(Server {
             settings,
-            records: Records::new(directory),
+            records: Records::new(context.directory),
             observer: Mutex::default(),
             changing_synchronous: Mutex::default(),
         }))
