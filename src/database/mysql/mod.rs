@@ -58,10 +58,12 @@ pub(crate) struct Mysql {
 
 impl Mysql {
     pub(crate) fn new(settings: MysqlSettings, context: EngineContext) -> Self {
+        // Operators read the path of a saved fork without knowing the agent's working directory.
+        let directory = std::path::absolute(&context.directory).unwrap_or(context.directory);
         Self {
             settings,
-            record: RecordFile::new(&context.directory),
-            directory: context.directory,
+            record: RecordFile::new(&directory),
+            directory,
             watch: tokio::sync::Mutex::default(),
             counter: tokio::sync::Mutex::default(),
             progress: Progress::default(),
