@@ -15,7 +15,5 @@ pub mod patroni;
 pub mod postgresql;
 mod tool;
 
-pub use engine::{
-    Engine, EngineContext, EngineError, EngineSettings, Finding, Severity, Topology,
-};
+pub use engine::{Engine, EngineContext, EngineError, EngineSettings, Finding, Severity, Topology};
 pub use login::{Login, Tls};

@@ -123,7 +123,8 @@ impl State {
     fn learn(&mut self, host: usize) {
         let hold = &mut self.hosts[host].hold;
         hold.passed(self.epoch);
-        hold.outdate(if self.fenced { self.epoch } else { self.epoch.previous() });
+        let revoked = self.fenced && self.plane == host;
+        hold.outdate(if revoked { self.epoch } else { self.epoch.previous() });
     }
 
     fn grant(&mut self) -> Option<()> {

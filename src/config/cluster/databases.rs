@@ -88,7 +88,8 @@ pub(super) fn read<'a>(
             let write = format!("remove [services.{}], or choose another name", name.value);
             section.fault(&name.place, "", what, &write);
         } else {
-            services.note(name.clone(), settings.as_ref().map(|it| service::implied(it, &group)));
+            let sound = settings.as_ref().filter(|_| !databases.contains_key(&group));
+            services.note(name.clone(), sound.map(|it| service::implied(it, &group)));
         }
         if let Some(settings) = &settings {
             let each = settings.endpoints.iter().map(|(plane, at)| (plane.clone(), at.endpoint()));

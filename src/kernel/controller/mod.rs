@@ -87,8 +87,8 @@ pub use paths::readiness::{Readiness, ReadinessCheck, ReadinessSummary};
 pub use paths::received::PathReports;
 pub use paths::report::{
     AddressCheck, AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport,
-    GroupUsers, HttpCheck, PathCheck, PathResult, PlaneChecked, RequiredTarget, RoutePaths, SecondaryChecked,
-    UserCounts,
+    GroupUsers, HttpCheck, PathCheck, PathResult, PlaneChecked, RequiredTarget, RoutePaths,
+    SecondaryChecked, UserCounts,
 };
 pub use paths::wiring::Wiring;
 pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};

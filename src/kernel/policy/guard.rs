@@ -13,7 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use super::settings::{Budget, Mode, OutWhen, Policy};
 use super::sum::PlaneSum;
-use crate::domain::{Field, GroupName, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons};
+use crate::domain::{
+    Field, GroupName, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons,
+};
 use crate::mutants::{self, Mutant};
 
 /// The inputs to the decision for one group.

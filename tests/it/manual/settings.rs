@@ -24,6 +24,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("drivers-files", "[targets.", "driver"),
     ("drivers-programs", "[targets.", "driver"),
     ("fencing", "[kernel_gate]", "agent"),
+    ("fencing", "allow_from =", "agent"),
     ("fencing", "watchdog =", "agent"),
     ("fencing", "program =", "node"),
     ("gateways", "[[listen]]", "gateway"),
@@ -87,6 +88,7 @@ const TABLES_WITH_MORE_KEYS: &str = "services.web.checks.certificate.kind = 'tls
 /// A database of each engine for PostgreSQL, for the agent's base file.
 const POSTGRESQL_ENGINES: &str = "[databases]
     postgresql = { engine = 'postgresql', login.user = 'biplane', data_dir = '/srv/data' }
+    orders = { engine = 'postgresql', login.user = 'biplane', data_dir = '/srv/orders' }
     [databases.patroni]
     engine = 'patroni'
     login.user = 'biplane'
@@ -174,6 +176,12 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
         None => Table::from_iter([(key.to_owned(), inner.into())]),
     });
     let mut file = base(kind);
+    // A database implies a group of its name.
+    let databases = nested.get("databases").and_then(Value::as_table);
+    if kind == "cluster" && databases.is_some_and(|it| it.contains_key("cache")) {
+        file["groups"].as_table_mut().unwrap().remove("cache");
+        file["services"].as_table_mut().unwrap().remove("cache-service");
+    }
     merge(&mut file, nested);
     let (name, text) = (Path::new(kind), file.to_string());
     let faults = match kind {

@@ -148,8 +148,9 @@ impl AgentGroup {
             }
             self.hold.passed(entry.epoch);
             if let (Some(server), Some(database)) = (&mut self.server, &entry.database) {
-                let revoked = entry.fence.is_some();
-                self.hold.outdate(if revoked { entry.epoch } else { entry.epoch.previous() });
+                // The current epoch stays open even during the other plane's fence, because the
+                // controllers hear of a standby's agent only by its renewals of that epoch.
+                self.hold.outdate(entry.epoch.previous());
                 if database.adopted && !mutants::active(Mutant::M121PromisesForgotten) {
                     self.hold.keep_promises_until(server.started + database.promise);
                 }

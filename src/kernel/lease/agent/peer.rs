@@ -30,7 +30,8 @@ impl AgentGroup {
         let Some(database) = entry.database.as_ref().filter(|it| it.peer) else { return false };
         // `promise` outlasts only a lease that is no longer than the one in this entry.
         let covered = renewal.lease <= entry.length && !renewal.keep;
-        covered && self.cleared && self.hold.promise(renewal, now + database.promise)
+        let revoked = entry.fence.is_some() && renewal.epoch <= entry.epoch;
+        covered && !revoked && self.cleared && self.hold.promise(renewal, now + database.promise)
     }
 
     /// Returns the request to send to the other agent now, if one is due.

@@ -66,7 +66,7 @@ impl Ledger {
         accepted: Option<AcceptedLoss>,
     ) -> Option<Reason> {
         let tenure = self.tenure(group).filter(|_| self.ruleset() >= DATABASES_SINCE)?;
-        let (from, _) = tenure.active().filter(|(active, _)| *active != to)?;
+        let (from, epoch) = tenure.active().filter(|(active, _)| *active != to)?;
         let Some((settings, status)) = self.database(group) else {
             return self.against_fence_by_hook(group, to, accepted);
         };
@@ -79,7 +79,8 @@ impl Ledger {
             return (!misplaced && !stays)
                 .then(|| reasons::database_not_adopted(&settings.name, &from));
         }
-        if was_never_promoted(status, from, to) {
+        let (_, running) = tenure.acting(from, epoch);
+        if running == 0 && was_never_promoted(status, from, to) {
             return None;
         }
         let loss = self.data_loss(group, to)?;

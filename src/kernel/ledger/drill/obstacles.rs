@@ -71,7 +71,8 @@ impl Ledger {
             return obstacles;
         }
         obstacles.extend(too_far_behind(self, group));
-        obstacles.extend(self.followers_not_up(group, &facts.target_name).iter().map(Field::reason));
+        obstacles
+            .extend(self.followers_not_up(group, &facts.target_name).iter().map(Field::reason));
         let holds = crate::policy::drill_holds(&facts, kind == DrillKind::Outage);
         let named = |hold: &&Hold| {
             let rule = if let Hold::Rule(rule, _) = hold { Some(rule) } else { None };

@@ -31,8 +31,9 @@ export const guaranteeWords = ({ guarantee, no_guarantee: why }) => (
 /** Describes the writes that a switchover has lost, as far as that is known. */
 export function lossWords({ data, accepted_loss: accepted, accepted_by: by }) {
   const { bound, estimate_ms: estimate, transactions: exact, saved } = data ?? {};
+  const estimated = estimate == null ? "" : `, estimated at ${span(estimate)}`;
   return [
-    data && `Data lost: ${bound ? limit(bound) : "an amount without a known bound"}${estimate == null ? "" : `, estimated at ${span(estimate)}`}.`,
+    data && `Data lost: ${bound ? limit(bound) : "an amount without a known bound"}${estimated}.`,
     exact != null && `Only the old primary had ${transactions(exact)}${saved ? `, saved on its host in ${saved}` : ""}.`,
     accepted && `${by ?? "An operator"} accepted ${accepted === "any" ? "any loss" : `a loss of up to ${accepted}`}.`,
   ].filter(Boolean).join(" ");

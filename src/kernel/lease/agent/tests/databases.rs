@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::lease::{
-    DatabaseEntry, DatabaseReport, DatabaseRole, EngineKind, MaxLoss, PeerReply, PeerRequest,
-    Renewal,
+    DatabaseEntry, DatabaseReport, DatabaseRole, EngineKind, FenceEntry, MaxLoss, PeerReply,
+    PeerRequest, Renewal,
 };
 
 const FIVE_SECONDS: MaxLoss = MaxLoss::AtMost(ms(5_000));
@@ -147,6 +147,11 @@ impl Host {
                 if self.controllers_grant && self.entry.plane == Some(plane("east")) =>
             {
                 AgentInput::Renewed(renewals.into_iter().map(RenewalReply::Granted).collect())
+            }
+            AgentOutput::Renew(renewals) if self.controllers_grant => {
+                let why = Refusal::NotActive { plane: plane("west"), epoch: self.entry.epoch };
+                let refuse = |renewal| RenewalReply::Refused(renewal, why.clone());
+                AgentInput::Renewed(renewals.into_iter().map(refuse).collect())
             }
             _ => return None,
         })
@@ -369,5 +374,16 @@ fn crashed_primary_is_ready_again_as_a_standby() {
     host.put(AgentInput::Followed([(shop(), host.entry.clone())].into()));
     host.pass(2_000);
     assert_eq!(host.server.role, DatabaseRole::Standby);
+    assert_eq!(host.agent.readiness(&shop(), host.now), Some(Ok(())));
+}
+
+#[test]
+fn standby_stays_ready_and_promises_nothing_during_a_long_fence() {
+    let mut host = Host::new("west", DatabaseRole::Standby, FIVE_SECONDS);
+    host.entry.plane = None;
+    host.entry.fence = Some(FenceEntry { index: 9, plane: plane("west") });
+    host.put(AgentInput::Followed([(shop(), host.entry.clone())].into()));
+    assert!(!host.promises());
+    host.pass(60_000);
     assert_eq!(host.agent.readiness(&shop(), host.now), Some(Ok(())));
 }

@@ -4,7 +4,9 @@ use super::*;
 use crate::lease::Renewal;
 
 fn checks(stops: bool) -> impl FnOnce(Agent) -> Agent {
-    move |agent| agent.with_checks([(shop(), CheckRule { every: ms(1_000), stops, fall: 1 })].into())
+    move |agent| {
+        agent.with_checks([(shop(), CheckRule { every: ms(1_000), stops, fall: 1 })].into())
+    }
 }
 
 #[test]

@@ -70,7 +70,10 @@ impl TestLedger {
         let fence = self.ledger.index();
         self.after_fence(fence, server(&from, DatabaseRole::Stopped, 100));
         self.after_fence(fence, server(other(&from), DatabaseRole::Standby, 100));
-        assert!(self.promotes(id, fence));
+        let stopped = self.return_command(&holder(&from, 1), fence);
+        self.settle(stopped);
+        self.step(id, Event::Activate, Some(FenceProof { fence, proof: Proof::Accounted }));
+        self.register(&holder(&from, 1), &from, "shop");
         let (to, epoch) = self.lease();
         let started = self.started_command(&holder(&to, 1), &to, epoch.counter);
         self.settle(started);
