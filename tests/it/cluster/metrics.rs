@@ -38,7 +38,7 @@ fn listed() -> BTreeSet<String> {
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
     let named = rows.filter_map(|row| row.split('`').next().map(str::to_owned));
     // This cluster does not export the following metrics. They need agents, a packet-filter fence,
-    // a replication lag source, a drill, scheduled backups, pull interfaces, zone transfers,
+    // a database or lag source, a drill, scheduled backups, pull interfaces, zone transfers,
     // drivers, `http` mode, or load for the plane comparison. The tests of those features check
     // them.
     let others = [
@@ -46,6 +46,7 @@ fn listed() -> BTreeSet<String> {
         "biplane_backup_",
         "biplane_comparison_capacity_",
         "biplane_comparison_expected_load_",
+        "biplane_database_",
         "biplane_dns_notifies",
         "biplane_dns_transfers",
         "biplane_drill_succeeded",

@@ -70,7 +70,7 @@ fn is_asked(world: &World, id: &str, times: usize) {
 }
 
 #[test]
-fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry() {
+fn lagging_target_needs_accepted_loss_and_late_start_gets_the_users() {
     let _turn = alone();
     let (world, storage, _agents) = cluster_with_lag("12s");
     let does = |args: &[&str]| {
@@ -78,16 +78,28 @@ fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry() {
         assert_eq!(exit, Some(0), "{args:?}: {said}");
     };
     // The lag is measured even before a switchover is requested.
-    until(LIMIT, || {
-        let known = "biplane_replication_lag_seconds{group=\"shop\",plane=\"west\"} 12";
-        let text = metrics(&world, 0);
-        if text.contains(known) { Ok(()) } else { Err(format!("not said: {known}")) }
-    });
+    let wait_for_lag = |seconds: u32| {
+        let known =
+            format!("biplane_replication_lag_seconds{{group=\"shop\",plane=\"west\"}} {seconds}\n");
+        until(LIMIT, || {
+            if metrics(&world, 0).contains(&known) {
+                Ok(())
+            } else {
+                Err(format!("not said: {known}"))
+            }
+        });
+    };
+    wait_for_lag(12);
+    // The target cannot catch up with that much, so the source is not even stopped.
+    let (exit, said) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert!(exit != Some(0) && said.contains("west is 12s behind"), "{said}");
+    fs::write(world.file("lag"), "2s").unwrap();
+    wait_for_lag(2);
     // A planned switchover may lose no data, so it is undone and the source resumes.
     let (exit, said) = world.biplane(&["switch", "shop", "--to", "west"]);
     assert_eq!(exit, Some(1), "{said}");
     for words in [
-        "ended undone: replication lag: after 1s the target is not caught up: it is 12s behind; max_lag is 1s: routed back to east",
+        "ended undone: replication lag: after 1s the target is not caught up: it is 2s behind; max_lag is 1s: routed back to east",
         "biplane switch shop --to west --forced --accept-loss TIME",
     ] {
         assert!(said.contains(words), "{words} is not in\n{said}");
@@ -97,17 +109,17 @@ fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry() {
     assert_eq!(storage.turns(), ["east"]);
     // A forced switchover that accepts less loss than the lag keeps waiting, with neither plane
     // active.
-    does(&["switch", "shop", "--to", "west", "--forced", "--accept-loss", "11s", "--no-wait"]);
+    does(&["switch", "shop", "--to", "west", "--forced", "--accept-loss", "1500ms", "--no-wait"]);
     let forced = last_is(&world, "fencing");
     is_asked(&world, id(&forced), 2);
     last_is(&world, "fencing");
     let (exit, said) = world.biplane(&["switchover", "skip", id(&forced)]);
     assert!(exit != Some(0) && said.contains("--accept-loss"), "{said}");
     assert_eq!(storage.turns(), ["east"]);
-    does(&["switchover", "skip", id(&forced), "--accept-loss", "12s"]);
+    does(&["switchover", "skip", id(&forced), "--accept-loss", "2s"]);
     let done = last_is(&world, "done");
     assert_eq!(id(&done), id(&forced));
-    assert!(done["skipped"].to_string().contains("a loss of 12s is accepted"), "{done:#}");
+    assert!(done["skipped"].to_string().contains("a loss of 2s is accepted"), "{done:#}");
     storage.wait_for_writes("west");
     world.wait_until_healthy(WEST);
     // There is no lag, but the service fails to start on the target.
@@ -118,11 +130,9 @@ fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry() {
     // DNS still names the old plane, where the service has stopped. Gateways forward nothing.
     (0..NODES.len()).for_each(|node| world.by_dns(node).is(WEST).unwrap());
     fs::remove_file(world.file("fails")).unwrap();
-    // The agent retries on its own, but users follow only after an operator's `retry`.
+    // The agent retries on its own, and users follow.
     storage.wait_for_writes("east");
-    assert_eq!(id(&last_is(&world, "stuck")), id(&stuck));
-    does(&["switchover", "retry", id(&stuck)]);
-    last_is(&world, "done");
+    assert_eq!(id(&last_is(&world, "done")), id(&stuck));
     world.wait_until_healthy(EAST);
     assert_eq!(storage.turns(), ["east", "west", "east"]);
 }
