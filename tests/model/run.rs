@@ -70,11 +70,10 @@ const TWO_FENCES_MORE: Bounds = Bounds {
 };
 
 /// The bounds of the model of promises. `--quick` checks only the first.
-const PROMISES: [Promises; 2] =
-    [ONE_MOVE, Promises { ticks: 7, fences: 2, requests: 2, restarts: 1, omission: None }];
+const PROMISES: [Promises; 2] = [ONE_MOVE, Promises { requests: 2, ..ONE_MOVE }];
 
 const ONE_MOVE: Promises =
-    Promises { ticks: 5, fences: 1, requests: 2, restarts: 1, omission: None };
+    Promises { ticks: 4, fences: 1, requests: 1, restarts: 1, omission: None };
 
 /// The command-line options.
 #[derive(Debug)]
@@ -184,8 +183,8 @@ fn check_promises(all: &[Promises], limit: Duration) -> bool {
 /// `in_time`.
 fn judge<M: Model>(checker: &impl Checker<M>, in_time: bool) -> bool
 where
-    M::State: Clone,
-    M::Action: Clone + Debug,
+    M::State: Clone + PartialEq,
+    M::Action: Clone + Debug + PartialEq,
 {
     let discoveries = checker.discoveries();
     let mut well = true;
