@@ -42,7 +42,7 @@ impl EngineSettings {
     }
 }
 
-/// What an engine knows about its agent.
+/// The agent's settings that an engine needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EngineContext {
     /// The plane of this host.
@@ -81,9 +81,9 @@ pub enum Severity {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     pub severity: Severity,
-    /// What was found.
+    /// The result of the check, for operators.
     pub text: String,
-    /// What to do about it. Empty if the check passed.
+    /// The remedy. Empty if the check passed.
     pub advice: String,
 }
 

@@ -171,7 +171,7 @@ fn serve_one(asked: &Arc<dyn AgentStatusSource>, stream: Stream, room: &Arc<Sema
         let peer_asked = AtomicBool::new(false);
         let service = service_fn(|request| async {
             let mut response = route(asked.as_ref(), request).await;
-            // Only the other agent of a database keeps its connection, because it asks so often.
+            // Only the other agent of a database keeps its connection, as it polls every 250 ms.
             if response.headers().contains_key(peer::SIGNATURE) {
                 peer_asked.store(true, Ordering::Relaxed);
             } else {

@@ -297,7 +297,7 @@ async fn synchronous_commits_wait_until_released_and_block_no_step() {
     assert_eq!(west.pid(), None);
     assert!(paused.await.is_err());
 
-    // A restarted primary waits for nobody, and a standby that follows again is spared again.
+    // A restarted primary waits for no standby, and a fence spares a server that follows.
     east.engine.fence().await.unwrap();
     east.activate().await;
     east.insert(1).await;

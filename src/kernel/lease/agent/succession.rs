@@ -44,7 +44,7 @@ impl LeaseRecord {
     }
 }
 
-/// What a new process knows about one of its databases.
+/// The stored state with which a new process takes over a database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DatabaseSetup {
     /// The agent's public key, for `DatabaseReport::key`.

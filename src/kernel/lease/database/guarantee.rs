@@ -32,7 +32,7 @@ struct Sample {
     synchronous: bool,
 }
 
-/// What the log may believe about this epoch.
+/// The guarantee that the log may hold for this epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Guarantee {
     None,

@@ -4,7 +4,7 @@
 //! The primary's agent compares its positions with the standby's, and reports a *guarantee* to the
 //! log: "a failover loses at most this much". It keeps the guarantee true by stopping the primary
 //! in time, unless the log has recorded that the guarantee is withdrawn. A failover can therefore
-//! rely on the log alone, even if the primary's site is cut off and nobody knows what it does.
+//! rely on the log alone, even if the primary's site is cut off and cannot be observed.
 //!
 //! - `settings`: the cluster file's part.
 //! - `state`: what an engine, or the `state` hook, says about one server.

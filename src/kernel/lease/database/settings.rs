@@ -23,7 +23,7 @@ named! {
 }
 
 named! {
-    /// What happens to a server that has transactions which the primary lacks.
+    /// The handling of a server that has transactions which the primary lacks.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Rejoin {

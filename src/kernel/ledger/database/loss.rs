@@ -46,7 +46,7 @@ impl Ledger {
         }
         // Without a guarantee, the primary may have been writing until its lease ended, and may do
         // so for one more lease if the standby's agent has renewed it.
-        // The log's time stands still without a leader, while the primary writes on.
+        // Ledger time does not advance without a leader, but the primary keeps writing.
         let by_wall = Duration::from_millis(self.wall.0.saturating_sub(logged.wall.0));
         let since = self.time.since(logged.at).max(by_wall);
         let unguarded = replication
