@@ -82,7 +82,7 @@ pub enum Command {
     Node(serve::node::NodeArgs),
     /// Run a standalone observer: it checks the planes and votes on their health
     Observer(serve::observer::ObserverArgs),
-    /// Run a gateway: a TCP proxy to the active plane. Or remove one that is gone
+    /// Run a gateway: a TCP or HTTP proxy to the active plane. Or remove one that is gone
     Gateway(serve::gateway::GatewayArgs),
     /// Run an agent: it starts and stops the service of an exclusive group
     Agent(serve::agent::AgentArgs),

@@ -161,6 +161,8 @@ mod tests {
             exclusive: false,
             share: 0,
             counted: false,
+            more_servers: BTreeMap::new(),
+            down: Vec::new(),
             proxy_protocol: None,
             former_groups: Vec::new(),
         };
@@ -258,6 +260,8 @@ mod tests {
                 exclusive: false,
                 share: 0,
                 counted: false,
+                more_servers: BTreeMap::new(),
+                down: Vec::new(),
                 proxy_protocol: None,
                 former_groups: Vec::new(),
             };

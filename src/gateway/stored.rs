@@ -158,6 +158,8 @@ mod tests {
             exclusive: name == "db",
             share: 0,
             counted: false,
+            more_servers: BTreeMap::new(),
+            down: Vec::new(),
             proxy_protocol: None,
             former_groups: Vec::new(),
         };

@@ -159,6 +159,8 @@ impl World {
             exclusive: false,
             share: 0,
             counted: false,
+            more_servers: BTreeMap::new(),
+            down: Vec::new(),
             proxy_protocol: None,
             former_groups: Vec::new(),
         };

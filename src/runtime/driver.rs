@@ -8,7 +8,7 @@ mod access;
 mod admin;
 mod authorities;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_config::DriverSettings;
@@ -134,8 +134,14 @@ fn open(settings: &DriverSettings, mut accounts: Accounts, names: &Names) -> Vec
 async fn follow(mut watch: Watch, owner: String, routes: Routes) {
     let mut lost = false;
     let mut faults: BTreeMap<ServiceName, Failure> = BTreeMap::new();
+    let mut warned_of_servers = BTreeSet::new();
     let mut offer = |route: &ServiceName, entry: Option<&RouteEntry>, revision: u64| {
         let Some(targets) = routes.get(route) else { return };
+        if entry.is_some_and(|entry| !entry.more_servers.is_empty())
+            && warned_of_servers.insert(route.clone())
+        {
+            tracing::warn!(%route, "a driver passes on only the first server of each plane: list the others in its target");
+        }
         let wanted = wanted(&owner, route, entry, revision).map(Arc::new);
         match &wanted {
             Ok(_) => drop(faults.remove(route)),

@@ -433,6 +433,7 @@ fn route(of: &GroupName, place: usize) -> GatewayRoute {
         group: of.clone(),
         upstream: PLANES.iter().enumerate().map(|(n, name)| (plane(name), upstream(n))).collect(),
         front_door: Some(Endpoint { host: "10.3.0.1".to_owned(), port }),
+        more_servers: BTreeMap::new(),
         proxy_protocol: None,
         door_check: None,
     }

@@ -97,10 +97,15 @@ impl Changed {
         let mut this = Self::default();
         for (name, route) in &new.routes {
             let Some(before) = old.routes.get(name) else { continue };
-            for (plane, is) in &route.upstream {
-                let was = |plane: &PlaneName| before.upstream.get(plane);
-                let other = old.other_plane(plane).and_then(was);
-                this.endpoint(was(plane), other, is, || format!("route {name} on {plane}"));
+            for plane in route.upstream.keys() {
+                for is in route.servers(plane) {
+                    let was = |plane: &PlaneName| {
+                        let same = before.servers(plane).find(|was| *was == is);
+                        same.or_else(|| before.upstream.get(plane))
+                    };
+                    let other = old.other_plane(plane).and_then(was);
+                    this.endpoint(was(plane), other, is, || format!("route {name} on {plane}"));
+                }
             }
         }
         for (name, service) in &new.services {

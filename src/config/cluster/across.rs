@@ -100,7 +100,8 @@ pub(super) fn warnings(cluster: &Cluster) -> (Vec<String>, Vec<String>) {
                  one route, so Biplane would verify one route at the public endpoint of the other; give each its own"
             ));
         }
-        if let Some((plane, _)) = route.upstream.iter().find(|(_, upstream)| *upstream == door) {
+        if let Some(plane) = route.upstream.keys().find(|it| route.servers(it).any(|it| it == door))
+        {
             warnings.push(format!(
                 "routes.{name}.front_door is the upstream of plane {plane}: Biplane would verify a switchover there, \
                  not where users connect; write the gateway's address"

@@ -60,7 +60,8 @@ impl Coverage<'_> {
             let why = self.gap(&route.group, plane, covers)?;
             Some(format!("routes.{name} sends users on {plane} to {upstream}, {why}"))
         };
-        route.upstream.iter().filter_map(warn).collect()
+        let of_plane = |plane| route.servers(plane).map(move |server| (plane, server));
+        route.upstream.keys().flat_map(of_plane).filter_map(warn).collect()
     }
 
     fn of_name(&self, origin: &str, name: &ZoneName) -> Vec<String> {

@@ -20,6 +20,7 @@ mod record_text;
 mod records;
 mod requests;
 mod rules;
+mod servers;
 mod services;
 mod timing;
 mod zone_rules;
@@ -40,6 +41,7 @@ use biplane_kernel::domain::{
 };
 use biplane_kernel::ledger::{Cluster, GatewayRoute, Member, Plane, ProxyProtocol, Role, Timing};
 
+use self::servers::Servers;
 use super::fault::Faults;
 use super::host::endpoint;
 use super::limits;
@@ -360,19 +362,26 @@ fn endpoints_with(
     planes: Option<&[PlaneName; 2]>,
     parse: impl Fn(&str) -> Result<Endpoint, String>,
 ) -> Option<BTreeMap<PlaneName, Endpoint>> {
-    let keys = section.keys();
     let mut found = Vec::new();
-    for key in keys {
-        let known = planes.is_none_or(|planes| planes.iter().any(|p| p.as_str() == key.value));
-        if !known {
-            let what = "is not one of the two planes".to_owned();
-            section.fault(&key.place, &key.value, what, "write the name of a plane from [planes]");
-            continue;
-        }
+    for key in plane_keys(&mut section, planes) {
         let endpoint = section.parsed_named(&key, "\"HOST:PORT\"", &parse);
         found.push((key, endpoint));
     }
     both_endpoints(&section, planes, &found)
+}
+
+/// Returns the keys of a table that name a plane, and reports the others.
+fn plane_keys(section: &mut Section<'_>, planes: Option<&[PlaneName; 2]>) -> Vec<Placed<String>> {
+    let mut keys = section.keys();
+    keys.retain(|key| {
+        let known = planes.is_none_or(|planes| planes.iter().any(|p| p.as_str() == key.value));
+        if !known {
+            let what = "is not one of the two planes".to_owned();
+            section.fault(&key.place, &key.value, what, "write the name of a plane from [planes]");
+        }
+        known
+    });
+    keys
 }
 
 /// The valid values of `proxy_protocol`, for error messages.
@@ -397,17 +406,25 @@ fn read_routes(
     let mut routes = BTreeMap::new();
     for (name, section) in named_sections(top, "routes", ServiceName::new) {
         let group = groups::read_group_name(&section, "group", defaults.groups);
-        let upstream = if section.has("upstream") {
+        let servers = if section.has("upstream") {
             addresses::refuse_service(&section);
-            section.section("upstream").and_then(|table| endpoints(table, planes))
+            section.section("upstream").and_then(|table| servers::read(table, planes))
         } else {
-            defaults.of(&section, group.as_ref(), AddressOwner::Route(&name.value)).cloned()
+            let first = defaults.of(&section, group.as_ref(), AddressOwner::Route(&name.value));
+            first.map(|first| Servers { first: first.clone(), more: BTreeMap::new() })
         };
         let (front_door, door_check) = front_door::read(&section, in_time);
         let proxy_protocol = section.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);
         section.finish();
-        if let (Some(group), Some(upstream)) = (group, upstream) {
-            let route = GatewayRoute { group, upstream, front_door, door_check, proxy_protocol };
+        if let (Some(group), Some(Servers { first, more })) = (group, servers) {
+            let route = GatewayRoute {
+                group,
+                upstream: first,
+                more_servers: more,
+                front_door,
+                door_check,
+                proxy_protocol,
+            };
             routes.insert(name.value, route);
         }
     }

@@ -307,6 +307,8 @@ pub(super) mod tests {
             share,
             counted: false,
             exclusive: false,
+            more_servers: BTreeMap::new(),
+            down: Vec::new(),
             proxy_protocol: None,
             former_groups: Vec::new(),
         }

@@ -126,11 +126,20 @@ async fn assignment(
     deadline: Instant,
 ) -> Result<Value, Refusal> {
     let mut planes = Vec::new();
-    for (plane, upstream) in route.upstream.iter().filter(|(plane, _)| group.share(plane) > 0) {
+    for plane in route.upstream.keys().filter(|plane| group.share(plane) > 0) {
         // EDS carries IP addresses only.
-        let addresses = names.addresses(upstream, deadline).await.map_err(|fault| {
-            Refusal::withheld(format!("the upstream {upstream} of {name} has no address: {fault}"))
-        })?;
+        let mut addresses = Vec::new();
+        let mut unresolved = None;
+        for upstream in route.servers(plane) {
+            match names.addresses(upstream, deadline).await {
+                Ok(found) => addresses.extend(found),
+                Err(fault) => unresolved = Some((upstream, fault)),
+            }
+        }
+        if let Some((upstream, fault)) = unresolved.filter(|_| addresses.is_empty()) {
+            let why = format!("the upstream {upstream} of {name} has no address: {fault}");
+            return Err(Refusal::withheld(why));
+        }
         planes.push((plane, usize::from(group.share(plane)), addresses));
     }
     if planes.is_empty() {

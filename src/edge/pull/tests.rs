@@ -46,6 +46,7 @@ fn table_with(group: Placement, west: &str) -> Table {
         group: shop.clone(),
         upstream: upstream.into(),
         front_door: None,
+        more_servers: BTreeMap::new(),
         proxy_protocol: None,
         door_check: None,
     };

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use biplane_kernel::domain::{Endpoint, ServiceName};
+use biplane_kernel::domain::{Endpoint, PlaneName, ServiceName};
 use biplane_kernel::ledger::GatewayRoute;
 use serde_json::{Map, Value, json};
 
@@ -70,17 +70,18 @@ pub(super) fn answer(known: &ServedRoutes, options: &Options) -> Result<Value, R
     let mut middlewares = Map::new();
     for name in table.routes.keys().map(ServiceName::as_str).filter(wanted) {
         let (route, group) = table.route(name).map_err(Refusal::withheld)?;
-        add_services(
-            &mut tcp,
-            name,
-            route,
-            group,
-            |to| json!({ "servers": [{ "address": to.to_string() }] }),
-        );
-        add_services(&mut http, name, route, group, |to| {
-            let scheme =
-                if to.port == 443 || options.https.contains(name) { "https" } else { "http" };
-            let mut balancer = json!({ "servers": [{ "url": format!("{scheme}://{to}") }] });
+        add_services(&mut tcp, name, route, group, |plane| {
+            let server = |to: &Endpoint| json!({ "address": to.to_string() });
+            json!({ "servers": route.servers(plane).map(server).collect::<Value>() })
+        });
+        add_services(&mut http, name, route, group, |plane| {
+            let server = |to: &Endpoint| {
+                let scheme =
+                    if to.port == 443 || options.https.contains(name) { "https" } else { "http" };
+                json!({ "url": format!("{scheme}://{to}") })
+            };
+            let mut balancer =
+                json!({ "servers": route.servers(plane).map(server).collect::<Value>() });
             if let Some(transport) = &options.transport {
                 balancer["serversTransport"] = transport.as_str().into();
             }
@@ -105,16 +106,16 @@ fn add_services(
     name: &str,
     route: &GatewayRoute,
     group: &Placement,
-    balancer: impl Fn(&Endpoint) -> Value,
+    balancer: impl Fn(&PlaneName) -> Value,
 ) {
     let mut weighted = Vec::new();
-    for (plane, upstream) in &route.upstream {
+    for plane in route.upstream.keys() {
         let service = format!("{name}_{plane}");
         let weight = group.share(plane);
         if weight > 0 {
             weighted.push(json!({ "name": service, "weight": weight }));
         }
-        services.insert(service, json!({ "loadBalancer": balancer(upstream) }));
+        services.insert(service, json!({ "loadBalancer": balancer(plane) }));
     }
     services.insert(name.to_owned(), json!({ "weighted": { "services": weighted } }));
 }

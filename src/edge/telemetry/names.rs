@@ -119,7 +119,7 @@ metrics_table! {
     GATEWAY_CONNECTIONS = "biplane_gateway_connections_total", Counter, "connections", "route, plane, result",
         "Connections of a gateway that ended: carried, broken, cut, not-connected, no-lease.";
     GATEWAY_REFUSED = "biplane_gateway_clients_refused_total", Counter, "connections", "route, why",
-        "Clients that a gateway refused before it connected to a plane: `sender`, `no-header` (PROXY protocol), `tls` (failed handshake).";
+        "Clients that a gateway refused before it connected to a plane: `sender`, `no-header` (PROXY protocol), `tls` (failed handshake), `http2` (protocol error), `limit` (`connections`).";
     GATEWAY_ROUTES_AGE = "biplane_gateway_routes_age_seconds", Gauge, "seconds", "",
         "Time since a controller last confirmed the routes of a gateway; 0 while one does.";
     GATEWAY_OPEN = "biplane_gateway_open_connections", Gauge, "connections", "route, plane",
@@ -132,6 +132,12 @@ metrics_table! {
         "HTTP requests that a gateway sent to the other plane because this one failed or was slow.";
     GATEWAY_ERRORS = "biplane_gateway_error_responses_total", Counter, "requests", "route, status",
         "HTTP requests that a gateway answered itself, with an error status.";
+    GATEWAY_INTERRUPTED = "biplane_gateway_interrupted_responses_total", Counter, "requests", "route",
+        "HTTP responses that had begun when their server broke them off, or a gateway cut them.";
+    GATEWAY_SERVER_FAILURES = "biplane_gateway_server_failures_total", Counter, "failures", "route, plane, server",
+        "Connections and HTTP requests that failed on one server of a plane.";
+    GATEWAY_ACCESS_LOG_DROPPED = "biplane_gateway_access_log_dropped_total", Counter, "lines", "",
+        "Lines of the access log that were lost because its file was too slow, or could not be written.";
     HANDLE_SECONDS = "biplane_handle_seconds", Histogram, "seconds", "input",
         "Time that the kernel took for one input.";
     DRILLED = "biplane_drill_succeeded_timestamp_seconds", Gauge, "seconds", "group",

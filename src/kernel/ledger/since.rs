@@ -97,3 +97,7 @@ pub const OPERATIONS_SINCE: u32 = 12;
 /// First ruleset with databases, and in which a switchover checks the replication lag before it
 /// stops the source.
 pub const DATABASES_SINCE: u32 = 12;
+
+/// First ruleset in which a route can have several servers on a plane, and the route table names
+/// the planes that are down.
+pub(super) const SERVERS_SINCE: u32 = 12;

@@ -145,6 +145,7 @@ impl World {
                 .map(|(name, plane)| (PlaneName::new(name).unwrap(), plane.endpoint()))
                 .into(),
             front_door: Some(Endpoint { host: "127.0.0.1".to_owned(), port: front_door.port() }),
+            more_servers: BTreeMap::new(),
             proxy_protocol: None,
             door_check: None,
         };

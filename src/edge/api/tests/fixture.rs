@@ -356,6 +356,8 @@ pub(super) fn table(revision: u64, routes: &[(&str, &str, u64)]) -> RouteTable {
             exclusive: false,
             share: 0,
             counted: false,
+            more_servers: BTreeMap::new(),
+            down: Vec::new(),
             proxy_protocol: None,
             former_groups: Vec::new(),
         };

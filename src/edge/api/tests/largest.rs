@@ -140,6 +140,7 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             group: group.clone(),
             upstream: upstream.clone(),
             front_door: None,
+            more_servers: BTreeMap::new(),
             proxy_protocol: None,
             door_check: None,
         };
@@ -152,6 +153,8 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             exclusive: false,
             share: 0,
             counted: false,
+            more_servers: BTreeMap::new(),
+            down: Vec::new(),
             proxy_protocol: None,
             former_groups: Vec::new(),
         };

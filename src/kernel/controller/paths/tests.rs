@@ -35,6 +35,7 @@ fn routed(west: &str) -> Cluster {
             (plane("west"), endpoint(west)),
         ]),
         front_door: None,
+        more_servers: BTreeMap::new(),
         proxy_protocol: None,
         door_check: None,
     };

@@ -603,6 +603,7 @@ mod tests {
             group: shop(),
             upstream: [(plane("east"), at("10.0.0.1")), (plane("west"), at("10.0.0.2"))].into(),
             front_door: None,
+            more_servers: BTreeMap::new(),
             proxy_protocol: None,
             door_check: None,
         };

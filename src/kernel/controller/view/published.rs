@@ -138,6 +138,12 @@ pub struct RouteEntry {
     pub on_switch: OnSwitch,
     /// The upstream on each plane.
     pub upstream: BTreeMap<PlaneName, Endpoint>,
+    /// The servers after the first, for each plane that has several.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub more_servers: BTreeMap<PlaneName, Vec<Endpoint>>,
+    /// The planes that a quorum of observers sees down for the group.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub down: Vec<PlaneName>,
     /// During a gradual shift, the percentage of users that go to the other plane.
     #[serde(default, skip_serializing_if = "is_none")]
     pub share: u8,
@@ -164,6 +170,17 @@ const fn is_none(share: &u8) -> bool {
 }
 
 impl RouteEntry {
+    /// Returns all servers of a plane.
+    pub fn servers<'a>(
+        &'a self,
+        plane: &PlaneName,
+    ) -> impl Iterator<Item = &'a Endpoint> + Clone + use<'a> {
+        self.upstream
+            .get(plane)
+            .into_iter()
+            .chain(self.more_servers.get(plane).into_iter().flatten())
+    }
+
     /// Returns whether a shift or a drill depends on the gateways' connection counts.
     pub const fn counts(&self) -> bool {
         self.share > 0 || self.counted

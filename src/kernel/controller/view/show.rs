@@ -444,6 +444,8 @@ impl View {
                 epoch: route.epoch,
                 on_switch,
                 upstream: settings.upstream.clone(),
+                more_servers: settings.more_servers.clone(),
+                down: self.ledger.planes_down(&settings.group),
                 share: route.share,
                 counted: self.counted(&settings.group, &route.plane),
                 exclusive: self.ledger.tenure(&settings.group).is_some(),

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::state::{RecordedVerdict, VoteStore};
-use crate::domain::{PlaneName, ServiceName, WallTime, reasons, whole_ms};
+use crate::domain::{GroupName, PlaneName, ServiceName, WallTime, reasons, whole_ms};
 use crate::health::Verdict;
 use crate::ledger::settings::unproven::note_passed;
+use crate::ledger::since::SERVERS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, limits};
+use crate::policy::PlaneSum;
 use crate::switchover::FailedCheck;
 
 /// The default for a service without a recorded verdict.
@@ -25,6 +27,29 @@ impl Ledger {
     /// Returns the time at which the verdict from the reports last changed, if that is known.
     pub fn verdict_since(&self, service: &ServiceName, plane: usize) -> Option<WallTime> {
         self.votes.standing.get(service)?[plane].since
+    }
+
+    /// Returns the planes on which so many critical services are down that the group's `out_when`
+    /// is met. The revision of the route table rises whenever the result can change.
+    pub(crate) fn planes_down(&self, group: &GroupName) -> Vec<PlaneName> {
+        let config = self.config().filter(|_| self.ruleset() >= SERVERS_SINCE);
+        let Some((config, group)) = config.zip(self.settings.group(group)) else {
+            return Vec::new();
+        };
+        let is_critical =
+            |name: &&ServiceName| config.services.get(*name).is_some_and(|it| it.critical);
+        let is_down = |plane: &usize| {
+            let critical = group.services.iter().filter(is_critical);
+            let down = critical.filter(|name| self.recorded_down(name)[*plane]).count();
+            PlaneSum { down, ..PlaneSum::default() }.out(group.out_when, false)
+        };
+        (0..2).filter(is_down).map(|plane| config.planes[plane].name.clone()).collect()
+    }
+
+    /// Returns for each plane whether a service is down by checks that have passed before.
+    fn recorded_down(&self, service: &ServiceName) -> [bool; 2] {
+        let verdicts = self.votes.standing.get(service).unwrap_or(&[UNSEEN; 2]);
+        [0, 1].map(|plane| verdicts[plane].is == Verdict::Down && !self.is_unproven(service, plane))
     }
 }
 
@@ -61,9 +86,15 @@ pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32
         reported.filter(|name| config.services.contains_key(*name)).collect()
     };
     let mut changes = Vec::new();
+    let mut down_changed = ruleset < SERVERS_SINCE;
     for service in services {
+        let before = ledger.recorded_down(service);
         record(ledger, service, raised, &mut changes);
         note_passed(ledger, service);
+        down_changed |= before != ledger.recorded_down(service);
+    }
+    if down_changed && ledger.ruleset() >= SERVERS_SINCE && !config.routes.is_empty() {
+        ledger.routing.revise(entry.index);
     }
     let planes = config.planes.each_ref().map(|plane| &plane.name);
     if changes.len() <= limits::VERDICTS_TOLD {

@@ -14,6 +14,7 @@ use crate::drill::{AbortRule, RegularDrill};
 use crate::health::Service;
 use crate::lease::{Database, Exclusive};
 use crate::ledger::alarm::format::Format;
+use crate::ledger::since::SERVERS_SINCE;
 use crate::ledger::since::{
     ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, KINDS_SINCE,
     LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, WATCHED_SINCE, WITNESS_SINCE,
@@ -154,6 +155,9 @@ pub struct GatewayRoute {
     pub group: GroupName,
     /// The upstream address by plane. Both planes have an entry.
     pub upstream: BTreeMap<PlaneName, Endpoint>,
+    /// The servers after the first, for each plane that has several. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub more_servers: BTreeMap<PlaneName, Vec<Endpoint>>,
     /// The public endpoint that verification checks from outside, if any. It is a gateway's
     /// listening address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -165,6 +169,19 @@ pub struct GatewayRoute {
     /// The check of the public endpoint. If absent, the service's own check is used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub door_check: Option<Box<PublicEndpointCheck>>,
+}
+
+impl GatewayRoute {
+    /// Returns all servers of a plane.
+    pub fn servers<'a>(
+        &'a self,
+        plane: &PlaneName,
+    ) -> impl Iterator<Item = &'a Endpoint> + Clone + use<'a> {
+        self.upstream
+            .get(plane)
+            .into_iter()
+            .chain(self.more_servers.get(plane).into_iter().flatten())
+    }
 }
 
 /// The transport by which a receiver gets alarms.
@@ -405,6 +422,8 @@ impl Cluster {
         let newest = if renames { SAFE_CHANGES_SINCE } else { newest };
         let stateful = |group: &Group| group.database.is_some() || group.follows.is_some();
         let newest = if self.groups.values().any(stateful) { DATABASES_SINCE } else { newest };
+        let balances = self.routes.values().any(|route| !route.more_servers.is_empty());
+        let newest = if balances { SERVERS_SINCE } else { newest };
         probes.max(alarms).max(witness).max(leases).max(drills).max(newest)
     }
 

@@ -410,8 +410,12 @@ fn policy(policy: &Policy) -> Value {
 }
 
 fn route(route: &GatewayRoute) -> Value {
-    let GatewayRoute { group, upstream, front_door, door_check, proxy_protocol } = route;
+    let GatewayRoute { group, upstream, more_servers, front_door, door_check, proxy_protocol } =
+        route;
     let mut words = json!({ "group": group, "upstream": upstream });
+    for plane in more_servers.keys() {
+        words["upstream"][plane.as_str()] = json!(route.servers(plane).collect::<Vec<_>>());
+    }
     let door = front_door.as_ref().map(|door| match door_check.as_deref() {
         None => json!(door),
         Some(PublicEndpointCheck { kind, timeout }) => {

@@ -194,6 +194,7 @@ fn configuration_that_would_move_users_is_refused() {
             upstream,
             front_door: None,
             door_check: None,
+            more_servers: BTreeMap::new(),
             proxy_protocol: None,
         };
         cluster.routes.insert(service("web"), route);

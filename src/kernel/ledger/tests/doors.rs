@@ -46,6 +46,7 @@ fn route(door: Endpoint) -> GatewayRoute {
             .into(),
         front_door: Some(door),
         door_check: None,
+        more_servers: Default::default(),
         proxy_protocol: None,
     }
 }

@@ -306,8 +306,14 @@ fn effects_list_everything_that_ends() {
     full.groups.get_mut("shop").unwrap().policy.mode = Mode::Auto;
     let upstream = ["east", "west"].map(|at| (plane(at), endpoint(80))).into();
     let (front_door, door_check, proxy_protocol) = (None, None, None);
-    let route =
-        GatewayRoute { group: group("shop"), upstream, front_door, door_check, proxy_protocol };
+    let route = GatewayRoute {
+        group: group("shop"),
+        upstream,
+        more_servers: Default::default(),
+        front_door,
+        door_check,
+        proxy_protocol,
+    };
     full.routes.insert(service("web"), route);
     let book = failed_over(RULESET, full.clone());
     let removals = |new: &Cluster| book.ledger.effects_of(&full, new).removals;
