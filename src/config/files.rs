@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use biplane_edge::identity::CompanyFiles;
 use biplane_edge::kernel_gate::GateSettings;
-use biplane_gateway::Listen;
+use biplane_gateway::{AccessLogTarget, Listen};
 use biplane_kernel::controller::Raise;
 use biplane_kernel::domain::{
     Address, DeviceName, GatewayName, HostName, MemberName, NotifyName, RequestFields,
@@ -142,8 +142,9 @@ pub struct GatewaySettings {
     pub connections: usize,
     /// Grace period for open connections when the process is stopped.
     pub stop_timeout: Duration,
-    /// Grace period for open connections after another process has taken over.
+    /// Grace period for open connections after a switchover, or after another process has taken over.
     pub drain_timeout: Duration,
+    pub access_log: Option<AccessLogTarget>,
     /// The name by which fencing devices know this host. Defaults to the gateway's name.
     pub host: Option<HostName>,
     /// The directory that stores the last routes and a record of this gateway's processes. A new
@@ -318,6 +319,7 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
         let connections = top.number("connections", &limits::GATEWAY_CONNECTIONS);
         let stop_timeout = top.time("stop_timeout", &limits::STOP_TIMEOUT);
         let drain_timeout = top.time("drain_timeout", &limits::DRAIN_TIMEOUT);
+        let access_log = read_access_log(file, top);
         let host = top.parsed_or_none("host", "the name of this host", HostName::new);
         let data_dir = path_or_none(file, top, "data_dir");
         let kernel_gate = read_kernel_gate(top, None);
@@ -333,11 +335,21 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
             connections: usize::try_from(connections?).ok()?,
             stop_timeout,
             drain_timeout,
+            access_log,
             host,
             data_dir,
             kernel_gate,
             log,
         })
+    })
+}
+
+fn read_access_log(file: &Path, top: &Section<'_>) -> Option<AccessLogTarget> {
+    top.parsed_or_none("access_log", "a path, or \"-\" for standard output", |text| match text {
+        // Under systemd, standard output is a socket, which cannot be opened by its path.
+        "-" | "stdout" | "/dev/stdout" => Ok(AccessLogTarget::StandardOutput),
+        "" | "off" | "none" => Err("is not a path; without this key, there is no access log"),
+        _ => Ok(AccessLogTarget::File(file.with_file_name("").join(text))),
     })
 }
 

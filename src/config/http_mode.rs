@@ -1,26 +1,44 @@
 //! Parses the keys of `gateway.toml` for `mode = "http"`: those in `[[listen]]`, and
 //! `[upstreams.ROUTE]`.
 
+mod headers;
+mod upstreams;
+
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::path::Path;
 
 use biplane_edge::identity::CompanyFiles;
-use biplane_gateway::{HostPattern, HttpMode, Listen, Rule, UpstreamSettings, UpstreamTls};
+use biplane_gateway::{HostPattern, HttpMode, Network, Rule, RuleSettings};
 use biplane_kernel::domain::ServiceName;
 
-use super::cluster::named_sections;
+pub(super) use self::upstreams::Upstreams;
 use super::files::{path, path_or_none};
 use super::host::{in_ascii, request_host};
 use super::limits::{self, NumberLimit};
-use super::reader::{Placed, Section};
+use super::reader::Section;
+
+/// The keys of a listener that need `http` mode, besides those for headers.
+const KEYS: [&str; 8] = [
+    "rules",
+    "certificates",
+    "idle_timeout",
+    "trusted_proxies",
+    "redirect_to_https",
+    "acme_webroot",
+    "error_page",
+    "request_id",
+];
 
 /// Reads the settings of an `http` listener, without its upstreams. Returns `None` for a `tcp`
 /// listener.
-pub(super) fn read_http(file: &Path, listen: &Section<'_>) -> Option<HttpMode> {
+pub(super) fn read_http(
+    file: &Path,
+    listen: &Section<'_>,
+    upstreams: &Upstreams<'_>,
+) -> Option<HttpMode> {
     if !listen.choice("mode", &[("tcp", false), ("http", true)]) {
-        for key in
-            ["rules", "certificates", "idle_timeout"].into_iter().filter(|key| listen.has(key))
-        {
+        for key in KEYS.into_iter().chain(headers::KEYS).filter(|key| listen.has(key)) {
             let what = "is only for a listener in `http` mode".to_owned();
             listen.fault(
                 &listen.place_of(key),
@@ -49,11 +67,73 @@ pub(super) fn read_http(file: &Path, listen: &Section<'_>) -> Option<HttpMode> {
         );
     }
     Some(HttpMode {
-        rules: read_rules(listen),
+        rules: read_rules(listen, upstreams),
         certificates: certificates.iter().filter_map(certificate).collect(),
         idle_timeout: listen.time("idle_timeout", &limits::IDLE_TIMEOUT),
         upstreams: BTreeMap::new(),
+        trusted_proxies: read_networks(listen, "trusted_proxies", &limits::TRUSTED_PROXIES),
+        redirect_to_https: read_redirect(listen),
+        acme_webroot: path_or_none(file, listen, "acme_webroot"),
+        error_page: path_or_none(file, listen, "error_page"),
+        request_id: listen.boolean("request_id", false),
+        headers: headers::read(listen),
     })
+}
+
+/// Reads a list of IP addresses and networks.
+pub(super) fn read_networks(
+    listen: &Section<'_>,
+    key: &'static str,
+    limit: &NumberLimit,
+) -> Vec<Network> {
+    let write = "a list of addresses or networks, for example [\"192.0.2.0/24\"]";
+    let list = listen.list(key, write);
+    if list.len() as u64 > limit.max {
+        let what = format!("names {} networks; the limit is {}", list.len(), limit.max);
+        listen.fault(&listen.place_of(key), key, what, "combine them into larger networks");
+    }
+    let mut networks = Vec::new();
+    for item in list {
+        match item.value.parse() {
+            Ok(network) => networks.push(network),
+            Err(why) => listen.fault(&item.place, key, why, &format!("write {write}")),
+        }
+    }
+    networks
+}
+
+/// Reads the port to which the listener redirects.
+fn read_redirect(listen: &Section<'_>) -> Option<u16> {
+    const KEY: &str = "redirect_to_https";
+    let port = if listen.is_boolean(KEY) {
+        listen.boolean(KEY, false).then_some(443)?
+    } else {
+        let parse = |text: &str| text.parse().map_err(|_| format!("`{text}` is not a port"));
+        listen
+            .scalar_or_none(KEY, "true, or the port of the HTTPS listener", parse)
+            .map(NonZeroU16::get)?
+    };
+    // Behind a trusted proxy, one listener gets users with and without TLS.
+    if !listen.is_empty("trusted_proxies") {
+        return Some(port);
+    }
+    if listen.has("certificates") {
+        let what = "has no effect, because this listener has `certificates`".to_owned();
+        listen.fault(
+            &listen.place_of(KEY),
+            KEY,
+            what,
+            "move it to a second [[listen]], for port 80",
+        );
+        return None;
+    }
+    let unused =
+        ["rules", "error_page", "proxy_protocol", "set_request_headers", "remove_request_headers"];
+    for key in unused.into_iter().filter(|key| listen.has(key)) {
+        let what = "has no effect, because this listener redirects every request".to_owned();
+        listen.fault(&listen.place_of(key), key, what, "move it to the HTTPS listener");
+    }
+    Some(port)
 }
 
 fn tables<'a>(listen: &Section<'a>, key: &'static str, limit: &NumberLimit) -> Vec<Section<'a>> {
@@ -66,20 +146,29 @@ fn tables<'a>(listen: &Section<'a>, key: &'static str, limit: &NumberLimit) -> V
     tables
 }
 
-fn read_rules(listen: &Section<'_>) -> Vec<Rule> {
+fn read_rules(listen: &Section<'_>, upstreams: &Upstreams<'_>) -> Vec<Rule> {
     let mut rules = Vec::new();
     let mut lines = BTreeMap::new();
     for table in tables(listen, "rules", &limits::LISTEN_RULES) {
         let host = table.parsed_or_none("host", "a host name, or *.NAME", host_pattern);
         let path = table.parsed_or_none("path", "the start of a path, such as /api", str::parse);
         let route = table.parsed("route", "the name of a route", ServiceName::new);
+        let inherited = route.as_ref().map(|route| upstreams.of(route)).unwrap_or_default();
+        let settings = RuleSettings {
+            headers: headers::read(&table),
+            ..upstreams::read_retries(&table, &inherited)
+        };
         table.finish();
         if host.is_some() != table.has("host") || path.is_some() != table.has("path") {
             continue;
         }
         let Some(route) = route else { continue };
-        let rule =
-            Rule { host: host.unwrap_or(HostPattern::Any), path: path.unwrap_or_default(), route };
+        let rule = Rule {
+            host: host.unwrap_or(HostPattern::Any),
+            path: path.unwrap_or_default(),
+            route,
+            settings,
+        };
         let line = table.line_of(&table.place);
         if !table.has("host") && !table.has("path") {
             let what = "has neither `host` nor `path`".to_owned();
@@ -127,105 +216,10 @@ fn host_pattern(text: &str) -> Result<HostPattern, String> {
     }
 }
 
-/// Reads `[upstreams.ROUTE]`, and attaches each to the `http` listeners that use its route. `whole`
-/// says whether all listeners could be parsed; only then is an unused table reported.
-pub(super) fn read_upstreams(
-    file: &Path,
-    top: &Section<'_>,
-    listeners: &mut [Listen],
-    whole: bool,
-) {
-    for (route, section) in named_sections(top, "upstreams", ServiceName::new) {
-        let settings = read_upstream(file, &section);
-        let mut used = false;
-        for listen in listeners.iter_mut().filter(|it| it.routes().any(|it| *it == route.value)) {
-            if let Some(http) = &mut listen.http {
-                http.upstreams.insert(route.value.clone(), settings.clone());
-                used = true;
-            }
-        }
-        if whole && !used {
-            let what = "is for a route that no listener in `http` mode uses".to_owned();
-            section.fault(
-                &route.place,
-                "",
-                what,
-                "correct the name, or write mode = \"http\" in its [[listen]]",
-            );
-        }
-    }
-}
-
-fn read_upstream(file: &Path, section: &Section<'_>) -> UpstreamSettings {
-    let only_with = |keys: [&'static str; 2], setting: &str| {
-        for key in keys.into_iter().filter(|key| section.has(key)) {
-            let what = format!("has no effect without {setting}");
-            section.fault(
-                &section.place_of(key),
-                key,
-                what,
-                &format!("write {setting}, or remove this key"),
-            );
-        }
-    };
-    let server_name = |text: &str| host_name(text).map(|name| name.replace(['[', ']'], ""));
-    let tls = UpstreamTls {
-        ca: path_or_none(file, section, "ca"),
-        server_name: section.parsed_or_none(
-            "server_name",
-            "a name in the planes' certificates",
-            server_name,
-        ),
-    };
-    let settings = UpstreamSettings {
-        http2: section.choice("protocol", &[("http1", false), ("http2", true)]),
-        tls: section.boolean("tls", false).then_some(tls),
-        response_timeout: section.time("response_timeout", &limits::RESPONSE_TIMEOUT),
-        retry: section.boolean("retry", true),
-        retry_statuses: read_statuses(section),
-        hedge_after: section.time_or_none("hedge_after", &limits::HEDGE_AFTER),
-    };
-    if settings.tls.is_none() {
-        only_with(["ca", "server_name"], "tls = true");
-    }
-    if !settings.retry {
-        only_with(["retry_statuses", "hedge_after"], "retry = true");
-    }
-    if settings.hedge_after.is_some_and(|hedge| hedge >= settings.response_timeout) {
-        let what = "is not shorter than `response_timeout`".to_owned();
-        section.fault(
-            &section.place_of("hedge_after"),
-            "hedge_after",
-            what,
-            "write a shorter time",
-        );
-    }
-    section.finish();
-    settings
-}
-
-fn read_statuses(section: &Section<'_>) -> Vec<u16> {
-    if !section.has("retry_statuses") {
-        return UpstreamSettings::default().retry_statuses;
-    }
-    let write = "a list of statuses from 400 to 599, for example [502, 503]";
-    let status = |item: Placed<String>| {
-        let status = item.value.parse().ok().filter(|status| (400..600).contains(status));
-        if status.is_none() {
-            let what = format!("`{}` is not an error status", item.value);
-            section.fault(&item.place, "retry_statuses", what, &format!("write {write}"));
-        }
-        status
-    };
-    let mut statuses: Vec<u16> =
-        section.scalars("retry_statuses", write).into_iter().filter_map(status).collect();
-    statuses.sort();
-    statuses.dedup();
-    statuses
-}
-
 #[cfg(test)]
 mod tests {
+    use biplane_gateway::{PlaneHost, Reuse, UpstreamSettings};
+
     use super::super::parse_gateway;
     use super::*;
 
@@ -256,13 +250,47 @@ mod tests {
     }
 
     #[test]
+    fn rule_overrides_its_upstream_and_redirect_takes_a_port() {
+        let mode = read(
+            "mode = 'http'\nrules = [{ path = '/poll', route = 'web', response_timeout = '5m' }]\n\
+             [upstreams.web]\nhedge_after = '1s'\nreuse = 'safe'\nhost = 'a.test'",
+        );
+        let mode = mode.expect("it is whole");
+        let poll = mode.rules[0].settings.over(mode.upstreams["web"].clone());
+        assert_eq!((poll.response_timeout.as_secs(), poll.hedge_after), (300, None));
+        assert!(
+            poll.reuse == Reuse::Safe && matches!(poll.host, PlaneHost::Same(it) if it == "a.test")
+        );
+        for (value, port) in [("true", Some(443)), ("8443", Some(8443)), ("false", None)] {
+            let mode = read(&format!("mode = 'http'\nredirect_to_https = {value}")).expect(value);
+            assert_eq!(mode.redirect_to_https, port);
+        }
+    }
+
+    #[test]
     fn http_mode_errors_name_their_line() {
         let rule = |keys: &str| format!("mode = 'http'\nrules = [{{ route = 'api', {keys} }}]");
+        let listener = |keys: &str| format!("mode = 'http'\n{keys}");
         let upstream = |keys: &str| format!("mode = 'http'\n[upstreams.web]\n{keys}");
         for (text, line, says) in [
             ("idle_timeout = '1s'".to_owned(), 8, "only for a listener in `http` mode"),
             ("[upstreams.web]".to_owned(), 8, "no listener in `http` mode uses"),
             ("mode = 'http'\ncertificates = []".to_owned(), 9, "is empty"),
+            ("request_id = true".to_owned(), 8, "only for a listener in `http` mode"),
+            (listener("redirect_to_https = 0"), 9, "`0` is not a port"),
+            (listener("redirect_to_https = true\nerror_page = 'a'"), 10, "redirects every request"),
+            (listener("trusted_proxies = ['cdn']"), 9, "not an IP address"),
+            (listener("set_request_headers.Host = 'a'"), 9, "`host` in [upstreams.ROUTE]"),
+            (listener("set_request_headers.X = '$remote_addr'"), 9, "not one of ${client}"),
+            (listener("set_response_headers.X = \"a\\r\\nb: c\""), 9, "line break"),
+            (listener("set_response_headers = { X = 'a', x = 'b' }"), 9, "changed twice"),
+            (listener("remove_response_headers = ['Content-Length']"), 9, "manages"),
+            (
+                rule("path = '/a', hedge_after = '1s'") + "\n[upstreams.api]\nretry = false",
+                9,
+                "without retry",
+            ),
+            (upstream("host.east = 'https://a.test'"), 10, "not the name of a host"),
             (rule(""), 9, "neither `host` nor `path`"),
             (rule("host = 'https://a.test/x'"), 9, "its host is `a.test`"),
             (rule("host = 'a.test:443'"), 9, "has a port"),

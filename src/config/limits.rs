@@ -162,6 +162,8 @@ numbers! {
     SECONDARIES = "node.secondaries", None, 0, 32;
     NOTIFIED_SECONDARIES = "node.secondaries.notify", None, 0, 16;
     PROXIES = "gateway.listen.proxies", None, 1, 100;
+    TRUSTED_PROXIES = "gateway.listen.trusted_proxies", None, 0, 1_000;
+    HEADER_CHANGES = "gateway.listen.headers", None, 0, 100;
     ROUTE_SERVERS = "routes.upstream", None, 1, 32;
     LISTEN_RULES = "gateway.listen.rules", None, 0, 1_000;
     LISTEN_CERTIFICATES = "gateway.listen.certificates", None, 1, 100;

@@ -7,7 +7,7 @@ use biplane_gateway::{Listen, Network};
 use biplane_kernel::domain::ServiceName;
 
 use super::cluster::{PROXY_WORDS, proxy_protocol, socket};
-use super::http_mode::{read_http, read_upstreams};
+use super::http_mode::{Upstreams, read_http, read_networks};
 use super::limits;
 use super::reader::Section;
 use super::taken::ListenAddresses;
@@ -19,13 +19,14 @@ pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> 
     // Reserve the admin address, even if it is only the default.
     taken.take(top, "admin", "", admin.into());
     let entries = top.tables("listen");
+    let upstreams = Upstreams::read(file, top);
     for entry in &entries {
         let address = entry.parsed("address", "ADDRESS:PORT", socket);
         let route = entry.parsed("route", "the name of a route", ServiceName::new);
         let proxies = read_proxies(entry);
         let proxy_protocol = entry.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);
         let free_bind = entry.boolean("free_bind", false);
-        let http = read_http(file, entry);
+        let http = read_http(file, entry, &upstreams);
         entry.finish();
         if let Some(address) = address {
             taken.take(entry, "address", &format!(" of {}", entry.path), address.into());
@@ -39,26 +40,14 @@ pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> 
         top.fault(&top.place, "listen", what, "write [[listen]] with address and route");
     }
     let whole = !listen.is_empty() && listen.len() == entries.len();
-    read_upstreams(file, top, &mut listen, whole);
+    upstreams.attach(&mut listen, whole);
     listen
 }
 
 /// Reads the networks of the load balancers in front of this listener, which pass on client
 /// addresses by the PROXY protocol.
 fn read_proxies(entry: &Section<'_>) -> Vec<Network> {
-    let write = "a list of addresses or networks, for example [\"192.0.2.0/24\"]";
-    let list = entry.list("proxies", write);
-    let most = limits::PROXIES.max;
-    if u64::try_from(list.len()).unwrap_or(u64::MAX) > most {
-        let what = format!("names {} networks; the limit is {most}", list.len());
-        entry.fault(
-            &entry.place_of("proxies"),
-            "proxies",
-            what,
-            "combine them into larger networks",
-        );
-    }
-    if entry.has("proxies") && list.is_empty() {
+    if entry.has("proxies") && entry.is_empty("proxies") {
         let what = "is empty: no client could connect".to_owned();
         entry.fault(
             &entry.place_of("proxies"),
@@ -67,14 +56,7 @@ fn read_proxies(entry: &Section<'_>) -> Vec<Network> {
             "write the addresses of the load balancers, or remove this key",
         );
     }
-    let mut proxies = Vec::new();
-    for item in list {
-        match item.value.parse() {
-            Ok(proxy) => proxies.push(proxy),
-            Err(why) => entry.fault(&item.place, "proxies", why, &format!("write {write}")),
-        }
-    }
-    proxies
+    read_networks(entry, "proxies", &limits::PROXIES)
 }
 
 #[cfg(test)]

@@ -272,6 +272,10 @@ impl<'a> Section<'a> {
         }
     }
 
+    pub(super) fn is_boolean(&self, key: &'static str) -> bool {
+        self.find(key).is_some_and(|value| value.get_ref().is_bool())
+    }
+
     pub(super) fn boolean(&self, key: &'static str, default: bool) -> bool {
         let Some(value) = self.find(key) else { return default };
         value.get_ref().as_bool().unwrap_or_else(|| {

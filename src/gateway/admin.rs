@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use biplane_kernel::domain::{Epoch, GatewayName, GroupName, PlaneName, ServiceName};
+use biplane_kernel::domain::{Endpoint, Epoch, GatewayName, GroupName, PlaneName, ServiceName};
 use biplane_kernel::ledger::OnSwitch;
 use biplane_kernel::shift::Tally;
 use bytes::Bytes;
@@ -59,6 +59,9 @@ struct RouteShown {
     /// Recent HTTP requests by plane.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     requests: BTreeMap<PlaneName, RequestsShown>,
+    /// The servers that have failed, on planes that have several.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    avoided_servers: Vec<Endpoint>,
 }
 
 /// The HTTP requests to one plane in the last 30 to 60 s.
@@ -254,6 +257,7 @@ fn routes(shared: &GatewayState) -> Response<Full<Bytes>> {
                 .filter(|entry| entry.exclusive)
                 .map(|entry| shared.gates.of(&entry.group, &entry.plane).is_open((shared.clock)())),
             open: lanes.iter().filter_map(open).collect(),
+            avoided_servers: lanes.iter().flat_map(|lane| lane.servers.avoided()).collect(),
             requests: lanes.iter().filter_map(requests).collect(),
         };
         (name, shown)

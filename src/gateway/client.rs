@@ -1,15 +1,13 @@
 //! Determines the client of an accepted connection, from the socket or a PROXY header.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Mutex, PoisonError};
 
 use biplane_kernel::ledger::ProxyProtocol;
 use tokio::net::TcpStream;
-use tokio::time::Instant;
 
 use super::limits;
 use super::proxy::{self, Ends, ProxyFault};
-use super::route::CarriedRoute;
+use super::route::{CarriedRoute, Refusal};
 use super::settings::Listen;
 
 /// A connection that a listener has accepted.
@@ -42,22 +40,6 @@ impl Client {
 #[derive(Debug)]
 pub(super) struct Refused;
 
-/// Rate-limits the log of refusals. Each route has one.
-#[derive(Debug, Default)]
-pub(super) struct LogThrottle(Mutex<Option<Instant>>);
-
-impl LogThrottle {
-    /// Returns whether a refusal may be logged again, and records the time if so.
-    pub(super) fn should_log(&self) -> bool {
-        let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let again = told.is_none_or(|at| at.elapsed() >= limits::REFUSED_AGAIN);
-        if again {
-            *told = Some(Instant::now());
-        }
-        again
-    }
-}
-
 /// Identifies the client of a connection. Reads the PROXY header if the listener expects one.
 pub(super) async fn identify(
     Accepted { stream, peer }: &mut Accepted,
@@ -77,8 +59,7 @@ pub(super) async fn identify(
         return Ok(client(own));
     }
     let refuse = |result, why: &dyn std::fmt::Display| {
-        route.refused(result);
-        if route.told.should_log() {
+        if route.refused(result) {
             let route = &route.name;
             let at = listen.address;
             let from = own.source.ip();
@@ -88,15 +69,15 @@ pub(super) async fn identify(
     };
     if !listen.proxies.iter().any(|proxy| proxy.contains(own.source.ip())) {
         let why = "its sender is not in `proxies` of this listener in gateway.toml";
-        return Err(refuse("sender", &why));
+        return Err(refuse(Refusal::Sender, &why));
     }
     match Box::pin(proxy::read(stream, limits::PROXY_HEADER)).await {
         Ok(told) => Ok(client(told.unwrap_or(own))),
         // Port checks connect and close without sending anything, so do not log this.
         Err(ProxyFault::Ended(_)) => {
-            route.refused("no-header");
+            route.count_refused(Refusal::NoHeader, 1);
             Err(Refused)
         }
-        Err(why) => Err(refuse("no-header", &why)),
+        Err(why) => Err(refuse(Refusal::NoHeader, &why)),
     }
 }

@@ -1,32 +1,34 @@
 //! Proxies one connection of a `tcp` listener from a client to a plane.
 
 use std::future::poll_fn;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::{Pin, pin};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
-use biplane_kernel::domain::Epoch;
+use biplane_kernel::domain::{Endpoint, PlaneName, ServiceName};
+use serde::Serialize;
 use tokio::net::TcpStream;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use super::client::{self, Accepted};
-use super::lane::Lane;
+use super::access_log::Millis;
+use super::client::{self, Accepted, Client};
+use super::destination::Destination;
 use super::link::{self, Link, LinkError, Permission};
 use super::relay::{Passing, Relay, Stopped};
+use super::revoke::revoked;
 use super::route::CarriedRoute;
+use super::servers::Tried;
 use super::settings::Listen;
 use super::shared::GatewayState;
 use super::traffic::Counter;
 use super::when_woken::WhenWoken;
 use super::{limits, upstream};
 
-/// An open upstream connection, with the statistics of its route and plane (`lane`) and its route
-/// epoch.
+/// An open connection to a plane.
 struct Opened {
     link: Link,
-    lane: Arc<Lane>,
-    /// The epoch of the route that chose this plane.
-    epoch: Epoch,
+    to: Destination,
     /// Measures the connection for the group's counts that controllers get. Taken when the plane
     /// first responds.
     counter: Option<Counter>,
@@ -39,26 +41,58 @@ enum End {
     Cut,
 }
 
+/// A connection's line in the access log.
+#[derive(Serialize)]
+struct LogLine<'a> {
+    client: IpAddr,
+    listener: SocketAddr,
+    route: &'a ServiceName,
+    plane: Option<&'a PlaneName>,
+    server: Option<&'a Endpoint>,
+    result: &'static str,
+    duration_ms: Millis,
+}
+
 /// Proxies a client's connection until it ends or is cut.
 pub(super) async fn carry(
     shared: &GatewayState,
     (route, listen): (&CarriedRoute, &Listen),
     mut client: Accepted,
 ) {
+    let began = Instant::now();
     // Box the future, so that an open connection does not retain the memory needed for connecting.
-    let Some(mut opened) = Box::pin(open(shared, (route, listen), &mut client)).await else {
+    let opening = Box::pin(async {
+        let client = client::identify(&mut client, route, listen).await.ok()?;
+        Some((client.address(), open(shared, route, &client).await))
+    });
+    let Some((address, opened)) = opening.await else { return upstream::abort(client.stream) };
+    let log = |to: Option<&Destination>, result| {
+        if let Some(log) = &*shared.access_log.load() {
+            log.write(&LogLine {
+                client: address,
+                listener: listen.address,
+                route: &route.name,
+                plane: to.map(Destination::plane),
+                server: to.map(Destination::server),
+                result,
+                duration_ms: Millis(began.elapsed()),
+            });
+        }
+    };
+    let Some(mut opened) = opened else {
+        log(None, "not-connected");
         return upstream::abort(client.stream);
     };
-    let guard = opened.lane.opened();
+    let guard = opened.to.lane.opened();
     let end = copy(shared, route, &mut client.stream, &mut opened).await;
     drop(guard);
-    let Opened { link: Link { stream, right, .. }, lane, counter, .. } = opened;
+    let Opened { link: Link { stream, right, .. }, to, counter } = opened;
     let result = match end {
         End::Closed => "carried",
         End::Broken { by_plane } => {
             if by_plane && counter.is_some() {
                 shared.count_failed(route);
-                shared.hints.send(&route.name, &lane.plane);
+                shared.hints.send(&route.name, to.plane());
             }
             "broken"
         }
@@ -67,7 +101,8 @@ pub(super) async fn carry(
             "cut"
         }
     };
-    lane.ended(result);
+    to.lane.ended(result);
+    log(Some(&to), result);
     if matches!(end, End::Closed) {
         if matches!(right, Permission::Lease(_)) {
             upstream::flush_on_close(&stream);
@@ -85,25 +120,29 @@ pub(super) async fn carry(
 
 /// Connects to the route's plane, or else to the other one. Starts over if the route changes
 /// meanwhile.
-async fn open(
-    shared: &GatewayState,
-    (route, listen): (&CarriedRoute, &Listen),
-    accepted: &mut Accepted,
-) -> Option<Opened> {
-    let client = client::identify(accepted, route, listen).await.ok()?;
+async fn open(shared: &GatewayState, route: &CarriedRoute, client: &Client) -> Option<Opened> {
     'anew: while let Some(entry) = link::current(route).await {
-        let (first, other) = link::planes(route, &entry, &client);
+        let (first, other) = link::planes(route, &entry, client.address());
         for plane in std::iter::once(first).chain(other) {
             let lane = route.lane(plane);
             let mut counter = shared.counts.of(&entry, plane);
-            match link::open(shared, (route, &entry), &lane, &client).await {
-                Ok(link) => {
-                    counter.connected(link.began);
-                    return Some(Opened { link, lane, epoch: entry.epoch, counter: Some(counter) });
+            let mut tried = Tried::default();
+            let mut refused = false;
+            while let Some(to) = Destination::next(&entry, &lane, &mut tried) {
+                match link::open(shared, route, &to, client).await {
+                    Ok(link) => {
+                        to.succeeded(route);
+                        counter.connected(link.began);
+                        return Some(Opened { link, to, counter: Some(counter) });
+                    }
+                    Err(LinkError::Moved) => continue 'anew,
+                    Err(LinkError::NoLease) => break,
+                    Err(LinkError::Plane) => refused = true,
+                    Err(LinkError::Local) => {}
                 }
-                Err(LinkError::Moved) => continue 'anew,
-                Err(LinkError::Plane) => counter.refused(),
-                Err(LinkError::NoLease | LinkError::Local) => {}
+            }
+            if refused {
+                counter.refused();
             }
         }
         break;
@@ -118,7 +157,7 @@ async fn copy(
     client: &mut TcpStream,
     opened: &mut Opened,
 ) -> End {
-    let Opened { link: Link { stream, right, .. }, lane, epoch, counter } = opened;
+    let Opened { link: Link { stream, right, .. }, to, counter } = opened;
     let right = &*right;
     let allows = || right.allows(&shared.clock);
     let passing = match right {
@@ -127,7 +166,10 @@ async fn copy(
     };
     let mut there = Relay::new(passing);
     let mut back = Relay::new(passing);
-    let revoked = pin!(link::revoked(shared, route, (&lane.plane, *epoch), right));
+    let suspect = AtomicBool::new(false);
+    let mut was_suspect = false;
+    let revoked =
+        pin!(revoked(shared, route, to, right, |is| suspect.store(is, Ordering::Relaxed)));
     let mut revoked = WhenWoken::new(revoked);
     let mut young = pin!(Some(sleep(limits::KEEP_ALIVE_FROM)));
     let mut handshake_waits = true;
@@ -138,6 +180,11 @@ async fn copy(
         }
         if Pin::new(&mut revoked).poll(context).is_ready() {
             return Poll::Ready(End::Cut);
+        }
+        if was_suspect != suspect.load(Ordering::Relaxed) {
+            was_suspect = !was_suspect;
+            young.set(None);
+            upstream::set_suspect(stream, was_suspect);
         }
         let asked = there.poll(context, (client, stream), &mut |_| {
             handshake_waits = false;

@@ -4,11 +4,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use biplane_kernel::domain::{PlaneName, RoundTrip, ServiceName, whole_ms};
+use biplane_kernel::domain::{Endpoint, PlaneName, RoundTrip, ServiceName, whole_ms};
 use biplane_kernel::shift::Tally;
 use metrics::{Counter, Gauge, Histogram, Label};
 use tokio::time::Instant;
 
+use super::log_throttle::LogThrottle;
+use super::servers::Servers;
 use super::{limits, traffic};
 
 /// The values of the `result` label of the request counter.
@@ -53,6 +55,13 @@ impl RequestOutcome {
 #[derive(Debug)]
 pub(super) struct Lane {
     pub(super) plane: PlaneName,
+    pub(super) servers: Servers,
+    /// Rate limits for the log lines about this plane.
+    pub(super) connect_log: LogThrottle,
+    pub(super) response_log: LogThrottle,
+    pub(super) cut_log: LogThrottle,
+    pub(super) avoidance_log: LogThrottle,
+    pub(super) recovery_log: LogThrottle,
     labels: [Label; 2],
     /// The number of open connections and its gauge. Created at the first connection.
     open: Mutex<Option<(usize, Gauge)>>,
@@ -101,7 +110,20 @@ impl Lane {
             [Label::new("route", route.to_string()), Label::new("plane", plane.to_string())];
         let (open, ended) = Default::default();
         let round_trip_ms = AtomicU64::new(whole_ms(RoundTrip::SUPPORTED));
-        Self { plane: plane.clone(), labels, open, ended, requests: OnceLock::new(), round_trip_ms }
+        Self {
+            plane: plane.clone(),
+            servers: Servers::default(),
+            connect_log: LogThrottle::default(),
+            response_log: LogThrottle::default(),
+            cut_log: LogThrottle::default(),
+            avoidance_log: LogThrottle::default(),
+            recovery_log: LogThrottle::default(),
+            labels,
+            open,
+            ended,
+            requests: OnceLock::new(),
+            round_trip_ms,
+        }
     }
 
     /// Returns the connect timeout for this plane: `configured` plus the round-trip time.
@@ -160,6 +182,12 @@ impl Lane {
             ended.len() - 1
         });
         ended[place].1.increment(1);
+    }
+
+    pub(super) fn count_server_failure(&self, server: &Endpoint) {
+        let mut labels = self.labels(None);
+        labels.push(Label::new("server", server.to_string()));
+        metrics::counter!("biplane_gateway_server_failures_total", labels).increment(1);
     }
 
     fn requests(&self) -> &Requests {

@@ -16,9 +16,11 @@
     reason = "the gateway does I/O, so it may use real clocks and sleeps"
 )]
 
+mod access_log;
 mod admin;
 mod client;
 mod connection;
+mod destination;
 mod follow;
 mod gate;
 mod hints;
@@ -27,13 +29,16 @@ mod lane;
 pub mod limits;
 mod link;
 mod listener;
+mod log_throttle;
 mod network;
 mod path_check;
 mod pipes;
 mod proxy;
 mod relay;
+mod revoke;
 mod route;
 mod running;
+mod servers;
 mod settings;
 mod shared;
 mod sockets;
@@ -43,9 +48,11 @@ mod traffic;
 mod upstream;
 mod when_woken;
 
+pub use access_log::AccessLogTarget;
 pub use admin::{Page, serve_pages};
 pub use http::{
-    HostPattern, HttpMode, PathPrefix, Rule, Tls, TlsError, UpstreamSettings, UpstreamTls,
+    HeaderChange, HeaderChanges, HeaderError, HostPattern, HttpMode, ListenerFiles, PathPrefix,
+    PlaneHost, Reuse, Rule, RuleSettings, Tls, TlsError, UpstreamSettings, UpstreamTls,
 };
 pub use network::Network;
 pub use running::Gateway;

@@ -39,7 +39,7 @@ pub const SKIP_PLANE_FOR: Duration = Duration::from_secs(5);
 pub const PROXY_HEADER: Duration = Duration::from_secs(5);
 /// Maximum size of a PROXY header of version 1, in bytes, with its line end.
 pub const PROXY_LINE: usize = 107;
-/// Interval at which refused senders of a listener are logged again.
+/// Interval at which one kind of error is logged again for a route.
 pub const REFUSED_AGAIN: Duration = Duration::from_secs(60);
 /// Maximum size of the file that stores the last routes, in bytes. 10,000 routes fit; a larger file
 /// is not read.
@@ -118,3 +118,39 @@ pub const REPLAY_BYTES: usize = 64 * 1024;
 /// Maximum number of new connections on which a request is replayed while a plane refuses it
 /// unprocessed.
 pub const REPLAYS: usize = 3;
+/// Default time for which connections may stay on a plane that their route has left.
+pub(crate) const DRAIN: Duration = Duration::from_secs(3600);
+/// A connection to a server that may be off ends if the server takes no data and answers no probe
+/// for this long.
+pub(crate) const SUSPECT_SILENCE: Duration = Duration::from_secs(10);
+/// Interval between keepalive probes to a server that may be off.
+pub(crate) const SUSPECT_PROBE_EVERY: Duration = Duration::from_secs(2);
+/// Number of consecutive failed requests after which one of a plane's servers is avoided.
+pub(crate) const SERVER_FAILURES: u32 = 3;
+/// Time after which an avoided server gets one connection or request as a trial.
+pub(crate) const SKIP_SERVER_FOR: Duration = Duration::from_secs(5);
+/// Maximum number of bytes that wait to be written to the access log. Further lines are dropped.
+pub(crate) const ACCESS_LOG_BYTES: usize = 8 << 20;
+/// Interval at which the access log is written.
+pub(crate) const ACCESS_LOG_EVERY: Duration = Duration::from_millis(50);
+/// Maximum time for which a stopping gateway waits for its access log.
+pub(crate) const ACCESS_LOG_FLUSH: Duration = Duration::from_secs(1);
+/// Maximum number of header lines in an HTTP/1 message. A request with more gets 431, a response 502.
+pub(crate) const HEADER_LINES: usize = 1_000;
+/// A request that cannot be repeated uses an HTTP/1 connection to a plane only this soon after its
+/// last response. That is below a keep-alive time of one second, less the longest round trip.
+pub(crate) const POOL_FRESH: Duration = Duration::from_millis(500);
+/// An HTTP/1 client that has closed its sending side counts as gone once its response has made no
+/// progress for this long.
+pub(crate) const HALF_CLOSED: Duration = Duration::from_secs(2);
+/// Maximum time for which the rest of a refused upload is read, so that the client gets the response.
+pub(crate) const LINGER: Duration = Duration::from_secs(30);
+/// Maximum pause in the rest of a refused upload.
+pub(crate) const LINGER_PAUSE: Duration = Duration::from_secs(2);
+/// A gRPC message of up to this many bytes is passed on only when it is complete, so that a cut
+/// falls between two messages.
+pub(crate) const GRPC_MESSAGE_BYTES: usize = 1 << 20;
+/// Maximum size of an error page or an ACME challenge, in bytes. A larger file is refused.
+pub(crate) const PAGE_BYTES: u64 = 1 << 20;
+/// Maximum length of a trusted proxy's request id, in bytes. A longer one is replaced.
+pub(crate) const REQUEST_ID_BYTES: usize = 200;

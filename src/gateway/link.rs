@@ -1,21 +1,21 @@
-//! Opens connections to planes, and detects when one must be cut. Used by both `tcp` and `http`
-//! listeners.
+//! Opens connections to planes, for both `tcp` and `http` listeners.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use biplane_edge::names::Unconnected;
 use biplane_kernel::controller::RouteEntry;
 use biplane_kernel::domain::{Epoch, PlaneName};
-use biplane_kernel::ledger::OnSwitch;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::client::Client;
+use super::destination::Destination;
 use super::gate::{Clock, Pass, SharedPass};
-use super::lane::Lane;
 use super::route::CarriedRoute;
+use super::servers::ServerFault;
 use super::shared::GatewayState;
 use super::{limits, proxy, traffic, upstream};
 
@@ -79,12 +79,12 @@ pub(super) async fn current(route: &CarriedRoute) -> Option<Arc<RouteEntry>> {
 pub(super) fn planes<'a>(
     route: &CarriedRoute,
     entry: &'a RouteEntry,
-    client: &Client,
+    client: IpAddr,
 ) -> (&'a PlaneName, Option<&'a PlaneName>) {
     if entry.exclusive {
         return (&entry.plane, None);
     }
-    let first = traffic::plane_of(entry, client.address());
+    let first = traffic::plane_of(entry, client);
     match entry.upstream.keys().find(|plane| **plane != *first) {
         // While a shift or drill compares the planes, each plane must get its own clients, so
         // neither is skipped.
@@ -95,17 +95,18 @@ pub(super) fn planes<'a>(
     }
 }
 
-/// Connects to a plane of this entry, unless the route moves first.
+/// Connects to a server, unless the route moves first.
 pub(super) async fn open(
     shared: &GatewayState,
-    (route, entry): (&CarriedRoute, &RouteEntry),
-    lane: &Lane,
+    route: &CarriedRoute,
+    to: &Destination,
     client: &Client,
 ) -> Result<Link, LinkError> {
+    let entry = &to.entry;
     let mut entries = route.entry.subscribe();
     let link = tokio::select! {
         biased;
-        link = enter_and_connect(shared, (route, entry), lane, client) => link,
+        link = enter_and_connect(shared, route, to, client) => link,
         () = overtaken(&mut entries, entry.epoch) => Err(LinkError::Moved),
     };
     // If the group became exclusive while connecting, the wait for the gate to empty may have
@@ -116,10 +117,11 @@ pub(super) async fn open(
 
 async fn enter_and_connect(
     shared: &GatewayState,
-    (route, entry): (&CarriedRoute, &RouteEntry),
-    lane: &Lane,
+    route: &CarriedRoute,
+    to: &Destination,
     client: &Client,
 ) -> Result<Link, LinkError> {
+    let Destination { entry, lane, .. } = to;
     let plane = &lane.plane;
     let gate = shared.gates.of(&entry.group, plane);
     let right = if entry.exclusive {
@@ -133,7 +135,7 @@ async fn enter_and_connect(
     } else {
         Permission::Shared { _guest: gate.enter_shared() }
     };
-    let endpoint = entry.upstream.get(plane).ok_or(LinkError::Local)?;
+    let endpoint = to.server();
     let began = Instant::now();
     let patience = lane.connect_timeout(shared.settings.load().connect_timeout);
     let connected = async {
@@ -155,12 +157,18 @@ async fn enter_and_connect(
         Err(error) => error,
     };
     lane.ended("not-connected");
-    tracing::debug!(route = %route.name, %plane, %endpoint, %error, "a plane did not accept a connection");
+    if lane.connect_log.should_log() {
+        let route = &route.name;
+        tracing::warn!(%route, %plane, %endpoint, "cannot connect to a server: {error}; if `biplane status` shows the plane up, check `upstream` in [routes.{route}] and the network of this host");
+    }
     if began.elapsed() >= patience {
         lane.connect_timed_out();
     }
+    let slow = began.elapsed() >= patience / 2;
+    to.failed(route, if slow { ServerFault::Silent } else { ServerFault::Refused });
     // Skip only a plane that was slow to fail. Trying one that refuses at once costs no time.
-    if began.elapsed() >= patience / 2 && plane == traffic::plane_of(entry, client.address()) {
+    let all_silent = || entry.servers(plane).all(|server| lane.servers.is_silent(server));
+    if slow && *plane == entry.plane && (!to.has_siblings() || all_silent()) {
         route.record_connect_timeout(plane, entry.epoch, Instant::now());
     }
     if error.is_own() {
@@ -168,41 +176,6 @@ async fn enter_and_connect(
     }
     shared.hints.send(&route.name, plane);
     Err(LinkError::Plane)
-}
-
-/// Completes when a link must be cut: the route has left its plane with `on_switch = "cut"`, its
-/// permission has ended, or the gateway stops. `epoch` is the epoch of the entry that chose the
-/// plane.
-pub(super) async fn revoked(
-    shared: &GatewayState,
-    route: &CarriedRoute,
-    (plane, mut epoch): (&PlaneName, Epoch),
-    right: &Permission,
-) {
-    let mut entries = route.entry.subscribe();
-    let is_cut = |entry: &Option<Arc<RouteEntry>>| {
-        entry.as_ref().is_some_and(|entry| {
-            // At `epoch` itself the link may be a fallback to the other plane, so only a newer
-            // epoch cuts it.
-            let left = entry.epoch > epoch && !entry.leads_to(plane);
-            epoch = entry.epoch;
-            let shared_no_more = entry.exclusive && matches!(right, Permission::Shared { .. });
-            (left && entry.on_switch == OnSwitch::Cut) || shared_no_more
-        })
-    };
-    let shut = async {
-        match right {
-            Permission::Lease(pass) => Box::pin(pass.shut()).await,
-            Permission::Shared { .. } => std::future::pending().await,
-        }
-    };
-    tokio::select! {
-        biased;
-        // This cannot fail, because the sender lives as long as the route.
-        _ = entries.wait_for(is_cut) => {}
-        () = shut => {}
-        () = shared.stop.cancelled() => {}
-    }
 }
 
 /// Completes when the route has a higher epoch than `epoch`.

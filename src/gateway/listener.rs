@@ -12,10 +12,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::client::Accepted;
 use super::connection::carry;
-use super::http::{self, HttpFrontend, PlaneProtocol, Tls};
+use super::http::{self, HttpFrontend, ListenerFiles, PlaneProtocol};
 use super::limits;
 use super::path_check::Dialing;
-use super::route::CarriedRoute;
+use super::route::{CarriedRoute, Refusal};
 use super::settings::{GatewayError, Listen};
 use super::shared::GatewayState;
 use super::sockets::{Bind, Sockets, bind, share};
@@ -25,8 +25,7 @@ use super::when_woken::WhenWoken;
 /// A bound listener.
 struct OpenListener {
     listen: Listen,
-    /// The TLS material that was read from the files of an `http` listener.
-    tls: Tls,
+    files: ListenerFiles,
     socket: Arc<TcpListener>,
     /// Cancels the accept task. `None` until the gateway starts accepting.
     accepting: Option<CancellationToken>,
@@ -53,7 +52,7 @@ impl Listeners {
                     None => refused(listen, error),
                 })?,
             };
-            doors.push(OpenListener::new(listen, read_tls(listen)?, Arc::new(socket)));
+            doors.push(OpenListener::new(listen, ListenerFiles::read(listen)?, Arc::new(socket)));
         }
         Ok(Self(Mutex::new(doors)))
     }
@@ -61,17 +60,19 @@ impl Listeners {
     /// Replaces the listeners with `wanted`. On error nothing changes. A removed listener still
     /// serves the connections in its accept queue.
     pub(super) fn change(&self, wanted: &[Listen]) -> Result<(), GatewayError> {
-        let tls = wanted.iter().map(read_tls).collect::<Result<Vec<_>, _>>()?;
+        let files = wanted.iter().map(ListenerFiles::read).collect::<Result<Vec<_>, _>>()?;
         let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut kept: Vec<Option<usize>> = Vec::new();
-        for (listen, tls) in wanted.iter().zip(&tls) {
+        for (listen, files) in wanted.iter().zip(&files) {
             let same = |(at, door): (usize, &OpenListener)| {
                 let free = !kept.contains(&Some(at));
                 (free && door.listen.address == listen.address).then_some(at)
             };
             let found = doors.iter().enumerate().find_map(same);
             if let Some(at) = found {
-                tls.may_replace(&doors[at].tls)
+                files
+                    .tls
+                    .may_replace(&doors[at].files.tls)
                     .map_err(|why| GatewayError::Tls { address: listen.address, why })?;
             }
             kept.push(found);
@@ -81,18 +82,18 @@ impl Listeners {
         let mut fresh = fresh.collect::<Result<Vec<_>, _>>()?.into_iter();
         let mut old: Vec<Option<OpenListener>> =
             std::mem::take(&mut *doors).into_iter().map(Some).collect();
-        for ((listen, tls), kept) in wanted.iter().zip(tls).zip(kept) {
+        for ((listen, files), kept) in wanted.iter().zip(files).zip(kept) {
             let door = kept.and_then(|at| old[at].take());
             let door = match door {
-                Some(door) if door.listen == *listen && door.tls == tls => door,
+                Some(door) if door.listen == *listen && door.files == files => door,
                 Some(door) => {
                     door.end();
-                    tls.warn_of_lost_intermediates(&door.tls);
-                    OpenListener::new(listen, tls, door.socket)
+                    files.tls.warn_of_lost_intermediates(&door.files.tls);
+                    OpenListener::new(listen, files, door.socket)
                 }
                 None => {
                     let Some(socket) = fresh.next() else { continue };
-                    OpenListener::new(listen, tls, Arc::new(socket))
+                    OpenListener::new(listen, files, Arc::new(socket))
                 }
             };
             doors.push(door);
@@ -101,12 +102,16 @@ impl Listeners {
         Ok(())
     }
 
-    /// Returns how the first listener of a route connects to its planes.
+    /// Returns how the first listener of a route connects to its planes. A listener that redirects
+    /// comes last.
     pub(super) fn dialing(&self, route: &ServiceName) -> Option<Dialing> {
         let doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let OpenListener { listen, tls, .. } =
-            doors.iter().find(|door| door.listen.routes().any(|it| it == route))?;
-        let http = listen.http.as_ref().map(|mode| PlaneProtocol::of(mode, tls, route));
+        let of_route = doors.iter().filter(|door| door.listen.routes().any(|it| it == route));
+        let redirects =
+            |listen: &Listen| listen.http.as_ref().is_some_and(|it| it.redirect_to_https.is_some());
+        let OpenListener { listen, files, .. } =
+            of_route.min_by_key(|door| redirects(&door.listen))?;
+        let http = listen.http.as_ref().map(|mode| PlaneProtocol::of(mode, &files.tls, route));
         Some(Dialing { proxy_protocol: listen.proxy_protocol, http })
     }
 
@@ -117,7 +122,7 @@ impl Listeners {
             let Some(route) = shared.route(&door.listen.route) else { continue };
             let over = shared.closing.child_token();
             door.accepting = Some(over.clone());
-            let http = HttpFrontend::start(shared, &door.listen, &door.tls, over.clone());
+            let http = HttpFrontend::start(shared, &door.listen, &door.files, over.clone());
             let entry = Arc::new(ListenerContext { route, listen: door.listen.clone(), http });
             let accepting = accept(Arc::clone(shared), entry, Arc::clone(&door.socket), over);
             shared.accepting.spawn(accepting);
@@ -146,9 +151,9 @@ impl Listeners {
 }
 
 impl OpenListener {
-    fn new(listen: &Listen, tls: Tls, socket: Arc<TcpListener>) -> Self {
+    fn new(listen: &Listen, files: ListenerFiles, socket: Arc<TcpListener>) -> Self {
         set_socket_options(&socket);
-        Self { listen: listen.clone(), tls, socket, accepting: None }
+        Self { listen: listen.clone(), files, socket, accepting: None }
     }
 
     fn end(&self) {
@@ -156,12 +161,6 @@ impl OpenListener {
             accepting.cancel();
         }
     }
-}
-
-fn read_tls(listen: &Listen) -> Result<Tls, GatewayError> {
-    let tls = listen.http.as_ref().map(Tls::read).transpose();
-    tls.map(Option::unwrap_or_default)
-        .map_err(|why| GatewayError::Tls { address: listen.address, why })
 }
 
 /// Binds a port that an existing listener may use on another address. Both share the port until the
@@ -238,6 +237,9 @@ fn accept_queued(listener: &TcpListener) -> Option<Accepted> {
 fn take(shared: &Arc<GatewayState>, entry: &Arc<ListenerContext>, client: Accepted) {
     let Some(place) = shared.admit() else {
         shared.count_failed(&entry.route);
+        if entry.route.refused(Refusal::Limit) {
+            tracing::warn!(route = %entry.route.name, "refuses clients, because `connections` are open: raise it in gateway.toml");
+        }
         return abort(client.stream);
     };
     let entry = Arc::clone(entry);
@@ -247,7 +249,7 @@ fn take(shared: &Arc<GatewayState>, entry: &Arc<ListenerContext>, client: Accept
             drop(place);
         }),
         Some(front) => tokio::spawn(async move {
-            http::serve(front, (&entry.route, &entry.listen), client, place).await;
+            http::serve(front, &entry.listen, client, place).await;
         }),
     };
 }

@@ -9,6 +9,7 @@ use biplane_edge::probe::{PathConnection, PathProber, unconnected};
 use biplane_kernel::controller::{PathCheck, PathResult, RouteEntry};
 use biplane_kernel::domain::{Endpoint, PlaneName, RoundTrip};
 use biplane_kernel::ledger::ProxyProtocol;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
@@ -25,7 +26,8 @@ pub(super) struct Dialing {
     pub(super) http: Option<PlaneProtocol>,
 }
 
-/// Checks one plane of a route. Also returns the address that accepted the connection.
+/// Checks one plane of a route, which passes if any of its servers does. Also returns the address
+/// that accepted the connection.
 pub(super) async fn check(
     shared: &GatewayState,
     prober: &PathProber,
@@ -35,13 +37,44 @@ pub(super) async fn check(
     check: &PathCheck,
 ) -> (PathResult, Option<IpAddr>) {
     let gated = shared.kernel_gate.get().is_some_and(|gate| gate(&entry.group, plane).is_some());
-    let Some(endpoint) = entry.upstream.get(plane).filter(|_| !gated || *plane == entry.plane)
-    else {
-        return (
-            PathResult::Skipped("its packet filter blocks the standby plane".to_owned()),
-            None,
+    let servers = entry.servers(plane).filter(|_| !gated || *plane == entry.plane);
+    let http = dialing.http.as_ref();
+    let path = Path { plane, header: dialing.proxy_protocol.or(entry.proxy_protocol), http };
+    let check = &http.map_or_else(|| check.clone(), |http| http.with_host(check, plane));
+    let mut checks = FuturesUnordered::new();
+    for (position, server) in servers.enumerate() {
+        checks.push(
+            async move { (position, check_server(shared, prober, server, path, check).await) },
         );
-    };
+    }
+    let mut of_first =
+        (PathResult::Skipped("its packet filter blocks the standby plane".to_owned()), None);
+    while let Some((position, (result, peer))) = checks.next().await {
+        if result.passed() {
+            // The report is about the route's `upstream`, so it must not name another server.
+            return (result, peer.filter(|_| !entry.more_servers.contains_key(plane)));
+        } else if position == 0 {
+            of_first = (result, peer);
+        }
+    }
+    of_first
+}
+
+/// How users' connections reach the servers of one plane.
+#[derive(Clone, Copy)]
+struct Path<'a> {
+    plane: &'a PlaneName,
+    header: Option<ProxyProtocol>,
+    http: Option<&'a PlaneProtocol>,
+}
+
+async fn check_server(
+    shared: &GatewayState,
+    prober: &PathProber,
+    endpoint: &Endpoint,
+    path: Path<'_>,
+    check: &PathCheck,
+) -> (PathResult, Option<IpAddr>) {
     // Use the longest timeout that a user's connection could get, because a plane without users has
     // no measured round trip.
     let patience = shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
@@ -49,9 +82,8 @@ pub(super) async fn check(
         Ok(peer) => Some(peer),
         Err(error) => return (unconnected(&error), None),
     };
-    let header = dialing.proxy_protocol.or(entry.proxy_protocol);
-    let connect = || dial(shared, endpoint, header, dialing.http.as_ref(), patience);
-    if check.http.is_none() && dialing.http.as_ref().is_some_and(PlaneProtocol::uses_tls) {
+    let connect = || dial(shared, endpoint, path, patience);
+    if check.http.is_none() && path.http.is_some_and(PlaneProtocol::uses_tls) {
         return (connect().await.err().unwrap_or(PathResult::Passed), peer);
     }
     (prober.converse(endpoint, check, connect).await, peer)
@@ -60,8 +92,7 @@ pub(super) async fn check(
 async fn dial(
     shared: &GatewayState,
     endpoint: &Endpoint,
-    header: Option<ProxyProtocol>,
-    http: Option<&PlaneProtocol>,
+    Path { plane, header, http }: Path<'_>,
     patience: Duration,
 ) -> Result<PathConnection, PathResult> {
     let connected = async {
@@ -76,7 +107,7 @@ async fn dial(
     let Some(http) = http else { return Ok(PathConnection::Raw(stream)) };
     let secured = tokio::time::timeout(
         patience * limits::UPSTREAM_HANDSHAKE,
-        http.secure(stream, &endpoint.host),
+        http.secure(stream, plane, endpoint),
     );
     let secured = secured.await.unwrap_or_else(|late| Err(late.into()));
     secured.map_err(|error| {

@@ -8,9 +8,9 @@ use biplane_kernel::domain::{Epoch, PlaneName, ServiceName};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::client::LogThrottle;
 use super::lane::Lane;
 use super::limits;
+use super::log_throttle::LogThrottle;
 
 /// A served route: its current entry and its traffic to each plane.
 #[derive(Debug)]
@@ -20,8 +20,8 @@ pub(super) struct CarriedRoute {
     pub(super) entry: watch::Sender<Option<Arc<RouteEntry>>>,
     lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<SkippedPlane>>,
-    /// Rate-limits the log of refused clients.
-    pub(super) told: LogThrottle,
+    /// Rate-limits the log of refused clients, by [`Refusal`].
+    told: [LogThrottle; Refusal::ALL.len()],
 }
 
 /// A plane that is skipped because connecting to it timed out.
@@ -34,17 +34,37 @@ struct SkippedPlane {
     until: Instant,
 }
 
-/// The `why` labels for clients that are refused before any plane is tried.
-const REFUSALS: [&str; 3] = ["sender", "no-header", "tls"];
+/// The reason why a client is refused before any plane is tried.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Refusal {
+    Sender,
+    NoHeader,
+    Tls,
+    Http2,
+    Limit,
+}
+
+impl Refusal {
+    const ALL: [Self; 5] = [Self::Sender, Self::NoHeader, Self::Tls, Self::Http2, Self::Limit];
+
+    const fn label(self) -> &'static str {
+        match self {
+            Self::Sender => "sender",
+            Self::NoHeader => "no-header",
+            Self::Tls => "tls",
+            Self::Http2 => "http2",
+            Self::Limit => "limit",
+        }
+    }
+}
 
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
         let entry = watch::Sender::new(None);
         let lanes = Mutex::default();
-        let route =
-            Self { name, entry, lanes, silent: Mutex::default(), told: LogThrottle::default() };
+        let route = Self { name, entry, lanes, silent: Mutex::default(), told: Default::default() };
         // Initialise the counters, so that a rate includes the first refusal.
-        REFUSALS.iter().for_each(|why| route.count_refused(why, 0));
+        Refusal::ALL.into_iter().for_each(|why| route.count_refused(why, 0));
         route
     }
 
@@ -94,13 +114,29 @@ impl CarriedRoute {
         Arc::clone(lanes.entry(plane.clone()).or_insert_with(new))
     }
 
-    /// Counts a client that was refused before any plane was tried.
-    pub(super) fn refused(&self, why: &'static str) {
-        self.count_refused(why, 1);
+    /// Makes `entry` the current one.
+    pub(super) fn follow(&self, entry: Arc<RouteEntry>) {
+        for lane in self.lanes() {
+            let balanced = entry.more_servers.contains_key(&lane.plane);
+            lane.servers
+                .retain(|server| balanced && entry.servers(&lane.plane).any(|it| it == server));
+        }
+        self.entry.send_replace(Some(entry));
     }
 
-    fn count_refused(&self, why: &'static str, more: u64) {
-        let labels = [("route", self.name.to_string()), ("why", why.to_owned())];
+    /// Makes each open connection decide again whether it must be cut.
+    pub(super) fn recheck_connections(&self) {
+        self.entry.send_modify(|_| {});
+    }
+
+    /// Counts a refused client. Returns whether the caller should log it.
+    pub(super) fn refused(&self, why: Refusal) -> bool {
+        self.count_refused(why, 1);
+        self.told[why as usize].should_log()
+    }
+
+    pub(super) fn count_refused(&self, why: Refusal, more: u64) {
+        let labels = [("route", self.name.to_string()), ("why", why.label().to_owned())];
         metrics::counter!("biplane_gateway_clients_refused_total", &labels).increment(more);
     }
 }

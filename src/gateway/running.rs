@@ -10,7 +10,9 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use biplane_edge::names::Names;
 use biplane_edge::probe::PathProber;
-use biplane_kernel::controller::{DataPlaneHint, GatewayReport, PathCheck, PathResult, RouteTable};
+use biplane_kernel::controller::{
+    DataPlaneHint, GatewayReport, PathCheck, PathResult, RouteEntry, RouteTable,
+};
 use biplane_kernel::domain::{GroupName, Moment, PlaneName, ServiceName};
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
@@ -18,6 +20,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
+use super::access_log::AccessLog;
 use super::follow::Followed;
 use super::gate::Gates;
 use super::hints::Hints;
@@ -83,6 +86,7 @@ impl Gateway {
         let stop = CancellationToken::new();
         let shared = Arc::new(GatewayState {
             routes: watch::Sender::default(),
+            access_log: open_access_log(&settings)?.into(),
             hints: Hints::new(settings.name.clone(), hints),
             names: Names::of_system(),
             gates: Gates::default(),
@@ -130,19 +134,32 @@ impl Gateway {
     }
 
     /// Applies new listeners and connection settings. The name, incarnation and admin port do not
-    /// change, and open connections are not affected.
+    /// change. Only `drain_timeout` affects open connections.
     ///
     /// # Errors
-    /// Fails, without changing anything, if a port cannot be bound or a certificate cannot be used.
+    /// Fails, without changing anything, if a port cannot be bound or a file cannot be used.
     pub fn change(&self, settings: GatewaySettings) -> Result<(), GatewayError> {
-        self.doors.change(&settings.listeners)?;
-        self.shared.listen_for(&settings.listeners);
         let before = self.shared.settings.load_full();
+        let access_log = if settings.access_log == before.access_log {
+            self.shared.access_log.load_full()
+        } else {
+            open_access_log(&settings)?
+        };
+        self.doors.change(&settings.listeners)?;
+        self.shared.access_log.store(access_log);
+        self.shared.listen_for(&settings.listeners);
         let name = before.name.clone();
         let incarnation = before.incarnation;
         let admin = before.admin;
         let settings = GatewaySettings { name, incarnation, admin, ..settings };
+        let routes = Arc::clone(&self.shared.routes.borrow());
+        for route in routes.values() {
+            if let Some(entry) = &*route.entry.borrow() {
+                settings.warn_of_unused(&route.name, entry);
+            }
+        }
         self.shared.settings.store(Arc::new(settings));
+        routes.values().for_each(|route| route.recheck_connections());
         self.doors.begin(&self.shared);
         Ok(())
     }
@@ -310,7 +327,16 @@ impl Gateway {
         self.drained().await;
         self.shared.upstreams.tasks.close();
         self.shared.upstreams.tasks.wait().await;
+        if let Some(log) = self.shared.access_log.load_full() {
+            log.flush().await;
+        }
     }
+}
+
+fn open_access_log(settings: &GatewaySettings) -> Result<Option<Arc<AccessLog>>, GatewayError> {
+    let Some(target) = &settings.access_log else { return Ok(None) };
+    let log = AccessLog::open(target).map_err(|source| target.error(source))?;
+    Ok(Some(Arc::new(log)))
 }
 
 fn open_admin(address: SocketAddr, given: &mut Sockets) -> Result<Arc<TcpListener>, GatewayError> {
@@ -351,10 +377,17 @@ async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteT
             let plane = &entry.plane;
             let epoch = entry.epoch;
             let share = entry.share;
-            tracing::info!(route = %name, %plane, %epoch, share, "follows");
+            let only_health = route.entry.borrow().as_deref().is_some_and(|known| {
+                *known == RouteEntry { down: known.down.clone(), ..RouteEntry::clone(&entry) }
+            });
+            if !only_health {
+                tracing::info!(route = %name, %plane, %epoch, share, "follows");
+                shared.settings.load().warn_of_unused(name, &entry);
+            }
             shared.counts.follow(&entry);
-            entry.upstream.values().for_each(|endpoint| shared.names.prepare(endpoint));
-            route.entry.send_replace(Some(entry));
+            let servers = entry.upstream.keys().flat_map(|plane| entry.servers(plane));
+            servers.for_each(|server| shared.names.prepare(server));
+            route.follow(entry);
         }
         if shared.set_applied_epochs(followed.carried()) || news.epochs || !news.names.is_empty() {
             shared.changes.send_modify(|number| *number += 1);

@@ -1,12 +1,16 @@
 //! The gateway's settings and start-up errors.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
 use std::time::Duration;
 
+use biplane_kernel::controller::RouteEntry;
 use biplane_kernel::domain::{GatewayName, Incarnation, ServiceName};
 use biplane_kernel::ledger::ProxyProtocol;
 
+use super::access_log::AccessLogTarget;
 use super::http::HttpMode;
 use super::limits;
 use super::network::Network;
@@ -63,6 +67,10 @@ pub struct GatewaySettings {
     pub connect_timeout: Duration,
     /// Maximum number of concurrent connections.
     pub connections: usize,
+    /// Time for which connections may stay on a plane that their route has left.
+    pub drain_timeout: Duration,
+    /// `None` for no access log.
+    pub access_log: Option<AccessLogTarget>,
 }
 
 impl GatewaySettings {
@@ -75,6 +83,18 @@ impl GatewaySettings {
             admin: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 7460))),
             connect_timeout: limits::CONNECT,
             connections: limits::CONNECTIONS,
+            drain_timeout: limits::DRAIN,
+            access_log: None,
+        }
+    }
+
+    /// Logs the settings that do not fit a route. `gateway.toml` alone does not show this.
+    pub(crate) fn warn_of_unused(&self, route: &ServiceName, entry: &RouteEntry) {
+        let modes = self.listeners.iter().filter_map(|listen| listen.http.as_ref());
+        let unused: BTreeSet<_> =
+            modes.flat_map(|mode| mode.unused_settings(route, entry)).collect();
+        for why in unused {
+            tracing::warn!(%route, "gateway.toml: {why}");
         }
     }
 }
@@ -100,6 +120,9 @@ pub enum GatewayError {
         /// A message that names the file, the problem and the remedy.
         why: crate::TlsError,
     },
+    /// Another file or directory that the settings name cannot be used.
+    #[error("cannot use {}: {source}; correct it, or `{key}` in gateway.toml", path.display())]
+    File { key: &'static str, path: PathBuf, source: io::Error },
     /// The process inherited a socket with the same port but another address.
     #[error(
         "cannot listen on {wanted}: this process was given a socket at {address}, which has the port. Write {wanted} as \

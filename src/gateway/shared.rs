@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use biplane_edge::names::Names;
 use biplane_kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
 use tokio::sync::watch;
@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
+use super::access_log::AccessLog;
 use super::gate::{Clock, Gates};
 use super::hints::Hints;
 use super::pipes::Pipes;
@@ -26,6 +27,7 @@ pub(super) type Routes = BTreeMap<ServiceName, Arc<CarriedRoute>>;
 pub(super) struct GatewayState {
     pub(super) settings: ArcSwap<GatewaySettings>,
     pub(super) routes: watch::Sender<Arc<Routes>>,
+    pub(super) access_log: ArcSwapOption<AccessLog>,
     pub(super) hints: Hints,
     pub(super) names: Names,
     /// The gates that let an exclusive group's traffic pass only while this gateway holds its

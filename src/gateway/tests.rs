@@ -1,6 +1,7 @@
 //! Tests of the gateway with real clients and upstreams, and helpers for the submodules.
 
 mod bounds;
+mod draining;
 mod exclusive;
 mod http;
 mod listeners;

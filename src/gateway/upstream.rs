@@ -86,6 +86,20 @@ pub(super) fn keep_alive(socket: &impl AsFd) {
     let _ = socket2::SockRef::from(socket).set_tcp_keepalive(&alive);
 }
 
+/// Makes TCP give up on a suspect peer that acknowledges nothing for [`limits::SUSPECT_SILENCE`], or
+/// returns to the patience of [`keep_alive`].
+pub(super) fn set_suspect(stream: &TcpStream, suspect: bool) {
+    let socket = socket2::SockRef::from(stream);
+    let _ = socket.set_tcp_user_timeout(suspect.then_some(limits::SUSPECT_SILENCE));
+    if suspect {
+        let every = limits::SUSPECT_PROBE_EVERY;
+        let _ = socket
+            .set_tcp_keepalive(&socket2::TcpKeepalive::new().with_time(every).with_interval(every));
+    } else {
+        keep_alive(stream);
+    }
+}
+
 /// Closes with a reset, so that the peer does not mistake partial data for a complete stream.
 pub(super) fn abort(stream: TcpStream) {
     reset_at_close(&stream);

@@ -18,7 +18,7 @@ use biplane_edge::identity::{
     watch_bundle,
 };
 use biplane_edge::storage::{Identity, check_dir};
-use biplane_gateway::{GatewayError, Listen, Tls};
+use biplane_gateway::{AccessLogTarget, Listen, ListenerFiles};
 use biplane_kernel::controller::Expiry;
 use biplane_kernel::ledger::Cluster;
 use biplane_runtime::clock::Clock;
@@ -280,13 +280,16 @@ fn of_token_user(source: &Source<'_>, ca: &Path, token: &Path) -> Findings {
 
 /// Returns warnings about the credentials of a gateway, and the certificates of its listeners.
 pub(crate) fn of_gateway(source: &Source<'_>, settings: &GatewaySettings) -> Findings {
-    let unusable = |listen: &Listen| {
-        let why = Tls::read(listen.http.as_ref()?).err()?;
-        Some(GatewayError::Tls { address: listen.address, why }.to_string())
-    };
+    let unusable = |listen: &Listen| Some(ListenerFiles::read(listen).err()?.to_string());
+    let of_log = settings.access_log.as_ref().map(AccessLogTarget::check).and_then(Result::err);
     let watched = watched_certificates(&settings.listen);
     let endings = watched.iter().filter_map(|it| ending(&it.file, &it.expiry));
-    let of_listeners = settings.listen.iter().filter_map(unusable).chain(endings);
+    let of_listeners = settings
+        .listen
+        .iter()
+        .filter_map(unusable)
+        .chain(endings)
+        .chain(of_log.map(|it| it.to_string()));
     let of_listeners = of_listeners.chain(ignored::of_listeners(&settings.listen));
     let found = of_token_user(source, &settings.ca, &settings.token)
         .and(of_listeners.map(|why| format!("{}: {why}", source.file.display())));

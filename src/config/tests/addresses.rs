@@ -123,3 +123,20 @@ fn setups_from_the_guides_cause_no_warning() {
         assert_eq!(check(&file(&[service], &rest)).unwrap().warnings, Vec::<String>::new());
     }
 }
+
+#[test]
+fn upstream_takes_a_list_and_each_server_needs_a_check() {
+    let route =
+        |east: &str| format!("{ROUTE}upstream = {{ east = [{east}], west = '198.51.100.20:443' }}");
+    assert_same(&[WEB], &route("'192.0.2.20:443'"), ROUTE);
+    let checked = check(&file(&[WEB], &route("'192.0.2.20:443', '192.0.2.21:443'"))).unwrap();
+    assert_eq!(checked.cluster.routes["front"].more_servers["east"][0].host, "192.0.2.21");
+    assert_eq!(checked.cluster.needs_ruleset(), 12);
+    assert!(matches!(&checked.warnings[..], [only] if only.contains("to 192.0.2.21:443")));
+    for (list, says) in
+        [("", "has 0 servers"), ("'a:1', 'a:1'", "twice"), ("'a:1', 'b'", "HOST:PORT")]
+    {
+        let faults = check(&file(&[WEB], &route(list))).unwrap_err().to_string();
+        assert!(faults.contains(says), "{faults}");
+    }
+}

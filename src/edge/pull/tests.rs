@@ -313,3 +313,15 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn traefik_gets_every_server_of_a_plane() {
+    let mut table = table(shared("east", 1, 0));
+    let second = Endpoint { host: "192.0.2.21".to_owned(), port: 80 };
+    let route = Arc::make_mut(&mut table.routes).get_mut("web").unwrap();
+    route.more_servers.insert(plane("east"), vec![second]);
+    let answer = traefik_gets(&known(table, None), "").unwrap();
+    let servers = |kind: &str| &answer[kind]["services"]["web_east"]["loadBalancer"]["servers"];
+    assert_eq!(servers("http")[1]["url"], "http://192.0.2.21:80");
+    assert_eq!(servers("tcp")[1]["address"], "192.0.2.21:80");
+}

@@ -1,26 +1,32 @@
-//! The bodies of requests and responses. Both are streamed.
+//! The body of a response, which is streamed.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::Version;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
-use tokio::time::Instant;
 
-use super::pool::Checkout;
+use super::failure::Failure;
+use super::front::Backend;
+use super::grpc::{self, WholeMessages};
+use super::pool::{Checkout, Connection};
+use super::record::Record;
 use super::session::RequestGuard;
-use crate::limits;
 
-type Broken = Box<dyn std::error::Error + Send + Sync>;
-type Polled = Poll<Option<Result<Frame<Bytes>, Broken>>>;
+pub(super) type Broken = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type Polled = Poll<Option<Result<Frame<Bytes>, Broken>>>;
 
 /// Polls the next frame of a body. hyper silently ends an HTTP/2 body after a reset with
 /// `NO_ERROR`; this function turns that into an error, so that a truncated body is not forwarded as
 /// complete.
-fn poll_whole(body: &mut Incoming, version: Version, context: &mut Context<'_>) -> Polled {
+pub(super) fn poll_whole(
+    body: &mut Incoming,
+    version: Version,
+    context: &mut Context<'_>,
+) -> Polled {
     Poll::Ready(match ready!(Pin::new(&mut *body).poll_frame(context)) {
         None if version == Version::HTTP_2 && !body.is_end_stream() => {
             Some(Err("the stream was reset before its end".into()))
@@ -29,162 +35,124 @@ fn poll_whole(body: &mut Incoming, version: Version, context: &mut Context<'_>) 
     })
 }
 
-/// The progress of a request body. It determines whether the client or the plane caused a delay or
-/// an error.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Progress {
-    /// When the last chunk was forwarded.
-    pub(super) at: Instant,
-    /// Whether the gateway is waiting for the client's next chunk.
-    pub(super) waits: bool,
-    /// Whether the client aborted the body.
-    pub(super) broken: bool,
+/// The body of a plane's response.
+pub(super) struct PlaneBody {
+    pub(super) body: Incoming,
+    pub(super) version: Version,
+    /// Present for a gRPC call.
+    pub(super) messages: Option<Box<WholeMessages>>,
+    /// Returns to the pool when the body is dropped.
+    pub(super) connection: Checkout,
+    pub(super) backend: Arc<Backend>,
 }
 
-#[derive(Debug)]
-struct State {
-    body: Incoming,
-    version: Version,
-    ended: bool,
-    progress: Progress,
-    /// All bytes read so far, or `None` once the body cannot be replayed.
-    kept: Option<Vec<u8>>,
-    /// The number of rewinds. A `RequestBody` from before the last rewind gets no more data.
-    rewinds: u32,
-}
-
-/// The body of a client's request, shared between the request and its attempts.
-#[derive(Clone, Debug)]
-pub(super) struct Upload(Arc<Mutex<State>>);
-
-impl Upload {
-    /// Returns `None` for an empty body.
-    pub(super) fn new(body: Incoming, version: Version) -> Option<Self> {
-        (!body.is_end_stream()).then(|| {
-            let progress = Progress { at: Instant::now(), waits: false, broken: false };
-            let state =
-                State { body, version, ended: false, progress, kept: Some(Vec::new()), rewinds: 0 };
-            Self(Arc::new(Mutex::new(state)))
-        })
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(super) fn progress(&self) -> Progress {
-        self.state().progress
-    }
-
-    /// Returns the body from its start. With `keeps`, up to [`limits::REPLAY_BYTES`] are retained
-    /// for a replay.
-    pub(super) fn body(&self, keeps: bool) -> RequestBody {
-        let state = self.state();
-        let again = state.kept.as_deref().map(Bytes::copy_from_slice).unwrap_or_default();
-        RequestBody { upload: Some(self.clone()), again, rewinds: state.rewinds, keeps }
-    }
-
-    /// Detaches the body from the current attempt. Returns whether it can be replayed from its
-    /// start.
-    pub(super) fn rewind(&self) -> bool {
-        let mut state = self.state();
-        state.rewinds += 1;
-        state.kept.is_some()
-    }
-}
-
-/// The body of a request to a plane. The default is empty.
-#[derive(Debug, Default)]
-pub(super) struct RequestBody {
-    upload: Option<Upload>,
-    /// The bytes that an earlier attempt has read, which are sent first.
-    again: Bytes,
-    rewinds: u32,
-    keeps: bool,
-}
-
-impl Body for RequestBody {
-    type Data = Bytes;
-    type Error = Broken;
-
-    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled {
-        if !self.again.is_empty() {
-            return Poll::Ready(Some(Ok(Frame::data(std::mem::take(&mut self.again)))));
-        }
-        let Some(upload) = &self.upload else { return Poll::Ready(None) };
-        let State { body, version, ended, progress, kept, rewinds } = &mut *upload.state();
-        if *rewinds != self.rewinds {
-            return Poll::Ready(Some(Err("another attempt sends this body".into())));
-        }
-        let polled = if *ended { Poll::Ready(None) } else { poll_whole(body, *version, context) };
-        if polled.is_ready() || !progress.waits {
-            progress.at = Instant::now();
-        }
-        progress.waits = polled.is_pending();
-        match &polled {
-            Poll::Pending => {}
-            Poll::Ready(None) => *ended = true,
-            Poll::Ready(Some(Err(_))) => (progress.broken, *kept) = (true, None),
-            Poll::Ready(Some(Ok(frame))) => match (kept.as_mut(), frame.data_ref()) {
-                (Some(all), Some(piece))
-                    if self.keeps && all.len() + piece.len() <= limits::REPLAY_BYTES =>
-                {
-                    all.extend_from_slice(piece);
+impl PlaneBody {
+    fn poll_frame(&mut self, context: &mut Context<'_>) -> Polled {
+        loop {
+            let frame = ready!(poll_whole(&mut self.body, self.version, context)?);
+            let Some(messages) = &mut self.messages else { return Poll::Ready(frame.map(Ok)) };
+            let frame = frame.map(|frame| frame.map_data(|data| messages.push(data)));
+            match frame.as_ref().and_then(Frame::data_ref) {
+                Some(data) if data.is_empty() => {}
+                None if !messages.is_empty() => {
+                    return Poll::Ready(Some(Err("the call ended within a message".into())));
                 }
-                _ => *kept = None,
-            },
+                _ => return Poll::Ready(frame.map(Ok)),
+            }
         }
-        polled
     }
 
-    fn is_end_stream(&self) -> bool {
-        let ended = |state: &State| state.rewinds == self.rewinds && state.body.is_end_stream();
-        self.again.is_empty() && self.upload.as_ref().is_none_or(|upload| ended(&upload.state()))
+    /// Counts and logs an error of the body.
+    fn report(&self, error: &Broken) {
+        let route = &self.backend.route.name;
+        metrics::counter!("biplane_gateway_interrupted_responses_total", "route" => route.to_string()).increment(1);
+        if self.backend.should_log(Failure::Interrupted) {
+            let Connection { to, tasks, .. } = &*self.connection;
+            let why = if tasks.cut.is_cancelled() {
+                "the gateway cut the connection"
+            } else {
+                &error.to_string()
+            };
+            tracing::warn!(%route, plane = %to.plane(), server = %to.server(), "a client got only a part of a response: {why}");
+        }
     }
+}
 
-    fn size_hint(&self) -> SizeHint {
-        let rest = self.upload.as_ref().map_or(Some(0), |it| it.state().body.size_hint().exact());
-        rest.map_or_else(SizeHint::new, |rest| SizeHint::with_exact(rest + self.again.len() as u64))
-    }
+/// Returns whether the server reset this one stream. Its code then means something to the client.
+fn is_reset_by_server(error: &Broken) -> bool {
+    let cause = error.source().and_then(|cause| cause.downcast_ref::<h2::Error>());
+    cause.is_some_and(|cause| cause.is_remote() && cause.is_reset())
 }
 
 /// The source of a response body.
 pub(super) enum Source {
-    /// A plane. The connection returns to the pool when the body is dropped.
-    Plane { body: Incoming, version: Version, _connection: Checkout },
-    /// The gateway itself.
+    Plane(PlaneBody),
     Gateway(Full<Bytes>),
+}
+
+impl Source {
+    pub(super) fn connection(&self) -> Option<&Connection> {
+        match self {
+            Self::Plane(plane) => Some(&plane.connection),
+            Self::Gateway(_) => None,
+        }
+    }
 }
 
 /// The body of a response. The request counts as in flight until it is dropped.
 pub(super) struct ResponseBody {
-    pub(super) source: Source,
-    pub(super) _busy: RequestGuard,
+    source: Source,
+    record: Option<Box<Record>>,
+    _busy: RequestGuard,
+}
+
+impl ResponseBody {
+    pub(super) const fn new(
+        source: Source,
+        record: Option<Box<Record>>,
+        busy: RequestGuard,
+    ) -> Self {
+        Self { source, record, _busy: busy }
+    }
 }
 
 impl Body for ResponseBody {
     type Data = Bytes;
     type Error = Broken;
 
-    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled {
-        match &mut self.source {
-            Source::Plane { body, version, .. } => poll_whole(body, *version, context),
-            Source::Gateway(text) => {
-                Pin::new(text).poll_frame(context).map_err(|never| match never {})
-            }
+    fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled {
+        let Self { source, record, .. } = self.get_mut();
+        let frame = match source {
+            Source::Gateway(text) => ready!(Pin::new(text).poll_frame(context)?),
+            Source::Plane(plane) => match ready!(plane.poll_frame(context)).transpose() {
+                Ok(frame) => frame,
+                Err(error) => {
+                    plane.report(&error);
+                    record.iter().for_each(|record| record.failed(Failure::Interrupted));
+                    if plane.messages.is_none() || is_reset_by_server(&error) {
+                        return Poll::Ready(Some(Err(error)));
+                    }
+                    Some(Frame::trailers(grpc::unavailable(Failure::Interrupted.response().1)))
+                }
+            },
+        };
+        if let (Some(record), Some(data)) = (record, frame.as_ref().and_then(Frame::data_ref)) {
+            record.sent(data.len() as u64);
         }
+        Poll::Ready(frame.map(Ok))
     }
 
     fn is_end_stream(&self) -> bool {
         match &self.source {
-            Source::Plane { body, .. } => body.is_end_stream(),
+            Source::Plane(plane) => plane.body.is_end_stream(),
             Source::Gateway(text) => text.is_end_stream(),
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match &self.source {
-            Source::Plane { body, .. } => body.size_hint(),
+            Source::Plane(plane) if plane.messages.is_some() => SizeHint::new(),
+            Source::Plane(plane) => plane.body.size_hint(),
             Source::Gateway(text) => text.size_hint(),
         }
     }

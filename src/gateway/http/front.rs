@@ -1,31 +1,46 @@
 //! A running `http` listener: its rules, which select a route by host and path, and a backend for
-//! each of its routes.
+//! each rule.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
+use super::failure::Failure;
+use super::files::{ErrorPage, ListenerFiles};
+use super::header_changes::HeaderChanges;
 use super::pool::Pool;
+use super::request::Outgoing;
 use super::rules::Rule;
-use super::settings::UpstreamSettings;
-use super::tls::{PlaneTls, Tls};
-use crate::client::LogThrottle;
+use super::settings::{HttpMode, RuleSettings, UpstreamSettings};
+use super::tls::PlaneTls;
+use crate::log_throttle::LogThrottle;
 use crate::route::CarriedRoute;
 use crate::settings::Listen;
 use crate::shared::GatewayState;
 
-/// One route of a listener.
+/// The route and settings for the requests of one rule, or for those that match none.
 pub(super) struct Backend {
     pub(super) route: Arc<CarriedRoute>,
     pub(super) settings: UpstreamSettings,
     pub(super) tls: Option<PlaneTls>,
     pub(super) pool: Arc<Pool>,
-    /// Rate-limits the log of failed requests.
-    pub(super) told: LogThrottle,
+    pub(super) headers: HeaderChanges,
+    /// Whether a rule sets `response_timeout`, and so says how long its requests may take.
+    pub(super) has_own_timeout: bool,
+    told: Mutex<BTreeMap<Failure, LogThrottle>>,
+}
+
+impl Backend {
+    /// Rate-limits the log of failed requests, so that a frequent failure hides no other.
+    pub(super) fn should_log(&self, failure: Failure) -> bool {
+        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        told.entry(failure).or_default().should_log()
+    }
 }
 
 /// The state shared by all connections of an `http` listener.
@@ -35,7 +50,10 @@ pub(crate) struct HttpFrontend {
     /// The backend for requests that match no rule.
     pub(super) default: Arc<Backend>,
     pub(super) tls: Option<TlsAcceptor>,
-    pub(super) idle_timeout: Duration,
+    pub(super) address: SocketAddr,
+    pub(super) mode: HttpMode,
+    pub(super) error_page: Option<ErrorPage>,
+    pub(super) needs_request_id: bool,
     /// Cancelled when the listener closes or gets new settings. Its connections then end after
     /// their current requests.
     pub(super) over: CancellationToken,
@@ -47,39 +65,52 @@ impl HttpFrontend {
     pub(crate) fn start(
         shared: &GatewayState,
         listen: &Listen,
-        tls: &Tls,
+        ListenerFiles { tls, error_page }: &ListenerFiles,
         over: CancellationToken,
     ) -> Option<Arc<Self>> {
         let mode = listen.http.as_ref()?;
-        let backend = |name| {
-            let backend = Backend {
+        let pools: BTreeMap<_, Arc<Pool>> =
+            listen.routes().map(|it| (it, Arc::default())).collect();
+        let backend = |name, own: &RuleSettings| {
+            Arc::new(Backend {
                 route: shared
                     .route(name)
                     .expect("the gateway listens for the routes of a listener"),
-                settings: mode.upstreams.get(name).cloned().unwrap_or_default(),
+                settings: own.over(mode.upstreams.get(name).cloned().unwrap_or_default()),
                 tls: tls.planes.get(name).cloned(),
-                pool: Arc::default(),
-                told: LogThrottle::default(),
-            };
-            (name, Arc::new(backend))
+                pool: Arc::clone(&pools[name]),
+                headers: mode.headers.then(&own.headers),
+                has_own_timeout: own.response_timeout.is_some(),
+                told: Mutex::default(),
+            })
         };
-        let backends: BTreeMap<_, _> = listen.routes().map(backend).collect();
-        let rule = |rule: &Rule| (rule.clone(), Arc::clone(&backends[&rule.route]));
-        let mut rules: Vec<_> = mode.rules.iter().map(rule).collect();
+        let rules = mode.rules.iter().map(|it| (it.clone(), backend(&it.route, &it.settings)));
+        let mut rules: Vec<_> = rules.collect();
         rules.sort_by_key(|(rule, _)| rule.rank());
-        tokio::spawn(close_idle(backends.values().map(|it| Arc::downgrade(&it.pool)).collect()));
+        tokio::spawn(close_idle(pools.values().map(Arc::downgrade).collect()));
+        let needs_request_id = mode.request_id
+            || mode.headers.use_request_id()
+            || mode.rules.iter().any(|rule| rule.settings.headers.use_request_id())
+            || error_page.as_ref().is_some_and(ErrorPage::uses_request_id);
         Some(Arc::new(Self {
             rules,
-            default: Arc::clone(&backends[&listen.route]),
+            default: backend(&listen.route, &RuleSettings::default()),
             tls: tls.clients.clone().map(TlsAcceptor::from),
-            idle_timeout: mode.idle_timeout,
+            address: listen.address,
+            mode: mode.clone(),
+            error_page: error_page.clone(),
+            needs_request_id,
             over,
         }))
     }
 
     /// Returns the backend for a request.
-    pub(super) fn backend(&self, host: &str, path: &str) -> &Backend {
-        let found = self.rules.iter().find(|(rule, _)| rule.matches(host, path));
+    pub(super) fn backend(&self, request: &Outgoing) -> &Arc<Backend> {
+        if self.rules.is_empty() {
+            return &self.default;
+        }
+        let host = request.host.as_ref().map_or("", |host| host.host());
+        let found = self.rules.iter().find(|(rule, _)| rule.matches(host, request.path.path()));
         found.map_or(&self.default, |(_, backend)| backend)
     }
 }

@@ -5,15 +5,22 @@ use hyper::header::{
     UPGRADE,
 };
 
-const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
-const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
-/// The hop-by-hop headers, which are removed even if `Connection` does not name them (RFC 9110,
-/// section 7.6.1).
-const HOP_BY_HOP: [&str; 6] =
-    ["connection", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"];
+const KEEP_ALIVE: &str = "keep-alive";
+
+/// Returns whether a header is removed even if `Connection` does not name it (RFC 9110, section
+/// 7.6.1).
+pub(super) fn is_hop_by_hop(name: &HeaderName) -> bool {
+    matches!(
+        name.as_str(),
+        "connection" | KEEP_ALIVE | "proxy-connection" | "te" | "transfer-encoding" | "upgrade"
+    )
+}
 
 /// Returns the items of a comma-separated header.
-pub(super) fn items(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &[u8]> {
+pub(super) fn items(
+    headers: &HeaderMap,
+    name: HeaderName,
+) -> impl DoubleEndedIterator<Item = &[u8]> {
     let lines = headers.get_all(name).into_iter();
     lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b',')).map(<[u8]>::trim_ascii)
 }
@@ -22,59 +29,101 @@ fn lists(headers: &HeaderMap, name: HeaderName, item: &str) -> bool {
     items(headers, name).any(|listed| listed.eq_ignore_ascii_case(item.as_bytes()))
 }
 
-/// The information from a message's removed hop-by-hop headers.
+/// The transfer codings of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Coding {
+    /// None, or `chunked` once.
+    #[default]
+    Usual,
+    /// `identity`, or `chunked` twice, as when an application and its server both add the header.
+    Untidy,
+    /// One that the gateway cannot remove.
+    Unknown,
+}
+
+/// The information from a message's removed hop-by-hop headers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Hop {
-    /// The message requests or accepts a WebSocket. Other upgrades are dropped, because after `h2c`
-    /// a client could bypass the routing by host and path.
-    pub(super) websocket: bool,
+    /// The value of `Upgrade`.
+    pub(super) upgrade: Option<HeaderValue>,
+    /// The sender will close the connection after this exchange.
+    pub(super) closes: bool,
     /// The sender accepts trailers, which gRPC requires.
     pub(super) trailers: bool,
-    /// The body has a transfer coding that the gateway cannot remove.
-    pub(super) unknown_coding: bool,
+    pub(super) coding: Coding,
 }
 
 /// Removes the hop-by-hop headers.
 pub(super) fn remove_hop_by_hop(headers: &mut HeaderMap) -> Hop {
-    let found = headers.keys().filter(|name| HOP_BY_HOP.contains(&name.as_str()));
-    let mut names: Vec<HeaderName> = found.cloned().collect();
     let mut hop = Hop::default();
-    if names.contains(&UPGRADE) {
-        hop.websocket =
-            lists(headers, UPGRADE, "websocket") && lists(headers, CONNECTION, "upgrade");
+    let mut named = Vec::new();
+    while let Some(name) = headers.keys().find(|name| is_hop_by_hop(name)).cloned() {
+        match name {
+            CONNECTION => {
+                for option in items(headers, CONNECTION) {
+                    if option.eq_ignore_ascii_case(b"close") {
+                        hop.closes = true;
+                    } else if !option.eq_ignore_ascii_case(KEEP_ALIVE.as_bytes()) {
+                        named.extend(HeaderName::from_bytes(option));
+                    }
+                }
+            }
+            UPGRADE => {
+                join(headers, UPGRADE, b", ");
+                hop.upgrade = headers.get(UPGRADE).cloned();
+            }
+            TE => hop.trailers = lists(headers, TE, "trailers"),
+            TRANSFER_ENCODING => {
+                hop.coding = coding(headers);
+                named.push(CONTENT_LENGTH);
+            }
+            _ if name == KEEP_ALIVE => {
+                hop.closes |=
+                    ["timeout=0", "max=0"].iter().any(|it| lists(headers, name.clone(), it));
+            }
+            _ => {}
+        }
+        headers.remove(name);
     }
-    hop.trailers = names.contains(&TE) && lists(headers, TE, "trailers");
-    if names.contains(&TRANSFER_ENCODING) {
-        let mut codings = items(headers, TRANSFER_ENCODING);
-        let chunked = codings.next().is_some_and(|first| first.eq_ignore_ascii_case(b"chunked"));
-        hop.unknown_coding = !chunked || codings.next().is_some();
-        names.push(CONTENT_LENGTH);
-    }
-    if names.contains(&CONNECTION) {
-        let usual = |item: &[u8]| {
-            item.eq_ignore_ascii_case(b"keep-alive") || item.eq_ignore_ascii_case(b"close")
-        };
-        let named = items(headers, CONNECTION).filter(|item| !usual(item));
-        names.extend(named.filter_map(|item| HeaderName::from_bytes(item).ok()));
-    }
-    for name in names {
+    for name in named {
         headers.remove(name);
     }
     hop
 }
 
-/// Adds the headers that request or accept a WebSocket.
-pub(super) fn add_websocket(headers: &mut HeaderMap) {
-    headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
-    headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
+fn coding(headers: &HeaderMap) -> Coding {
+    let all =
+        |coding: &[u8]| items(headers, TRANSFER_ENCODING).all(|it| it.eq_ignore_ascii_case(coding));
+    match items(headers, TRANSFER_ENCODING).count() {
+        1 if all(b"chunked") => Coding::Usual,
+        _ if all(b"chunked") || all(b"identity") => Coding::Untidy,
+        _ => Coding::Unknown,
+    }
 }
 
-/// Adds `X-Forwarded-For` and `X-Forwarded-Proto`.
-pub(super) fn add_forwarded(headers: &mut HeaderMap, client: &HeaderValue, tls: bool) {
-    if headers.append(FORWARDED_FOR, client.clone()) {
-        join(headers, FORWARDED_FOR, b", ");
+/// Returns whether an upgrade would carry further HTTP requests. These would bypass the rules, and
+/// could forge the headers that the gateway sets.
+pub(super) fn tunnels_http(upgrade: &HeaderValue) -> bool {
+    let words = upgrade.as_bytes().split(|byte| b", \t/".contains(byte));
+    let mut words = words.map(<[u8]>::to_ascii_lowercase);
+    words.any(|word| {
+        matches!(&word[..], b"h2" | b"h2c" | b"http" | b"tls") || word.starts_with(b"h2c-")
+    })
+}
+
+/// Adds the headers that request or accept an upgrade.
+pub(super) fn add_upgrade(headers: &mut HeaderMap, protocol: Option<HeaderValue>) {
+    headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
+    headers.extend(protocol.map(|protocol| (UPGRADE, protocol)));
+}
+
+/// Removes repetitions of `Content-Length`, which many receivers reject. hyper has checked that they
+/// agree, if the message has a body.
+pub(super) fn deduplicate_length(headers: &mut HeaderMap) {
+    let repeated = items(headers, CONTENT_LENGTH).nth(1).map(HeaderValue::from_bytes);
+    if let Some(Ok(length)) = repeated {
+        headers.insert(CONTENT_LENGTH, length);
     }
-    headers.insert(FORWARDED_PROTO, HeaderValue::from_static(if tls { "https" } else { "http" }));
 }
 
 /// Joins the `Cookie` headers. HTTP/2 clients send each cookie separately, but HTTP/1 servers
@@ -83,7 +132,8 @@ pub(super) fn join_cookies(headers: &mut HeaderMap) {
     join(headers, COOKIE, b"; ");
 }
 
-fn join(headers: &mut HeaderMap, name: HeaderName, separator: &[u8]) {
+/// Joins the lines of a header into one.
+pub(super) fn join(headers: &mut HeaderMap, name: HeaderName, separator: &[u8]) {
     let lines: Vec<&[u8]> = headers.get_all(&name).iter().map(HeaderValue::as_bytes).collect();
     if lines.len() > 1
         && let Ok(joined) = HeaderValue::from_bytes(&lines.join(separator))

@@ -45,18 +45,18 @@ pub(super) fn is_challenge<B>(response: &Response<B>) -> bool {
 /// A connection that waits for the next request of its client.
 struct Idle {
     route: Arc<CarriedRoute>,
-    connection: Connection,
+    connection: Box<Connection>,
 }
 
 impl Idle {
     fn leads_to(&self, route: &CarriedRoute, plane: &PlaneName) -> bool {
-        self.route.name == route.name && self.connection.plane == *plane
+        self.route.name == route.name && self.connection.to.plane() == plane
     }
 
     /// Returns whether the connection is open and its route has not changed since it was opened.
     fn is_usable(&self) -> bool {
         let current = self.route.entry.borrow();
-        current.as_ref().is_some_and(|entry| Arc::ptr_eq(entry, &self.connection.entry))
+        current.as_ref().is_some_and(|entry| self.connection.to.is_current(entry))
             && !self.connection.is_closed()
     }
 }
@@ -89,7 +89,7 @@ impl Logins {
         route: &CarriedRoute,
         plane: &PlaneName,
         http2: bool,
-    ) -> Option<Connection> {
+    ) -> Option<Box<Connection>> {
         let mut idle = self.usable();
         let fits = |it: &Idle| it.leads_to(route, plane) && it.connection.is_http2() == http2;
         let at = idle.iter().position(fits)?;
@@ -97,9 +97,9 @@ impl Logins {
     }
 
     /// Stores a connection for the client's next request.
-    pub(super) fn keep(&self, route: Arc<CarriedRoute>, connection: Connection) {
+    pub(super) fn keep(&self, route: Arc<CarriedRoute>, connection: Box<Connection>) {
         let mut idle = self.usable();
-        idle.retain(|it| !it.leads_to(&route, &connection.plane));
+        idle.retain(|it| !it.leads_to(&route, connection.to.plane()));
         idle.push(Idle { route, connection });
     }
 }

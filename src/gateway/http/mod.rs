@@ -3,34 +3,54 @@
 //!
 //! | file | responsibility |
 //! |---|---|
-//! | `server`, `session` | a client's connection: TLS, HTTP/1.1 or HTTP/2, idle timeout |
-//! | `front`, `rules` | selecting a route by host and path |
-//! | `request`, `headers`, `body` | the forwarded request and response |
+//! | `server`, `session` | a client's connection: TLS, HTTP version, idle timeout |
+//! | `http1`, `client_io`, `target` | an HTTP/1 connection, which has buffers only during a request |
+//! | `front`, `rules`, `files` | a listener, and the selection of a route by host and path |
+//! | `handler` | one request, from its arrival to its response |
+//! | `request`, `upload`, `body`, `grpc` | the forwarded request and response |
+//! | `headers`, `forwarded`, `header_changes` | hop-by-hop headers, trusted proxies, configured headers |
+//! | `local`, `failure` | the gateway's own responses |
+//! | `record` | a request's line in the access log |
 //! | `forward` | choosing the planes for a request: retries and hedging |
-//! | `attempt` | one request to one plane |
-//! | `pool`, `plane` | connections to planes, under the same leases and cuts as in `tcp` mode |
+//! | `attempt`, `send` | one request to one plane, and to one of its servers |
+//! | `pool`, `plane`, `socket` | connections to planes, under the same leases and cuts as in `tcp` mode |
 //! | `login` | connections to planes that are pinned to the client that authenticated on them |
 
 mod attempt;
 mod body;
+mod client_io;
 mod failure;
+mod files;
 mod forward;
+mod forwarded;
 mod front;
+mod grpc;
+mod handler;
+mod header_changes;
 mod headers;
+mod http1;
+mod local;
 mod login;
 mod plane;
 mod pool;
 mod protocol;
+mod record;
 mod request;
 mod rules;
+mod send;
 mod server;
 mod session;
 mod settings;
+mod socket;
+mod target;
 mod tls;
+mod upload;
 
+pub use files::ListenerFiles;
 pub(super) use front::HttpFrontend;
+pub use header_changes::{HeaderChange, HeaderChanges, HeaderError};
 pub(super) use protocol::PlaneProtocol;
 pub use rules::{HostPattern, PathPrefix, Rule};
 pub(super) use server::serve;
-pub use settings::{HttpMode, UpstreamSettings, UpstreamTls};
+pub use settings::{HttpMode, PlaneHost, Reuse, RuleSettings, UpstreamSettings, UpstreamTls};
 pub use tls::{Tls, TlsError};

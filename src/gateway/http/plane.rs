@@ -1,245 +1,122 @@
-//! Opens an HTTP connection to a plane. As in `tcp` mode, the lease is checked before each write,
-//! and a switchover can cut the connection.
+//! Opens an HTTP connection to a server of a plane.
 
-use std::io::{self, IoSlice};
-use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::task::{Context, Poll, ready};
+use std::future::poll_fn;
+use std::io;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, PoisonError};
 
-use biplane_kernel::controller::RouteEntry;
 use futures_util::FutureExt as _;
 use hyper::client::conn::{http1, http2};
 use hyper::rt::Executor as _;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
-use tokio_util::sync::CancellationToken;
 
 use super::front::Backend;
-use super::pool::{Connection, Sender, Tasks};
+use super::pool::{Connection, Sender, Streams, Tasks};
 use super::session::Session;
-use crate::lane::{Lane, OpenGuard};
-use crate::link::{self, Link, LinkError, Permission};
-use crate::shared::GatewayState;
-use crate::{limits, upstream};
+use super::socket::Socket;
+use crate::destination::Destination;
+use crate::limits;
+use crate::link::LinkError;
+use crate::servers::ServerFault;
 
-/// A slot under the limit on connections to planes.
-struct Slot(Arc<GatewayState>);
+type Stream = TokioIo<Either<Socket, Box<TlsStream<Socket>>>>;
 
-impl Drop for Slot {
-    fn drop(&mut self) {
-        self.0.upstreams.open.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-/// The state shared by a socket and the task that watches for its revocation. It is dropped after
-/// the socket.
-struct SocketState {
-    right: Permission,
-    slot: Slot,
-    lane: Arc<Lane>,
-    _open: OpenGuard,
-    cut: CancellationToken,
-    closed: CancellationToken,
-}
-
-/// The socket of a connection to a plane.
-struct Socket {
-    stream: TcpStream,
-    held: Arc<SocketState>,
-    /// Whether the plane has closed its side, and whether the gateway has.
-    ended: (bool, bool),
-    broken: bool,
-}
-
-impl Socket {
-    /// Fails once the lease has ended, which also cuts the connection.
-    fn allowed(&self) -> io::Result<()> {
-        if self.held.right.allows(&self.held.slot.0.clock) {
-            return Ok(());
-        }
-        self.held.cut.cancel();
-        Err(io::ErrorKind::ConnectionAborted.into())
-    }
-
-    fn noted<T>(&mut self, result: io::Result<T>) -> Poll<io::Result<T>> {
-        self.broken |= result.is_err();
-        Poll::Ready(result)
-    }
-}
-
-impl Drop for Socket {
-    fn drop(&mut self) {
-        let cut = self.held.cut.is_cancelled();
-        if cut {
-            upstream::reset_at_close(&self.stream);
-        } else if self.ended == (true, true) {
-            upstream::flush_on_close(&self.stream);
-        }
-        self.held.lane.ended(if cut {
-            "cut"
-        } else if self.broken {
-            "broken"
-        } else {
-            "carried"
-        });
-        self.held.closed.cancel();
-    }
-}
-
-impl AsyncRead for Socket {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let room = buffer.remaining();
-        let read = ready!(Pin::new(&mut self.stream).poll_read(context, buffer));
-        self.ended.0 |= room > 0 && buffer.remaining() == room;
-        if let Err(expired) = self.allowed() {
-            buffer.set_filled(buffer.capacity() - room);
-            return Poll::Ready(Err(expired));
-        }
-        self.noted(read)
-    }
-}
-
-impl AsyncWrite for Socket {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        pieces: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        self.allowed()?;
-        let leased = matches!(self.held.right, Permission::Lease(_));
-        let stream = &mut self.stream;
-        let written = match pieces.iter().find(|piece| !piece.is_empty()) {
-            // A process that is paused after the lease check can still complete one write, so keep
-            // that write small.
-            Some(first) if leased || pieces.len() == 1 => {
-                let most = if leased { limits::COPY_BYTES } else { first.len() };
-                Pin::new(stream).poll_write(context, &first[..most.min(first.len())])
-            }
-            _ => Pin::new(stream).poll_write_vectored(context, pieces),
-        };
-        self.noted(ready!(written))
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        true
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.allowed()?;
-        self.ended.1 = true;
-        Pin::new(&mut self.stream).poll_shutdown(context)
-    }
-}
-
-/// Connects to a plane. `lane` names it, and holds the statistics of the route to it.
 pub(super) async fn connect(
-    (session, backend): (&Session, &Backend),
-    (entry, lane): (&Arc<RouteEntry>, &Arc<Lane>),
+    session: &Session,
+    backend: &Backend,
+    to: &Destination,
     http2: bool,
-) -> Result<Connection, LinkError> {
+) -> Result<Box<Connection>, LinkError> {
     let shared = session.shared();
-    let route = &backend.route;
-    let plane = &lane.plane;
-    let slot = shared.try_increment(&shared.upstreams.open).then(|| Slot(Arc::clone(shared)));
-    let slot = slot.ok_or(LinkError::Local)?;
-    let Link { stream, right, .. } =
-        link::open(shared, (route, entry), lane, &session.client).await?;
-    upstream::keep_alive(&stream);
-    let cut = CancellationToken::new();
-    let closed = CancellationToken::new();
-    let tasks = Tasks { cut: cut.clone(), tracker: shared.upstreams.tasks.clone() };
-    let held =
-        SocketState { right, slot, lane: Arc::clone(lane), _open: lane.opened(), cut, closed };
-    let held = Arc::new(held);
-    let socket = Socket { stream, held: Arc::clone(&held), ended: (false, false), broken: false };
-    let watched = Arc::clone(route);
-    let epoch = entry.epoch;
-    tasks.tracker.spawn(async move {
-        let revoked = link::revoked(&held.slot.0, &watched, (&held.lane.plane, epoch), &held.right);
-        if held.closed.run_until_cancelled(revoked).await.is_some() {
-            held.cut.cancel();
-        }
+    let (socket, tasks) = Socket::open(session, &backend.route, to).await?;
+    let patience = to.lane.connect_timeout(shared.settings.load().connect_timeout);
+    let handshake = timeout(patience * limits::UPSTREAM_HANDSHAKE, async {
+        let stream = secure(socket, backend, to, http2).await?;
+        let sender = if http2 {
+            Box::pin(start_http2(stream, &tasks)).await
+        } else {
+            start_http1(stream, &tasks).await
+        };
+        sender.map_err(io::Error::other)
     });
-
-    let host = entry.upstream.get(plane).map_or("", |endpoint| &endpoint.host);
-    let patience = lane.connect_timeout(shared.settings.load().connect_timeout);
-    let patience = patience * limits::UPSTREAM_HANDSHAKE;
-    let handshake =
-        tokio::time::timeout(patience, handshake(backend, (socket, host), http2, &tasks));
-    let error = match tasks.cut.run_until_cancelled(handshake).await {
+    let (error, fault) = match tasks.cut.run_until_cancelled(handshake).await {
         Some(Ok(Ok(sender))) => {
-            return Ok(Connection {
+            return Ok(Box::new(Connection {
                 sender,
-                entry: Arc::clone(entry),
-                plane: plane.clone(),
+                to: to.clone(),
                 tasks,
-            });
+                used: Instant::now(),
+            }));
         }
-        Some(Ok(Err(error))) if !tasks.cut.is_cancelled() => error,
-        Some(Err(late)) => late.into(),
+        Some(Ok(Err(error))) if !tasks.cut.is_cancelled() => (error, ServerFault::Refused),
+        Some(Err(late)) => (late.into(), ServerFault::Silent),
         Some(Ok(Err(_))) | None => return Err(LinkError::Moved),
     };
-    shared.hints.send(&route.name, plane);
-    if backend.told.should_log() {
-        let route = &route.name;
-        tracing::warn!(%route, %plane, "the handshake with a plane failed: {error}; check `tls`, `ca` and `server_name` in [upstreams.{route}]");
+    let (route, plane) = (&backend.route.name, to.plane());
+    shared.hints.send(route, plane);
+    to.failed(&backend.route, fault);
+    if to.lane.response_log.should_log() {
+        tracing::warn!(%route, %plane, server = %to.server(), "the handshake with a plane failed: {error}; check `tls`, `ca` and `server_name` in [upstreams.{route}]");
     }
     Err(LinkError::Plane)
 }
 
-async fn handshake(
+/// Performs the TLS handshake, if the route uses TLS.
+async fn secure(
+    socket: Socket,
     backend: &Backend,
-    (socket, host): (Socket, &str),
+    to: &Destination,
     http2: bool,
-    tasks: &Tasks,
-) -> io::Result<Sender> {
-    let stream = match backend.tls.as_ref().zip(backend.settings.tls.as_ref()) {
-        None => Either::Left(socket),
-        Some((tls, settings)) => {
-            let name = settings.server_name.as_deref().unwrap_or(host).to_owned();
-            let name = ServerName::try_from(name).map_err(io::Error::other)?;
-            let tls = Arc::clone(if http2 { &tls.http2 } else { &tls.http1 });
-            Either::Right(Box::new(Box::pin(TlsConnector::from(tls).connect(name, socket)).await?))
-        }
-    };
-    // Connection errors can be ignored here, because they also fail the connection's requests.
-    if http2 {
-        let mut builder = http2::Builder::new(tasks.clone());
-        builder
-            .max_header_list_size(limits::HEAD_BYTES)
-            .max_send_buf_size(limits::HTTP_BUFFER)
-            .initial_stream_window_size(limits::STREAM_WINDOW)
-            .initial_connection_window_size(limits::STREAM_WINDOW * limits::STREAMS);
-        let handshake = Box::pin(builder.handshake(TokioIo::new(stream)));
-        let (sender, connection) = handshake.await.map_err(io::Error::other)?;
-        tasks.execute(connection.map(drop));
-        return Ok(Sender::Http2(sender, Arc::default()));
-    }
-    let mut builder = http1::Builder::new();
-    builder.max_header_size(limits::HEAD_BYTES as usize).max_buf_size(limits::HTTP_BUFFER);
-    let (sender, connection) =
-        builder.handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
+) -> io::Result<Stream> {
+    let Some(tls) = &backend.tls else { return Ok(TokioIo::new(Either::Left(socket))) };
+    let name = backend.settings.server_name(to.plane(), to.server());
+    let name = ServerName::try_from(name).map_err(io::Error::other)?;
+    let connector = TlsConnector::from(Arc::clone(if http2 { &tls.http2 } else { &tls.http1 }));
+    Ok(TokioIo::new(Either::Right(Box::new(Box::pin(connector.connect(name, socket)).await?))))
+}
+
+async fn start_http1(stream: Stream, tasks: &Tasks) -> hyper::Result<Sender> {
+    let handshake = http1::Builder::new()
+        .allow_obsolete_multiline_headers_in_responses(true)
+        .allow_spaces_after_header_name_in_responses(true)
+        .ignore_invalid_headers_in_responses(true)
+        .max_headers(limits::HEADER_LINES)
+        .max_header_size(limits::HEAD_BYTES as usize)
+        .max_buf_size(limits::HTTP_BUFFER)
+        .handshake(stream);
+    let (sender, connection) = handshake.await?;
+    // The connection's error also fails its request.
     tasks.execute(connection.with_upgrades().map(drop));
     Ok(Sender::Http1(sender))
+}
+
+async fn start_http2(stream: Stream, tasks: &Tasks) -> hyper::Result<Sender> {
+    let handshake = http2::Builder::new(tasks.clone())
+        // Until the server has named its limit, a second request might have to wait for the first.
+        .initial_max_send_streams(1)
+        .max_header_list_size(limits::HEAD_BYTES)
+        .max_send_buf_size(limits::HTTP_BUFFER)
+        .initial_stream_window_size(limits::STREAM_WINDOW)
+        .initial_connection_window_size(limits::STREAM_WINDOW * limits::STREAMS)
+        .handshake(stream);
+    let (sender, connection) = handshake.await?;
+    // Only the connection's future tells the server's limit, so the pool shares it with its task.
+    let connection = Arc::new(Mutex::new(connection));
+    let shared = Arc::downgrade(&connection);
+    let allowed = move || {
+        shared
+            .upgrade()
+            .and_then(|it| Some(it.lock().ok()?.current_max_send_streams()))
+            .unwrap_or(0)
+    };
+    tasks.execute(poll_fn(move |context| {
+        connection.lock().unwrap_or_else(PoisonError::into_inner).poll_unpin(context).map(drop)
+    }));
+    let streams = Streams { allowed: Box::new(allowed), retired: AtomicBool::new(false) };
+    Ok(Sender::Http2(sender, Arc::new(streams)))
 }

@@ -1,10 +1,10 @@
 //! The pool of reusable connections to planes.
 
 use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use biplane_kernel::controller::RouteEntry;
 use biplane_kernel::domain::PlaneName;
 use futures_util::FutureExt as _;
 use futures_util::future::select;
@@ -16,8 +16,9 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::body::RequestBody;
 use super::login::Logins;
+use super::upload::RequestBody;
+use crate::destination::Destination;
 use crate::limits;
 use crate::route::CarriedRoute;
 use crate::when_woken::WhenWoken;
@@ -41,33 +42,41 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for Tasks {
     }
 }
 
+/// The state that the requests on one HTTP/2 connection share.
+pub(super) struct Streams {
+    /// Returns the number of concurrent streams that the server allows at present.
+    pub(super) allowed: Box<dyn Fn() -> usize + Send + Sync>,
+    /// Set after a request got no response: the connection may be dead, so new requests avoid it.
+    pub(super) retired: AtomicBool,
+}
+
 /// Sends requests on a connection.
 pub(super) enum Sender {
     Http1(http1::SendRequest<RequestBody>),
-    /// Each request in flight holds a clone of the `Arc`. The flag is set after a request got no
-    /// response: the connection may be dead, so new requests avoid it.
-    Http2(http2::SendRequest<RequestBody>, Arc<AtomicBool>),
+    /// Each request in flight holds a clone of the `Arc`.
+    Http2(http2::SendRequest<RequestBody>, Arc<Streams>),
 }
 
 /// A handle to a connection to a plane.
 pub(super) struct Connection {
     pub(super) sender: Sender,
-    /// The route entry under which the connection was opened. After any change of the route, new
-    /// requests get new connections.
-    pub(super) entry: Arc<RouteEntry>,
-    pub(super) plane: PlaneName,
+    /// After any change of the route, new requests get new connections.
+    pub(super) to: Destination,
     pub(super) tasks: Tasks,
+    /// When the last response began. The server's keep-alive time has run since then at most.
+    pub(super) used: Instant,
 }
 
 impl Connection {
-    /// Sends a request and waits for the head of the response.
-    pub(super) async fn send(
+    /// Sends a request. The future yields the head of the response.
+    pub(super) fn send(
         &mut self,
         request: Request<RequestBody>,
-    ) -> Result<Response<Incoming>, TrySendError<Request<RequestBody>>> {
+    ) -> impl Future<Output = Result<Response<Incoming>, TrySendError<Request<RequestBody>>>> + use<>
+    {
         match &mut self.sender {
-            Sender::Http1(sender) => sender.try_send_request(request).await,
-            Sender::Http2(sender, _) => sender.try_send_request(request).await,
+            Sender::Http1(sender) => sender.try_send_request(request).left_future(),
+            Sender::Http2(sender, _) => sender.try_send_request(request).right_future(),
         }
     }
 
@@ -87,7 +96,7 @@ impl Connection {
     pub(super) fn is_closed(&self) -> bool {
         match &self.sender {
             Sender::Http1(sender) => sender.is_closed(),
-            Sender::Http2(sender, retired) => sender.is_closed() || retired.load(Ordering::Relaxed),
+            Sender::Http2(sender, it) => sender.is_closed() || it.retired.load(Ordering::Relaxed),
         }
     }
 
@@ -99,79 +108,106 @@ impl Connection {
         }
     }
 
+    /// Returns whether a pooled connection can take a request without making it wait.
+    fn has_room(&self) -> bool {
+        match &self.sender {
+            Sender::Http1(sender) => sender.is_ready(),
+            Sender::Http2(_, it) => self.streams() < (it.allowed)().min(limits::STREAMS as usize),
+        }
+    }
+
     /// Returns another handle for a concurrent request, or `None` for HTTP/1.
-    fn share(&self) -> Option<Self> {
+    fn share(&self) -> Option<Box<Self>> {
         let Sender::Http2(sender, streams) = &self.sender else { return None };
         let sender = Sender::Http2(sender.clone(), Arc::clone(streams));
-        let entry = Arc::clone(&self.entry);
-        let plane = self.plane.clone();
-        Some(Self { sender, entry, plane, tasks: self.tasks.clone() })
+        Some(Box::new(Self {
+            sender,
+            to: self.to.clone(),
+            tasks: self.tasks.clone(),
+            used: self.used,
+        }))
     }
 }
 
-/// The pooled connections to one plane, each with the time of its last use. The most recent is
-/// last.
+/// The pooled connections to one server. The most recently returned is last.
 #[derive(Default)]
-struct PlaneConnections {
+#[expect(clippy::vec_box, reason = "a request moves its connection many times")]
+struct ServerConnections {
     /// Idle HTTP/1 connections.
-    http1: Vec<(Connection, Instant)>,
+    http1: Vec<Box<Connection>>,
     /// HTTP/2 connections, idle or in use.
-    http2: Vec<(Connection, Instant)>,
+    http2: Vec<Box<Connection>>,
+}
+
+/// The connections of each plane, by the position of their server.
+#[derive(Default)]
+struct Planes(BTreeMap<PlaneName, Vec<ServerConnections>>);
+
+impl Planes {
+    fn of(&mut self, to: &Destination) -> &mut ServerConnections {
+        let servers = self.0.entry(to.plane().clone()).or_default();
+        if servers.len() <= to.position {
+            servers.resize_with(to.position + 1, ServerConnections::default);
+        }
+        &mut servers[to.position]
+    }
 }
 
 /// The pooled connections of one route. The gateway's `connections` setting limits their number.
 #[derive(Default)]
-pub(super) struct Pool(Mutex<BTreeMap<PlaneName, PlaneConnections>>);
+pub(super) struct Pool(Mutex<Planes>);
 
 impl Pool {
-    fn planes(&self) -> MutexGuard<'_, BTreeMap<PlaneName, PlaneConnections>> {
+    fn planes(&self) -> MutexGuard<'_, Planes> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns a connection that was opened under `entry` and can take a request immediately.
-    pub(super) fn take(
+    /// Returns an idle HTTP/1 connection, if it was used at `used_since` or later.
+    pub(super) fn take_http1(
         self: &Arc<Self>,
-        (entry, plane): (&Arc<RouteEntry>, &PlaneName),
-        http2: bool,
-        now: Instant,
+        to: &Destination,
+        used_since: Option<Instant>,
     ) -> Option<Checkout> {
         let mut planes = self.planes();
-        let kept = planes.get_mut(plane)?;
-        let usable = |it: &Connection| Arc::ptr_eq(&it.entry, entry) && !it.is_closed();
-        let connection = if http2 {
-            kept.http2.retain(|(it, _)| usable(it));
-            let has_room = |it: &Connection| it.streams() < limits::STREAMS as usize;
-            let (connection, used) = kept.http2.iter_mut().find(|(it, _)| has_room(it))?;
-            *used = now;
-            connection.share()?
-        } else {
-            while kept.http1.pop_if(|(it, _)| !usable(it)).is_some() {}
-            let ready = |(it, _): &(Connection, Instant)| {
-                usable(it) && matches!(&it.sender, Sender::Http1(sender) if sender.is_ready())
-            };
-            let from_end = kept.http1.iter().rev().take(MAX_CANDIDATES).position(ready)?;
-            kept.http1.remove(kept.http1.len() - 1 - from_end).0
-        };
-        Some(Checkout::new(connection, Owner::Pool(Arc::clone(self))))
+        let idle = &mut planes.of(to).http1;
+        let usable = |it: &Connection| it.to.is_current(&to.entry) && !it.is_closed();
+        while idle.pop_if(|it| !usable(it)).is_some() {}
+        let from_end =
+            idle.iter().rev().take(MAX_CANDIDATES).position(|it| usable(it) && it.has_room())?;
+        // A connection that is too old is closed, since the request's new one takes its place.
+        let connection = idle.remove(idle.len() - 1 - from_end);
+        (Some(connection.used) >= used_since)
+            .then(|| Checkout::new(connection, Owner::Pool(Arc::clone(self))))
+    }
+
+    /// Returns an HTTP/2 connection that has room for another stream.
+    pub(super) fn take_http2(self: &Arc<Self>, to: &Destination, now: Instant) -> Option<Checkout> {
+        let mut planes = self.planes();
+        let open = &mut planes.of(to).http2;
+        open.retain(|it| it.to.is_current(&to.entry) && !it.is_closed());
+        let connection = open.iter_mut().find(|it| it.has_room())?;
+        connection.used = now;
+        Some(Checkout::new(connection.share()?, Owner::Pool(Arc::clone(self))))
     }
 
     /// Checks out a new connection, which will then belong to the pool.
-    pub(super) fn adopt(self: &Arc<Self>, connection: Connection) -> Checkout {
+    pub(super) fn adopt(self: &Arc<Self>, connection: Box<Connection>) -> Checkout {
         if let Some(shared) = connection.share() {
-            let plane = shared.plane.clone();
-            self.planes().entry(plane).or_default().http2.push((shared, Instant::now()));
+            self.planes().of(&connection.to).http2.push(shared);
         }
         Checkout::new(connection, Owner::Pool(Arc::clone(self)))
     }
 
     /// Closes the connections that were not used for [`limits::POOL_IDLE`].
     pub(super) fn close_idle(&self, now: Instant) {
-        for kept in self.planes().values_mut().flat_map(|it| [&mut it.http1, &mut it.http2]) {
-            kept.retain_mut(|(connection, used)| {
-                if connection.streams() > 0 {
-                    *used = now;
+        for kept in
+            self.planes().0.values_mut().flatten().flat_map(|it| [&mut it.http1, &mut it.http2])
+        {
+            kept.retain_mut(|it| {
+                if it.streams() > 0 {
+                    it.used = now;
                 }
-                !connection.is_closed() && now.saturating_duration_since(*used) < limits::POOL_IDLE
+                !it.is_closed() && now.saturating_duration_since(it.used) < limits::POOL_IDLE
             });
         }
     }
@@ -181,6 +217,9 @@ impl Pool {
 pub(super) enum Owner {
     /// The connection has no other owner, and closes after the request.
     Request,
+    /// Like `Request`, but the connection is cut, because the server does not want the rest of the
+    /// upload.
+    RefusedUpload,
     /// The pool that all clients of the route share.
     Pool(Arc<Pool>),
     /// The client that has logged in on the connection.
@@ -190,27 +229,33 @@ pub(super) enum Owner {
 /// A connection that is in use by a request. If the request is dropped midway, hyper closes an
 /// HTTP/1 connection, and the pool discards it.
 pub(super) struct Checkout {
-    connection: Option<Connection>,
-    owner: Owner,
+    connection: Option<Box<Connection>>,
+    pub(super) owner: Owner,
     answered: bool,
 }
 
 impl Checkout {
-    pub(super) const fn new(connection: Connection, owner: Owner) -> Self {
+    pub(super) const fn new(connection: Box<Connection>, owner: Owner) -> Self {
         Self { connection: Some(connection), owner, answered: false }
     }
 
-    /// Closes the connection after this request.
-    pub(super) fn close_afterwards(&mut self) {
-        self.owner = Owner::Request;
-    }
-
     /// Records that the head of the response has arrived.
-    pub(super) const fn answered(&mut self) {
+    pub(super) fn answered(&mut self, now: Instant) {
         self.answered = true;
+        self.used = now;
     }
+}
 
-    pub(super) const fn connection(&mut self) -> &mut Connection {
+impl Deref for Checkout {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        self.connection.as_ref().expect("it is there until the drop")
+    }
+}
+
+impl DerefMut for Checkout {
+    fn deref_mut(&mut self) -> &mut Connection {
         self.connection.as_mut().expect("it is there until the drop")
     }
 }
@@ -218,20 +263,18 @@ impl Checkout {
 impl Drop for Checkout {
     fn drop(&mut self) {
         let Some(connection) = self.connection.take() else { return };
-        let pool = match &self.owner {
-            Owner::Pool(pool) => pool,
-            Owner::Client(logins, route) if self.answered => {
-                return logins.keep(Arc::clone(route), connection);
+        match (&self.owner, &connection.sender) {
+            (Owner::Pool(pool), Sender::Http1(sender)) if self.answered && !sender.is_closed() => {
+                pool.planes().of(&connection.to).http1.push(connection);
             }
-            Owner::Client(..) | Owner::Request => return,
-        };
-        match &connection.sender {
-            Sender::Http1(sender) if self.answered && !sender.is_closed() => {
-                let plane = connection.plane.clone();
-                pool.planes().entry(plane).or_default().http1.push((connection, Instant::now()));
+            (Owner::Pool(_), Sender::Http2(_, streams)) if !self.answered => {
+                streams.retired.store(true, Ordering::Relaxed);
             }
-            Sender::Http2(_, retired) if !self.answered => retired.store(true, Ordering::Relaxed),
-            Sender::Http1(_) | Sender::Http2(..) => {}
+            (Owner::Client(logins, route), _) if self.answered => {
+                logins.keep(Arc::clone(route), connection)
+            }
+            (Owner::RefusedUpload, _) => connection.tasks.cut.cancel(),
+            _ => {}
         }
     }
 }

@@ -5,7 +5,8 @@ use std::io;
 use std::sync::Arc;
 
 use biplane_edge::probe::PathConnection;
-use biplane_kernel::domain::ServiceName;
+use biplane_kernel::controller::PathCheck;
+use biplane_kernel::domain::{Endpoint, PlaneName, ServiceName};
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -31,14 +32,28 @@ impl PlaneProtocol {
         self.tls.is_some()
     }
 
+    /// Returns the check with the `Host` that users' requests have on this plane, if one is set.
+    pub(crate) fn with_host(&self, check: &PathCheck, plane: &PlaneName) -> PathCheck {
+        let mut check = check.clone();
+        if let (Some(http), Some(host)) = (&mut check.http, self.settings.host.of(plane)) {
+            http.host = host.to_string();
+        }
+        check
+    }
+
     /// Performs the TLS handshake if the route uses TLS, with the same authority and server name as
     /// users' requests.
-    pub(crate) async fn secure(&self, stream: TcpStream, host: &str) -> io::Result<PathConnection> {
+    pub(crate) async fn secure(
+        &self,
+        stream: TcpStream,
+        plane: &PlaneName,
+        server: &Endpoint,
+    ) -> io::Result<PathConnection> {
         let http2 = self.settings.http2;
-        let Some((tls, settings)) = self.tls.as_ref().zip(self.settings.tls.as_ref()) else {
+        let Some(tls) = &self.tls else {
             return Ok(PathConnection::Plain { stream, http2 });
         };
-        let name = settings.server_name.as_deref().unwrap_or(host).to_owned();
+        let name = self.settings.server_name(plane, server);
         let name = ServerName::try_from(name).map_err(io::Error::other)?;
         let connector = TlsConnector::from(Arc::clone(if http2 { &tls.http2 } else { &tls.http1 }));
         Ok(PathConnection::Tls { stream: Box::new(connector.connect(name, stream).await?), http2 })

@@ -1,18 +1,26 @@
 //! A client's request, as it is sent to planes.
 
+use std::borrow::Cow;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use biplane_kernel::domain::Endpoint;
 use hyper::body::{Body as _, Incoming};
-use hyper::header::{CONTENT_TYPE, EXPECT, HOST, HeaderMap, HeaderValue, TE, TRANSFER_ENCODING};
+use hyper::header::{EXPECT, HOST, HeaderMap, HeaderValue, TE, TRANSFER_ENCODING};
 use hyper::http::uri::{Authority, PathAndQuery, Scheme};
 use hyper::upgrade::OnUpgrade;
 use hyper::{Method, Request, Uri, Version};
 
-use super::body::{RequestBody, Upload};
 use super::failure::Failure;
+use super::forwarded::{self, FORWARDED_HOST, REQUEST_ID, User};
+use super::front::Backend;
+use super::header_changes::Variable;
+use super::headers::{self, Coding};
+use super::record::Record;
 use super::session::Session;
-use super::{headers, login};
+use super::upload::{RequestBody, Upload};
+use super::{grpc, login};
+use crate::destination::Destination;
+use crate::limits;
 
 /// The kind of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,95 +28,125 @@ pub(super) enum Kind {
     Plain,
     /// Needs HTTP/2, and has its own deadline.
     Grpc,
-    /// Needs HTTP/1.1 and a dedicated connection.
-    WebSocket,
+    /// Asks for another protocol, such as WebSocket. Needs HTTP/1.1 and a dedicated connection.
+    Upgrade,
 }
 
 /// A request without its hop-by-hop headers.
 pub(super) struct Outgoing {
-    method: Method,
-    /// `None` only for an HTTP/1.0 request without a host.
-    host: Option<Authority>,
-    path: PathAndQuery,
-    headers: HeaderMap,
+    pub(super) method: Method,
+    /// `None` for an HTTP/1.0 request without a host.
+    pub(super) host: Option<Authority>,
+    pub(super) path: PathAndQuery,
+    pub(super) version: Version,
+    pub(super) headers: HeaderMap,
     /// Whether a plane may have seen the request.
     sent: AtomicBool,
     pub(super) upload: Option<Upload>,
     pub(super) kind: Kind,
+    /// Yields the client's connection after a response with status 101.
+    pub(super) upgrade: Option<OnUpgrade>,
     /// Whether the request has credentials that authenticate the connection to the plane.
     pub(super) logs_in: bool,
-    /// Whether the request arrived over HTTP/2, where a proxy may send the requests of many users
-    /// on one connection.
-    pub(super) multiplexed: bool,
+    pub(super) user: User,
+    /// Present if a setting uses it.
+    pub(super) id: Option<HeaderValue>,
+    /// The reason why no plane may get the request.
+    pub(super) invalid: Option<Failure>,
+    /// Present if there is an access log.
+    pub(super) record: Option<Box<Record>>,
 }
 
 impl Outgoing {
-    /// Validates a request. For a WebSocket, also returns the future that yields the client's
-    /// upgraded connection.
-    pub(super) fn new(
-        request: Request<Incoming>,
-        session: &Session,
-    ) -> Result<(Self, Option<OnUpgrade>), Failure> {
+    pub(super) fn new(request: Request<Incoming>, session: &Arc<Session>) -> Self {
         let (mut head, body) = request.into_parts();
-        if head.method == Method::CONNECT {
-            return Err(Failure::Connect);
-        }
+        let (version, mut headers) = (head.version, head.headers);
         let target = head.uri.into_parts();
-        let host = host_of(target.authority, &head.headers, head.version)?;
-        let mut headers = head.headers;
+        let path = target.path_and_query.unwrap_or_else(|| PathAndQuery::from_static("/"));
+        let host = host_of(target.authority, &headers, version);
+        let user = User::of(&headers, session);
         let hop = headers::remove_hop_by_hop(&mut headers);
-        if hop.unknown_coding {
-            return Err(Failure::Coding);
-        }
-        let upload = Upload::new(body, head.version);
-        if upload.is_some() {
-            // The gateway itself sends `100 Continue`, once it has a connection to a plane.
-            headers.remove(EXPECT);
-        }
+        let invalid = if head.method == Method::CONNECT {
+            Some(Failure::Connect)
+        } else if hop.coding != Coding::Usual {
+            Some(Failure::Coding)
+        } else if version == Version::HTTP_2 && is_too_large(&path, &headers) {
+            Some(Failure::HeadTooLarge)
+        } else {
+            host.as_ref().err().copied()
+        };
+        let upload = (!body.is_end_stream()).then(|| {
+            let expects = headers.remove(EXPECT).filter(|_| version == Version::HTTP_11);
+            let awaits =
+                expects.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"100-continue"));
+            Upload::new(body, version, awaits, session.begin())
+        });
         if hop.trailers {
             headers.insert(TE, HeaderValue::from_static("trailers"));
         }
-        headers::add_forwarded(&mut headers, &session.address, session.front.tls.is_some());
-        let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| hop.websocket);
-        let logs_in = login::is_attempted(&headers);
-        let multiplexed = head.version == Version::HTTP_2;
-        let kind = if multiplexed {
+        let protocol = hop.upgrade.filter(|it| !headers::tunnels_http(it));
+        let upgrade = protocol.as_ref().and_then(|_| head.extensions.remove::<OnUpgrade>());
+        if hop.closes || version == Version::HTTP_10 {
+            session.flags.stays_with_hyper.set(true);
+        }
+        let kind = if version == Version::HTTP_2 {
             headers::join_cookies(&mut headers);
-            if headers.get(CONTENT_TYPE).is_some_and(is_grpc) { Kind::Grpc } else { Kind::Plain }
+            headers::deduplicate_length(&mut headers);
+            if grpc::is_grpc(&headers) { Kind::Grpc } else { Kind::Plain }
         } else if upgrade.is_some() {
-            headers::add_websocket(&mut headers);
-            Kind::WebSocket
+            headers::add_upgrade(&mut headers, protocol);
+            Kind::Upgrade
         } else {
             Kind::Plain
         };
-        let path = target.path_and_query.unwrap_or_else(|| PathAndQuery::from_static("/"));
-        let sent = AtomicBool::new(false);
-        Ok((
-            Self {
-                method: head.method,
-                host,
-                path,
-                headers,
-                sent,
-                upload,
-                kind,
-                logs_in,
-                multiplexed,
-            },
+        Self {
+            method: head.method,
+            host: host.ok().flatten(),
+            path,
+            version,
+            sent: AtomicBool::new(false),
+            upload,
+            kind,
             upgrade,
-        ))
+            logs_in: login::is_attempted(&headers),
+            user,
+            id: session.front.needs_request_id.then(|| forwarded::request_id(&headers, session)),
+            invalid,
+            record: None,
+            headers,
+        }
     }
 
-    /// Returns the host without its port, and the path without its query.
-    pub(super) fn target(&self) -> (&str, &str) {
-        (self.host.as_ref().map_or("", Authority::host), self.path.path())
+    /// Returns whether the request arrived over HTTP/2, where a proxy may send the requests of many
+    /// users on one connection.
+    pub(super) fn is_multiplexed(&self) -> bool {
+        self.version == Version::HTTP_2
+    }
+
+    pub(super) fn id_text(&self) -> Option<&str> {
+        self.id.as_ref()?.to_str().ok()
+    }
+
+    /// Returns the value of a variable in a configured header. `to` is the request's server.
+    pub(super) fn value_of<'a>(
+        &'a self,
+        variable: Variable,
+        to: Option<&'a Destination>,
+    ) -> Cow<'a, str> {
+        match variable {
+            Variable::Client => self.user.address.to_string().into(),
+            Variable::Host => self.host.as_ref().map_or("", Authority::as_str).into(),
+            Variable::Scheme => self.user.scheme().into(),
+            Variable::Plane => to.map_or("", |to| to.plane().as_str()).into(),
+            Variable::RequestId => self.id_text().unwrap_or_default().into(),
+        }
     }
 
     /// Returns whether sending the request twice is harmless: it has a safe method (RFC 9110,
     /// section 9.2.1) and no body.
     pub(super) fn is_safe(&self) -> bool {
-        let methods = [Method::GET, Method::HEAD, Method::OPTIONS, Method::TRACE];
-        self.upload.is_none() && methods.contains(&self.method)
+        self.upload.is_none()
+            && matches!(self.method, Method::GET | Method::HEAD | Method::OPTIONS | Method::TRACE)
     }
 
     /// Returns whether the request is safe or has not been seen by any plane.
@@ -123,22 +161,45 @@ impl Outgoing {
         whole
     }
 
-    /// Builds the request for the plane at `endpoint`: in HTTP/2 if `http2` gives a scheme,
-    /// otherwise in HTTP/1.1.
-    pub(super) fn for_plane(
+    fn headers_for(&self, session: &Session, backend: &Backend, to: &Destination) -> HeaderMap {
+        let mut headers = self.headers.clone();
+        self.user.announce(&mut headers, session);
+        if let Some(id) = self.id.as_ref().filter(|_| session.front.mode.request_id) {
+            headers.insert(REQUEST_ID, id.clone());
+        }
+        let replaces_host = backend.settings.host.of(to.plane()).is_some();
+        if replaces_host && !(session.is_trusted && headers.contains_key(FORWARDED_HOST)) {
+            match self.host.as_ref().and_then(|host| host.as_str().try_into().ok()) {
+                Some(host) => headers.insert(FORWARDED_HOST, host),
+                None => headers.remove(FORWARDED_HOST),
+            };
+        }
+        for change in &backend.headers.request {
+            change.apply(&mut headers, |variable| self.value_of(variable, Some(to)));
+        }
+        headers
+    }
+
+    /// Builds the request for a server, in HTTP/2 or HTTP/1.1.
+    pub(super) fn for_server(
         &self,
-        endpoint: &Endpoint,
-        http2: Option<Scheme>,
+        session: &Session,
+        backend: &Backend,
+        to: &Destination,
+        http2: bool,
     ) -> Result<Request<RequestBody>, Failure> {
-        let host = self.host.clone().or_else(|| endpoint.to_string().parse().ok());
-        let host = host.ok_or(Failure::Host)?;
+        let host = match backend.settings.host.of(to.plane()).or(self.host.as_ref()) {
+            Some(host) => host,
+            None => &to.server().to_string().parse().map_err(|_| Failure::Host)?,
+        };
         let again = self.sent.swap(true, Ordering::SeqCst);
         assert!(!again || self.is_safe(), "a request that is not safe reaches a plane once");
-        let body = self.upload.as_ref().map(|it| it.body(http2.is_some())).unwrap_or_default();
-        let mut headers = self.headers.clone();
-        let uri = if let Some(scheme) = http2 {
+        let body = self.upload.as_ref().map(|it| it.body(http2)).unwrap_or_default();
+        let mut headers = self.headers_for(session, backend, to);
+        let uri = if http2 {
             headers.remove(HOST);
-            let uri = Uri::builder().scheme(scheme).authority(host);
+            let scheme = if backend.tls.is_some() { Scheme::HTTPS } else { Scheme::HTTP };
+            let uri = Uri::builder().scheme(scheme).authority(host.clone());
             uri.path_and_query(self.path.clone()).build().map_err(|_| Failure::Host)?
         } else {
             if headers.get(HOST).is_none_or(|written| written != host.as_str()) {
@@ -174,8 +235,8 @@ fn host_of(
     if host.as_str().contains('@') { Err(Failure::Host) } else { Ok(Some(host)) }
 }
 
-/// Returns whether the content type is gRPC. gRPC-Web has another type, and is plain HTTP.
-fn is_grpc(content_type: &HeaderValue) -> bool {
-    let rest = content_type.as_bytes().strip_prefix(b"application/grpc");
-    rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'+' | b';')))
+/// Applies the limit on the size of a head. For HTTP/1, hyper does that.
+fn is_too_large(path: &PathAndQuery, headers: &HeaderMap) -> bool {
+    let lines = headers.iter().map(|(name, value)| name.as_str().len() + value.len());
+    path.as_str().len() + lines.sum::<usize>() > limits::HEAD_BYTES as usize
 }

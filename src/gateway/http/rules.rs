@@ -5,6 +5,8 @@ use std::str::FromStr;
 
 use biplane_kernel::domain::ServiceName;
 
+use super::settings::RuleSettings;
+
 /// The hosts that a rule matches. Names are lower-case ASCII.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HostPattern {
@@ -72,6 +74,7 @@ pub struct Rule {
     pub path: PathPrefix,
     /// The route that gets the matching requests.
     pub route: ServiceName,
+    pub settings: RuleSettings,
 }
 
 impl Rule {
@@ -102,6 +105,7 @@ mod tests {
             host,
             path: path.parse().expect("a path"),
             route: ServiceName::new(route).expect("a good name"),
+            settings: RuleSettings::default(),
         };
         let mut rules = [
             rule(HostPattern::Any, "/api/", "api"),

@@ -1,37 +1,27 @@
 //! Serves a client's connection to an `http` listener.
 
-use std::convert::Infallible;
+use std::error::Error as _;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
-use hyper::body::Incoming;
-use hyper::server::conn::{http1, http2};
-use hyper::service::Service;
-use hyper::{Request, Response};
+use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
-use super::body::ResponseBody;
-use super::forward;
+use super::client_io::{ClientIo, Stream};
 use super::front::HttpFrontend;
+use super::handler::Requests;
+use super::http1::Http1Connection;
 use super::session::Session;
 use crate::client::{self, Accepted};
-use crate::route::CarriedRoute;
+use crate::route::Refusal;
 use crate::settings::Listen;
 use crate::shared::ConnectionSlot;
 use crate::when_woken::WhenWoken;
 use crate::{limits, upstream};
-
-/// A connection with or without TLS. Using one type for both means that hyper is compiled only
-/// once.
-type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 /// The start of the HTTP/2 client preface (RFC 9113, section 3.4).
 const PREFACE: &[u8; 4] = b"PRI ";
@@ -39,11 +29,11 @@ const PREFACE: &[u8; 4] = b"PRI ";
 /// Serves requests until the client disconnects, the connection is idle, or the gateway stops.
 pub(crate) async fn serve(
     front: Arc<HttpFrontend>,
-    (route, listen): (&CarriedRoute, &Listen),
+    listen: &Listen,
     mut accepted: Accepted,
     place: ConnectionSlot,
 ) {
-    let Ok(client) = client::identify(&mut accepted, route, listen).await else {
+    let Ok(client) = client::identify(&mut accepted, &front.default.route, listen).await else {
         return upstream::abort(accepted.stream);
     };
     let session = Arc::new(Session::new(front, client, place));
@@ -61,7 +51,7 @@ pub(crate) async fn serve(
 async fn negotiate(session: &Session, stream: TcpStream) -> Option<(Stream, bool)> {
     let front = &session.front;
     let Some(acceptor) = &front.tls else {
-        let http2 = timeout(front.idle_timeout, begins_with_preface(&stream)).await.ok()??;
+        let http2 = timeout(front.mode.idle_timeout, begins_with_preface(&stream)).await.ok()??;
         return Some((Either::Left(stream), http2));
     };
     match Box::pin(timeout(limits::HANDSHAKE, acceptor.accept(stream))).await.ok()? {
@@ -73,8 +63,7 @@ async fn negotiate(session: &Session, stream: TcpStream) -> Option<(Stream, bool
         Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
             let route = &front.default.route;
             let from = session.client.address();
-            route.refused("tls");
-            if route.told.should_log() {
+            if route.refused(Refusal::Tls) {
                 tracing::warn!(route = %route.name, %from, "a TLS handshake failed: {error}; the client may use plain HTTP, or distrust the certificate");
             }
             None
@@ -97,55 +86,36 @@ async fn begins_with_preface(stream: &TcpStream) -> Option<bool> {
     }
 }
 
-/// The hyper service that handles the requests of one connection.
-struct Requests(Arc<Session>);
-
-impl Service<Request<Incoming>> for Requests {
-    type Response = Response<ResponseBody>;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
-
-    fn call(&self, request: Request<Incoming>) -> Self::Future {
-        Box::pin(forward::handle(self.0.begin(), request).map(Ok))
-    }
-}
-
 async fn serve_http1(session: &Arc<Session>, stream: Stream) {
-    let service = Requests(Arc::clone(session));
-    let mut connection = http1::Builder::new()
-        // No header timeout: `idle_timeout` covers slow headers, without a timer for each request.
-        .header_read_timeout(None)
-        .max_header_size(limits::HEAD_BYTES as usize)
-        .max_buf_size(limits::HTTP_BUFFER)
-        .serve_connection(TokioIo::new(stream), service)
-        .with_upgrades();
-    let ended = drive(session, Pin::new(&mut connection), limits::LAST_REQUEST, |it| {
+    let mut connection = Http1Connection::new(ClientIo { stream, session: Arc::clone(session) });
+    let ended = drive(session, Pin::new(&mut connection), limits::LAST_REQUEST, |mut it| {
         it.graceful_shutdown()
-    });
-    // Reset the connection if it was aborted or a body failed, which hyper reports as a user error.
-    // An HTTP/1.0 client would take an orderly close for the end of the body.
-    if ended.await.is_none_or(|ended| ended.is_err_and(|error| error.is_user()))
-        && let Some(parts) = connection.into_parts()
-    {
-        match parts.io.inner() {
-            Either::Left(stream) => upstream::reset_at_close(stream),
-            Either::Right(stream) => upstream::reset_at_close(stream.get_ref().0),
-        }
-    }
+    })
+    .await;
+    Box::pin(connection.close(ended)).await;
 }
 
 async fn serve_http2(session: &Arc<Session>, stream: Stream) {
     let service = Requests(Arc::clone(session));
     let connection = http2::Builder::new(TokioExecutor::new())
         .max_concurrent_streams(limits::STREAMS)
-        .max_header_list_size(limits::HEAD_BYTES)
+        // hyper's own 431 has no text, so leave room for the gateway's.
+        .max_header_list_size(2 * limits::HEAD_BYTES)
         .max_send_buf_size(limits::HTTP_BUFFER)
         .initial_stream_window_size(limits::STREAM_WINDOW)
         .initial_connection_window_size(limits::STREAM_WINDOW * limits::STREAMS)
-        .serve_connection(TokioIo::new(stream), service);
+        .serve_connection(TokioIo::new(ClientIo { stream, session: Arc::clone(session) }), service);
     // GOAWAY tells the client which requests were not served, so no grace period for a last request
     // is needed.
-    drive(session, pin!(connection), Duration::ZERO, |it| it.graceful_shutdown()).await;
+    let ended = drive(session, pin!(connection), Duration::ZERO, |it| it.graceful_shutdown()).await;
+    let route = &session.front.default.route;
+    if let Some(Err(error)) = ended
+        && let Some(cause) = error.source().and_then(|it| it.downcast_ref::<h2::Error>())
+        && cause.is_library()
+        && route.refused(Refusal::Http2)
+    {
+        tracing::info!(route = %route.name, from = %session.client.address(), "closed a connection whose client broke the rules of HTTP/2: {cause}");
+    }
 }
 
 /// Drives a connection to its end, or returns `None` if the gateway aborts it.
@@ -161,7 +131,7 @@ async fn drive<C: Future>(
     let stop = &session.shared().stop;
     let over = async {
         session.front.over.cancelled().await;
-        session.closing.store(true, Ordering::Relaxed);
+        session.flags.closing.set(true);
         stop.run_until_cancelled(sleep(last_request)).await;
     };
     let idle = pin!(session.idle());
@@ -176,6 +146,6 @@ async fn drive<C: Future>(
         biased;
         ended = connection => Some(ended),
         () = stop.cancelled() => None,
-        () = session.idle() => None,
+        () = Box::pin(session.idle()) => None,
     }
 }

@@ -13,28 +13,61 @@ use crate::shared::{ConnectionSlot, GatewayState};
 /// Number of times per `idle_timeout` that a connection checks whether it was used.
 const IDLE_CHECKS: u32 = 8;
 
-/// One client connection. It counts as open until its last request or its WebSocket has ended.
+/// A boolean that the tasks of a connection share.
+#[derive(Default)]
+pub(super) struct Flag(AtomicBool);
+
+impl Flag {
+    pub(super) fn get(&self) -> bool {
+        self.0.load(Ordering::Acquire)
+    }
+
+    pub(super) fn set(&self, value: bool) {
+        self.0.store(value, Ordering::Release);
+    }
+}
+
+/// The state of a client's connection, which hyper does not show.
+#[derive(Default)]
+pub(super) struct Flags {
+    /// A request has ended, or a response has progressed, since the last idle check.
+    pub(super) used: Flag,
+    /// The next response is the last one.
+    pub(super) closing: Flag,
+    /// Bytes wait for the client to read.
+    pub(super) unflushed: Flag,
+    /// A request has begun since hyper got the connection.
+    pub(super) has_served: Flag,
+    /// Only hyper knows whether and where another request begins, so it must keep the connection.
+    pub(super) stays_with_hyper: Flag,
+    /// The client may be sending bytes that nobody will read.
+    pub(super) unread_input: Flag,
+    /// The connection has switched to another protocol.
+    pub(super) upgraded: Flag,
+}
+
+/// One client connection. It counts as open until its last request or its tunnel has ended.
 pub(super) struct Session {
     pub(super) front: Arc<HttpFrontend>,
     pub(super) client: Client,
     /// The client's address, for `X-Forwarded-For`.
     pub(super) address: HeaderValue,
+    /// Whether the client is one of the listener's `trusted_proxies`.
+    pub(super) is_trusted: bool,
     pub(super) logins: Arc<Logins>,
+    pub(super) flags: Flags,
     place: ConnectionSlot,
-    /// The number of requests in flight.
+    /// The number of requests, uploads and tunnels in flight.
     busy: AtomicUsize,
-    /// Whether a request has ended since the last idle check.
-    used: AtomicBool,
-    /// Whether the next response is the last one.
-    pub(super) closing: AtomicBool,
 }
 
 impl Session {
     pub(super) fn new(front: Arc<HttpFrontend>, client: Client, place: ConnectionSlot) -> Self {
         let address = HeaderValue::try_from(client.address().to_string());
         let address = address.expect("an IP address is a valid header value");
-        let (logins, busy, used, closing) = Default::default();
-        Self { front, client, address, logins, place, busy, used, closing }
+        let is_trusted = front.mode.trusts(client.address());
+        let (logins, flags, busy) = Default::default();
+        Self { front, client, address, is_trusted, logins, flags, place, busy }
     }
 
     pub(super) const fn shared(&self) -> &Arc<GatewayState> {
@@ -43,8 +76,23 @@ impl Session {
 
     /// Counts a request as in flight until the guard is dropped.
     pub(super) fn begin(self: &Arc<Self>) -> RequestGuard {
-        self.busy.fetch_add(1, Ordering::SeqCst);
+        self.busy.fetch_add(1, Ordering::AcqRel);
+        self.flags.has_served.set(true);
         RequestGuard(Arc::clone(self))
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.busy.load(Ordering::Acquire) > 0
+    }
+
+    /// Returns whether a request is in flight, or the end of its response waits for the client.
+    pub(super) fn is_responding(&self) -> bool {
+        self.is_busy() || self.flags.unflushed.get()
+    }
+
+    /// Returns whether an HTTP/1 request has ended, so that the client's next byte begins another.
+    pub(super) fn is_between_requests(&self) -> bool {
+        self.flags.has_served.get() && !self.is_busy() && !self.flags.stays_with_hyper.get()
     }
 
     /// Completes when no request has been in flight for `idle_timeout`. A request counts only once
@@ -52,10 +100,11 @@ impl Session {
     pub(super) async fn idle(&self) {
         let mut quiet = 0;
         while quiet < IDLE_CHECKS {
-            tokio::time::sleep(self.front.idle_timeout / IDLE_CHECKS).await;
+            tokio::time::sleep(self.front.mode.idle_timeout / IDLE_CHECKS).await;
             self.logins.close_outdated();
-            let busy = self.busy.load(Ordering::SeqCst) > 0;
-            quiet = if self.used.swap(false, Ordering::SeqCst) || busy { 0 } else { quiet + 1 };
+            let responding = self.is_responding();
+            let used = self.flags.used.0.swap(false, Ordering::AcqRel);
+            quiet = if used || responding { 0 } else { quiet + 1 };
         }
     }
 }
@@ -65,7 +114,7 @@ pub(super) struct RequestGuard(pub(super) Arc<Session>);
 
 impl Drop for RequestGuard {
     fn drop(&mut self) {
-        self.0.used.store(true, Ordering::SeqCst);
-        self.0.busy.fetch_sub(1, Ordering::SeqCst);
+        self.0.flags.used.set(true);
+        self.0.busy.fetch_sub(1, Ordering::AcqRel);
     }
 }

@@ -1,14 +1,19 @@
 //! The settings of an `http` listener.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use biplane_edge::identity::CompanyFiles;
-use biplane_kernel::domain::ServiceName;
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::{Endpoint, PlaneName, ServiceName};
+use hyper::http::uri::Authority;
 
+use super::header_changes::HeaderChanges;
 use super::rules::Rule;
 use crate::limits;
+use crate::network::Network;
 
 /// The settings that an `http` listener has in addition to those of a `tcp` listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,9 +26,63 @@ pub struct HttpMode {
     pub idle_timeout: Duration,
     /// Upstream settings for the routes that do not use the defaults.
     pub upstreams: BTreeMap<ServiceName, UpstreamSettings>,
+    /// The HTTP proxies whose `X-Forwarded-For` and `X-Forwarded-Proto` are believed.
+    pub trusted_proxies: Vec<Network>,
+    /// The port to which users without TLS are redirected.
+    pub redirect_to_https: Option<u16>,
+    /// The directory into which an ACME client writes its challenges.
+    pub acme_webroot: Option<PathBuf>,
+    /// The file that users get when no plane has answered.
+    pub error_page: Option<PathBuf>,
+    /// Whether requests and responses get `X-Request-Id`.
+    pub request_id: bool,
+    pub headers: HeaderChanges,
 }
 
 impl HttpMode {
+    /// Creates the settings of a listener that only passes requests on.
+    pub fn new(idle_timeout: Duration) -> Self {
+        Self {
+            rules: Vec::new(),
+            certificates: Vec::new(),
+            idle_timeout,
+            upstreams: BTreeMap::new(),
+            trusted_proxies: Vec::new(),
+            redirect_to_https: None,
+            acme_webroot: None,
+            error_page: None,
+            request_id: false,
+            headers: HeaderChanges::default(),
+        }
+    }
+
+    pub(super) fn trusts(&self, address: IpAddr) -> bool {
+        self.trusted_proxies.iter().any(|proxy| proxy.contains(address))
+    }
+
+    /// Describes the settings for a route that cannot take effect with this entry.
+    pub(crate) fn unused_settings(&self, route: &ServiceName, entry: &RouteEntry) -> Vec<String> {
+        let upstream = self.upstreams.get(route);
+        let mut rules = self.rules.iter().filter(|rule| rule.route == *route);
+        let hedges = upstream.is_some_and(|it| it.hedge_after.is_some())
+            || rules.any(|rule| rule.settings.hedge_after.is_some());
+        let mut unused = Vec::new();
+        if hedges && entry.exclusive {
+            unused.push(
+                "`hedge_after` has no effect, because the group is exclusive: remove it".to_owned(),
+            );
+        }
+        if let Some(PlaneHost::ByPlane(hosts)) = upstream.map(|it| &it.host) {
+            let unknown = hosts.keys().filter(|plane| !entry.upstream.contains_key(*plane));
+            unused.extend(unknown.map(|it| {
+                format!(
+                    "`host` in [upstreams.{route}] names `{it}`, which is not a plane: correct it"
+                )
+            }));
+        }
+        unused
+    }
+
     /// Returns the paths of all certificates, keys and CA files.
     pub fn files(&self) -> impl Iterator<Item = &Path> {
         let own = self.certificates.iter().flat_map(|it| [it.certificate.as_path(), &it.key]);
@@ -46,6 +105,17 @@ pub struct UpstreamSettings {
     pub retry_statuses: Vec<u16>,
     /// A safe request that has no response after this time is also sent to the other plane.
     pub hedge_after: Option<Duration>,
+    pub host: PlaneHost,
+    pub reuse: Reuse,
+}
+
+impl UpstreamSettings {
+    /// Returns the name that a server's certificate must have.
+    pub(super) fn server_name(&self, plane: &PlaneName, server: &Endpoint) -> String {
+        let named = self.tls.as_ref().and_then(|tls| tls.server_name.as_deref());
+        let host = || Some(self.host.of(plane)?.host().trim_matches(['[', ']']));
+        named.or_else(host).unwrap_or(&server.host).to_owned()
+    }
 }
 
 impl Default for UpstreamSettings {
@@ -57,6 +127,8 @@ impl Default for UpstreamSettings {
             retry: true,
             retry_statuses: vec![500, 502, 503, 504],
             hedge_after: None,
+            host: PlaneHost::OfClient,
+            reuse: Reuse::All,
         }
     }
 }
@@ -66,6 +138,63 @@ impl Default for UpstreamSettings {
 pub struct UpstreamTls {
     /// The CA file. `None` uses the system's authorities.
     pub ca: Option<PathBuf>,
-    /// The name that the certificate must match. `None` uses the upstream's host.
+    /// The name that the certificate must match. `None` uses the plane's `Host` if one is set,
+    /// and otherwise the server's host.
     pub server_name: Option<String>,
+}
+
+/// The `Host` header that planes get.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PlaneHost {
+    OfClient,
+    Same(Authority),
+    /// A plane without an entry gets the client's.
+    ByPlane(BTreeMap<PlaneName, Authority>),
+}
+
+impl PlaneHost {
+    pub(super) fn of(&self, plane: &PlaneName) -> Option<&Authority> {
+        match self {
+            Self::OfClient => None,
+            Self::Same(host) => Some(host),
+            Self::ByPlane(hosts) => hosts.get(plane),
+        }
+    }
+}
+
+/// The requests that share connections to a plane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reuse {
+    All,
+    /// Only those that can be repeated if the server closes the connection at that moment.
+    Safe,
+    None,
+}
+
+/// The settings of a rule. `None` keeps the value in the route's [`UpstreamSettings`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RuleSettings {
+    pub response_timeout: Option<Duration>,
+    pub retry: Option<bool>,
+    pub retry_statuses: Option<Vec<u16>>,
+    pub hedge_after: Option<Duration>,
+    /// Applied after the listener's.
+    pub headers: HeaderChanges,
+}
+
+impl RuleSettings {
+    /// Returns the settings for the rule's requests. A path with a timeout of its own has other
+    /// response times, so it does not inherit `hedge_after`.
+    pub fn over(&self, route: UpstreamSettings) -> UpstreamSettings {
+        let retry = self.retry.unwrap_or(route.retry);
+        let inherited_hedge =
+            route.hedge_after.filter(|_| retry && self.response_timeout.is_none());
+        UpstreamSettings {
+            response_timeout: self.response_timeout.unwrap_or(route.response_timeout),
+            retry,
+            retry_statuses: self.retry_statuses.clone().unwrap_or(route.retry_statuses),
+            hedge_after: self.hedge_after.or(inherited_hedge),
+            ..route
+        }
+    }
 }

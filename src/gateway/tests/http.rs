@@ -1,11 +1,15 @@
 //! Tests of `http` listeners with real clients and servers, and helpers for the submodules.
 
 mod connections;
+mod front_door;
+mod grpc;
 mod logins;
 mod messages;
 mod protocols;
 mod retries;
 mod server;
+mod servers;
+mod untidy;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
@@ -14,7 +18,7 @@ use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use server::{Behaviour, Server};
 
-use super::super::{HostPattern, HttpMode, Rule, UpstreamSettings};
+use super::super::{HostPattern, HttpMode, Rule, RuleSettings, UpstreamSettings};
 use super::*;
 
 /// Two test servers and a gateway whose first listener is in `http` mode and routes to east.
@@ -25,8 +29,7 @@ struct Site {
 }
 
 fn mode(change: impl FnOnce(&mut HttpMode, &mut UpstreamSettings)) -> HttpMode {
-    let (rules, certificates, upstreams) = Default::default();
-    let mut mode = HttpMode { rules, certificates, idle_timeout: 6 * TEST_TIMEOUT, upstreams };
+    let mut mode = HttpMode::new(6 * TEST_TIMEOUT);
     let mut upstream = UpstreamSettings::default();
     change(&mut mode, &mut upstream);
     mode.upstreams.insert(name(ServiceName::new("web")), upstream);
@@ -122,4 +125,11 @@ async fn until(holds: impl Fn() -> bool) {
         }
     })
     .await;
+}
+
+#[track_caller]
+fn assert_contains(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part:?} is not in: {text}");
+    }
 }

@@ -216,6 +216,11 @@ fn named_files(settings: &config::GatewaySettings) -> Vec<(String, &Path)> {
             all.push((format!("`certificate` in {entry}"), &files.certificate));
             all.push((format!("`key` in {entry}"), &files.key));
         }
+        all.extend(
+            http.error_page
+                .as_deref()
+                .map(|page| (format!("`error_page` at {}", listen.address), page)),
+        );
         all.extend(http.upstreams.iter().filter_map(|(route, upstream)| {
             Some((format!("`ca` in [upstreams.{route}]"), upstream.tls.as_ref()?.ca.as_deref()?))
         }));
@@ -289,8 +294,8 @@ struct GatewayProcess {
     /// The stamps of the configuration files when they were last read.
     seen: Vec<Stamp>,
     /// Whether the last reload failed because no controller could be reached with the changed `ca`
-    /// or `token`, or because of a certificate's dates. Such files may work later without another
-    /// change, so the reload is retried.
+    /// or `token`, or because of a certificate's dates or a missing directory. Such files may work
+    /// later without another change, so the reload is retried.
     retries: bool,
 }
 
@@ -358,7 +363,10 @@ impl GatewayProcess {
         }
         self.running.may_adopt(&parts).await.inspect_err(|_| self.retries = true)?;
         self.running.change(parts).await.map_err(|error| {
-            self.retries = matches!(error, GatewayError::Tls { why: TlsError::Validity(_), .. });
+            self.retries = matches!(
+                error,
+                GatewayError::Tls { why: TlsError::Validity(_), .. } | GatewayError::File { .. }
+            );
             error.to_string()
         })?;
         Ok(settings)

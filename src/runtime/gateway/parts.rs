@@ -69,6 +69,8 @@ impl GatewayParts {
             admin: Some(settings.admin),
             connect_timeout: settings.connect_timeout,
             connections: settings.connections,
+            drain_timeout: settings.drain_timeout,
+            access_log: settings.access_log.clone(),
             ..GatewaySettings::new(settings.name.clone(), Incarnation::default())
         };
         let text = |path: &Path| {

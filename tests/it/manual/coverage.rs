@@ -65,7 +65,7 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         proxies::NGINX,
         hosts::SSH,
         hosts::SYSTEMD,
-        &[http::TOUR],
+        &[http::TOUR, http::PUBLIC_SITE],
         certificates::TOUR,
         recovery::TOUR,
         upgrades::TOUR,

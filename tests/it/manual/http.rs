@@ -1,8 +1,8 @@
-//! Runs the listener from the guide to `http` mode in a real gateway, between curl and nginx.
+//! Runs the listeners from the guides to `http` mode in a real gateway, between curl and nginx.
 
 use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
-use super::tour::Step::{self, Do, InputOf, Page, Until};
+use super::tour::Step::{self, Do, InputOf, Page, Run, Until};
 use super::tour::run_tour;
 
 pub(super) const TOUR: &[Step] = &[
@@ -43,4 +43,51 @@ pub(super) const TOUR: &[Step] = &[
 fn no_request_fails_during_certificate_change_takeover_or_switchover() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(&[TOUR], &["python3", "curl", "jq", "nginx", "openssl"]));
+}
+
+pub(super) const PUBLIC_SITE: &[Step] = &[
+    Do(". \"$TESTS/shop.sh\" && . \"$TESTS/http.sh\" && prepare && prepare_public_site"),
+    Page("access-log"),
+    InputOf("access_log =", "cat - prod/gateway.toml > logged && mv logged prod/gateway.toml"),
+    Page("public-sites"),
+    InputOf("[[listen]]", "cat >> prod/gateway.toml"),
+    InputOf("[upstreams.web]", "cat >> prod/gateway.toml"),
+    Do("certify shop www.shop.example"),
+    Do("biplane config check prod/gateway.toml 2>&1 | grep 'sorry.html: No such file'"),
+    Do("echo 'Sorry, ${status}' > prod/sorry.html && start"),
+    Until("healthy 1 && gets www /seen 'shop-east.cloud.example 127.0.0.1 2'"),
+    Do(
+        "curl -sI -H 'Host: www.shop.example' 127.0.0.1/a | grep 'location: https://www.shop.example/a'",
+    ),
+    Do("ask www / -I > head && grep strict-transport-security head && ! grep -i ^server head"),
+    Do(
+        "touch east/fails && gets www / 'west web 2' && gets www /export 'failed 2' && rm east/fails",
+    ),
+    Until("grep '\"retries\":1' /var/log/biplane-gateway/access.log"),
+    Page("access-log"),
+    Run("jq -c"),
+    Do(
+        "ask www / --http1.1 -H \"X: $(printf %070000d 0)\" | grep 'too large' && counted 'error_responses_total.*431'",
+    ),
+    // Clients drain on east, which is then turned off.
+    Do("start_downloads east"),
+    Until("are_downloading east"),
+    Until("biplane switch shop --to west || is_on shop west"),
+    Do("are_downloading east && power_off 192.0.2.20"),
+    Until("downloads_ended east && grep 'it is down, and not the active plane' gateway.log"),
+    // The active plane is turned off, and no switchover follows.
+    Do("start_downloads west"),
+    Until("are_downloading west"),
+    Do("power_off 198.51.100.20"),
+    Until("downloads_ended west"),
+    Do("gets www / 'Sorry, 502' && grep 'WARN.*check `upstream`' gateway.log"),
+];
+
+#[test]
+#[ignore = "needs namespaces, python3, curl, jq, nginx, nft and openssl"]
+fn public_site_works_and_no_client_waits_for_a_plane_that_is_off() {
+    let _turn = alone();
+    in_own_namespaces(|| {
+        run_tour(&[PUBLIC_SITE], &["python3", "curl", "jq", "nginx", "nft", "openssl"])
+    });
 }

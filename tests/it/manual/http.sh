@@ -15,6 +15,7 @@ expire() {
 plane() {
     mkdir "$1"
     echo "server { listen $2:8080; listen $2:8443 ssl; location /healthz { return 200; }
+        location /seen { return 200 '\$host \$http_x_real_ip '; } location /large { root $PWD; limit_rate 1k; }
         location / { if (-f $PWD/$1/fails) { return 500 'failed '; } return 200 '$1 \$route '; } }"
 }
 
@@ -66,4 +67,28 @@ start_users() {
 
 users_moved() {
     touch stop && wait "${users[@]}" && ! grep -vE '^((east|west) web |1\.1|2)*$' users
+}
+
+prepare_public_site() {
+    mount -t tmpfs logs /var/log && mkdir /var/log/biplane-gateway && truncate -s 10M large &&
+        printf '[[listen]]\naddress = "127.0.0.1:81"\nroute = "web"\n' >> prod/gateway.toml
+}
+
+# start_downloads NAME: begins downloads that take hours, through the `http` and the `tcp` listener.
+start_downloads() {
+    (ask www /large > "$1.http" || touch "$1.http.ended") &
+    (curl -sN 127.0.0.1:81/large > "$1.tcp" || touch "$1.tcp.ended") &
+}
+
+are_downloading() {
+    [ -s "$1.http" ] && [ -s "$1.tcp" ] && [ ! -e "$1.http.ended" ] && [ ! -e "$1.tcp.ended" ]
+}
+
+downloads_ended() {
+    [ -e "$1.http.ended" ] && [ -e "$1.tcp.ended" ]
+}
+
+# power_off ADDRESS: drops all its packets, so that no connection is reset.
+power_off() {
+    nft "add table inet off; add chain inet off in { type filter hook input priority 0; }; add rule inet off in ip daddr $1 drop"
 }

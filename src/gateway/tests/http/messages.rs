@@ -26,7 +26,7 @@ async fn ambiguous_framing_and_host_are_normalised() {
     for (request, has, lacks) in [
         (format!("GET / HTTP/1.1\r\nhost: a\r\n{chunked}"), "\n\nab", "content-length"),
         (format!("PUT / HTTP/1.1\r\nhost: a\r\ncontent-length: 1\r\n{chunked}"), "\n\nab", "content-length"),
-        (format!("PUT / HTTP/1.1\r\nhost: a\r\nexpect: 100-continue\r\n{chunked}"), "\n\nab", "expect"),
+        (format!("PUT / HTTP/1.1\r\nhost: a\r\nexpect: 100-continue\r\n{chunked}"), "\n\nab", "content-length"),
         ("PUT / HTTP/1.1\r\nhost: a\r\nconnection: content-length\r\ncontent-length: 2\r\n\r\nab".into(), "\n\nab", "chunked"),
         ("GET http://real.test/x HTTP/1.1\r\nhost: other.test\r\n\r\n".into(), "host: real.test", "other"),
         ("GET / HTTP/1.0\r\n\r\n".into(), &format!("host: {endpoint}"), "HTTP/1.0"),
@@ -56,6 +56,7 @@ async fn invalid_request_is_refused_without_reaching_plane() {
     ] {
         let answer = site.world.exchange(&format!("{head}\r\nconnection: close\r\n\r\n")).await;
         assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")), "{head:.80}: {answer}");
+        assert!(answer.ends_with(".\n"), "it has no text: {answer}");
     }
     assert_eq!(site.east.connections(), 0);
 }
@@ -66,6 +67,7 @@ async fn host_and_path_select_the_route() {
         host,
         path: path.parse().expect("a path"),
         route: name(ServiceName::new("tables")),
+        settings: RuleSettings::default(),
     };
     let rules =
         vec![rule(HostPattern::Any, "/api"), rule(HostPattern::Exact("api.test".into()), "/")];

@@ -48,7 +48,7 @@ async fn secure(
     in_time(TlsConnector::from(Arc::new(tls)).connect(host, world.connect().await)).await
 }
 
-async fn text(mut body: h2::RecvStream) -> String {
+pub(super) async fn text(mut body: h2::RecvStream) -> String {
     let mut all = Vec::new();
     while let Some(piece) = in_time(body.data()).await {
         all.extend(piece.expect("a piece"));

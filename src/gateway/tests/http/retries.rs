@@ -138,7 +138,10 @@ async fn request_statistics_appear_in_routes_and_report() {
 
 #[tokio::test]
 async fn stalled_or_broken_upload_does_not_count_against_plane() {
-    let site = Site::start_with(|_, it| it.response_timeout = Duration::from_secs(1)).await;
+    let site = Site::start_with(|mode, it| {
+        [mode.idle_timeout, it.response_timeout] = [Duration::from_secs(1); 2]
+    })
+    .await;
     let head = "POST / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n1\r\nx\r\n";
     assert!(site.world.exchange(head).await.starts_with("HTTP/1.1 408 "));
     assert!(site.world.exchange(&format!("{head}zz\r\n")).await.starts_with("HTTP/1.1 400 "));

@@ -129,3 +129,28 @@ fn explicit_public_endpoint_check_takes_precedence_and_needs_ruleset_8() {
     cluster.routes.insert(service("web"), door);
     assert_eq!(cluster.needs_ruleset(), 8);
 }
+
+#[test]
+fn plane_that_goes_down_or_up_revises_the_route_table_from_ruleset_12() {
+    for (ruleset, told) in [(11, false), (12, true)] {
+        let mut cluster = cluster();
+        cluster.routes.insert(service("web"), route(at("203.0.113.80", 443)));
+        let mut book = TestLedger::with(cluster);
+        book.forms.stop();
+        book.log(vec![Command::Raise { ruleset }]);
+        book.all_report("web=uu");
+        for (observer, report, down, changes) in [
+            (1, "web=ud", false, false),
+            (2, "web=ud", true, true),
+            (3, "web=ud", true, false),
+            (1, "web=uu", true, false),
+            (2, "web=uu", false, true),
+        ] {
+            let before = book.ledger.revision();
+            book.report(observer, report);
+            let expected = Vec::from_iter((down && told).then(|| plane("west")));
+            assert_eq!(book.ledger.planes_down(&group("shop")), expected);
+            assert_eq!(book.ledger.revision() > before, changes && told);
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! The server that a connection leads to, and the reports on its health.
+
+use std::sync::Arc;
+
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::{Endpoint, PlaneName};
+use tokio::time::Instant;
+
+use crate::lane::Lane;
+use crate::route::CarriedRoute;
+use crate::servers::{ServerFault, Tried};
+
+/// One server of a plane, with the route entry under which it was chosen.
+#[derive(Clone, Debug)]
+pub(crate) struct Destination {
+    pub(crate) entry: Arc<RouteEntry>,
+    pub(crate) lane: Arc<Lane>,
+    /// The server's position in the entry's list for the plane.
+    pub(crate) position: usize,
+}
+
+impl Destination {
+    /// Returns the next server to try on the plane of `lane`, or `None` if none is left.
+    pub(crate) fn next(
+        entry: &Arc<RouteEntry>,
+        lane: &Arc<Lane>,
+        tried: &mut Tried,
+    ) -> Option<Self> {
+        let position = if entry.more_servers.contains_key(&lane.plane) {
+            lane.servers.next(entry.servers(&lane.plane), tried, Instant::now())
+        } else {
+            tried.only_server().filter(|_| entry.upstream.contains_key(&lane.plane))
+        };
+        position.map(|position| Self { entry: Arc::clone(entry), lane: Arc::clone(lane), position })
+    }
+
+    pub(crate) fn plane(&self) -> &PlaneName {
+        &self.lane.plane
+    }
+
+    pub(crate) fn server(&self) -> &Endpoint {
+        self.entry.servers(self.plane()).nth(self.position).expect("it was chosen from this list")
+    }
+
+    /// Returns whether the plane has other servers.
+    pub(crate) fn has_siblings(&self) -> bool {
+        self.entry.more_servers.contains_key(self.plane())
+    }
+
+    /// Returns whether the route is the same as when this server was chosen, apart from health.
+    pub(crate) fn is_current(&self, now: &Arc<RouteEntry>) -> bool {
+        let then = &self.entry;
+        Arc::ptr_eq(then, now)
+            || ((&then.group, then.epoch) == (&now.group, now.epoch)
+                && (then.exclusive, then.proxy_protocol) == (now.exclusive, now.proxy_protocol)
+                && (&then.upstream, &then.more_servers) == (&now.upstream, &now.more_servers))
+    }
+
+    pub(crate) fn failed(&self, route: &CarriedRoute, fault: ServerFault) {
+        let (plane, server) = (self.plane(), self.server());
+        self.lane.count_server_failure(server);
+        if !self.has_siblings() {
+            return;
+        }
+        let servers = &self.lane.servers;
+        let was_silent = servers.is_silent(server);
+        if servers.failed(server, fault, Instant::now()) && self.lane.avoidance_log.should_log() {
+            tracing::warn!(route = %route.name, %plane, %server, "a server fails, so the other servers of its plane get its clients; /routes on the admin port lists such servers");
+        }
+        if was_silent != servers.is_silent(server) {
+            route.recheck_connections();
+        }
+    }
+
+    pub(crate) fn succeeded(&self, route: &CarriedRoute) {
+        if !self.has_siblings() {
+            return;
+        }
+        let (plane, server) = (self.plane(), self.server());
+        let was_silent = self.lane.servers.is_silent(server);
+        if self.lane.servers.succeeded(server) && self.lane.recovery_log.should_log() {
+            tracing::info!(route = %route.name, %plane, %server, "a server works again");
+        }
+        if was_silent {
+            route.recheck_connections();
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! A client's connection as hyper reads and writes it.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use hyper::StatusCode;
+use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tokio::time::{Sleep, sleep};
+use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
+
+use super::session::Session;
+use super::target::RequestLine;
+use crate::limits;
+
+/// A connection with or without TLS. Using one type for both means that hyper is compiled only
+/// once.
+pub(super) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+
+/// A write of this many bytes is more than the acknowledgements of an idle HTTP/2 connection.
+const PROGRESS: usize = 64;
+
+/// A connection that tells its session how responses progress, so that a slow reader is not idle.
+pub(super) struct ClientIo {
+    pub(super) stream: Stream,
+    pub(super) session: Arc<Session>,
+}
+
+impl ClientIo {
+    pub(super) fn socket(&self) -> &TcpStream {
+        match &self.stream {
+            Either::Left(stream) => stream,
+            Either::Right(stream) => stream.get_ref().0,
+        }
+    }
+}
+
+impl AsyncRead for ClientIo {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for ClientIo {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        pieces: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.session.flags.unflushed.set(true);
+        let stream = Pin::new(&mut self.stream);
+        let written = ready!(match pieces {
+            [only] => stream.poll_write(context, only),
+            _ => stream.poll_write_vectored(context, pieces),
+        })?;
+        if written >= PROGRESS {
+            self.session.flags.used.set(true);
+        }
+        Poll::Ready(Ok(written))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(Pin::new(&mut self.stream).poll_flush(context))?;
+        self.session.flags.unflushed.set(false);
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
+/// An HTTP/1 connection, which adapts hyper to a proxy's needs:
+///
+/// - It gives hyper no input after a request has ended, so that the caller can take it back.
+/// - It escapes the first request target that it reads.
+/// - It delays the end of the input, so that a client that has half-closed gets its response.
+/// - It withholds hyper's own error responses, which have no text, and hyper's shutdown.
+pub(super) struct Http1Io {
+    pub(super) inner: ClientIo,
+    /// Input that was read and escaped, but not yet given to hyper.
+    unread: Bytes,
+    line: RequestLine,
+    /// Expires when a client that has closed its sending side counts as gone.
+    half_closed: Option<Pin<Box<Sleep>>>,
+    /// The status with which hyper wanted to refuse a request.
+    pub(super) refusal: Option<StatusCode>,
+}
+
+impl Http1Io {
+    pub(super) const fn new(inner: ClientIo) -> Self {
+        Self {
+            inner,
+            unread: Bytes::new(),
+            line: RequestLine::Method,
+            half_closed: None,
+            refusal: None,
+        }
+    }
+
+    /// Prepares for the next request, of which hyper has already read `start`.
+    pub(super) fn restart(&mut self, start: &[u8]) {
+        self.inner.session.flags.has_served.set(false);
+        self.line = RequestLine::Method;
+        if !start.is_empty() || !self.unread.is_empty() {
+            let unread = [start, &self.unread].concat();
+            self.unread = self.line.escape(&unread).unwrap_or(unread).into();
+        }
+    }
+
+    /// Waits until there is input or the connection has ended, without a buffer.
+    pub(super) fn poll_readable(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &mut self.inner.stream {
+            _ if !self.unread.is_empty() => Poll::Ready(Ok(())),
+            Either::Left(stream) => stream.poll_read_ready(context),
+            Either::Right(stream) => Pin::new(stream).poll_fill_buf(context).map_ok(drop),
+        }
+    }
+
+    fn poll_end_of_input(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        let session = &self.inner.session;
+        if session.flags.upgraded.get() || !session.is_responding() {
+            return Poll::Ready(());
+        }
+        let gone = self.half_closed.get_or_insert_with(|| Box::pin(sleep(limits::HALF_CLOSED)));
+        if session.flags.unflushed.get() { Poll::Pending } else { gone.as_mut().poll(context) }
+    }
+}
+
+impl AsyncRead for Http1Io {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        // This needs no waker: the caller takes the connection back once the response is flushed.
+        if self.inner.session.is_between_requests() {
+            return Poll::Pending;
+        }
+        if self.unread.is_empty() {
+            let before = buffer.filled().len();
+            ready!(Pin::new(&mut self.inner).poll_read(context, buffer))?;
+            let read = &buffer.filled()[before..];
+            if read.is_empty() {
+                return self.poll_end_of_input(context).map(Ok);
+            }
+            let Some(escaped) = self.line.escape(read) else { return Poll::Ready(Ok(())) };
+            self.unread = escaped.into();
+            buffer.set_filled(before);
+        }
+        let length = self.unread.len().min(buffer.remaining());
+        buffer.put_slice(&self.unread.split_to(length));
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Http1Io {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        pieces: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        // Without a request, hyper can only be writing a refusal.
+        if !self.inner.session.flags.has_served.get() {
+            let status = pieces.first().and_then(|line| line.split(|byte| *byte == b' ').nth(1));
+            self.refusal = status.and_then(|status| StatusCode::from_bytes(status).ok());
+            return Poll::Ready(Ok(pieces.iter().map(|piece| piece.len()).sum()));
+        }
+        Pin::new(&mut self.inner).poll_write_vectored(context, pieces)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.inner.session.flags.unflushed.get() {
+            ready!(Pin::new(&mut self.inner).poll_flush(context))?;
+            // The response has progressed. hyper must read again to restart the timer.
+            if self.half_closed.take().is_some() {
+                context.waker().wake_by_ref();
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.inner.session.flags.upgraded.get() {
+            return Pin::new(&mut self.inner).poll_shutdown(context);
+        }
+        Poll::Ready(Ok(()))
+    }
+}

@@ -1,0 +1,131 @@
+//! Handles one request, from its arrival to the head of its response.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use hyper::body::Incoming;
+use hyper::header::{CONNECTION, CONTENT_LENGTH, HeaderValue};
+use hyper::rt::Executor as _;
+use hyper::service::Service;
+use hyper::upgrade::OnUpgrade;
+use hyper::{Request, Response, StatusCode, Version};
+use hyper_util::rt::TokioIo;
+use tokio::io::copy_bidirectional;
+
+use super::attempt::PlaneResponse;
+use super::body::{PlaneBody, ResponseBody, Source};
+use super::failure::Failure;
+use super::forward::forward;
+use super::forwarded::REQUEST_ID;
+use super::front::Backend;
+use super::record::Record;
+use super::request::{Kind, Outgoing};
+use super::session::{RequestGuard, Session};
+use super::upload::Upload;
+use super::{grpc, local};
+
+/// The hyper service that handles the requests of one connection.
+pub(super) struct Requests(pub(super) Arc<Session>);
+
+impl Service<Request<Incoming>> for Requests {
+    type Response = Response<ResponseBody>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+
+    fn call(&self, request: Request<Incoming>) -> Self::Future {
+        let busy = self.0.begin();
+        let mut request = Outgoing::new(request, &self.0);
+        Box::pin(async move {
+            let session = &busy.0;
+            let backend = session.front.backend(&request);
+            request.record = Record::begin(session, &backend.route.name, &request);
+            let answer = answer(session, backend, &request).await;
+            let response = finish(session, backend, &mut request, answer);
+            Ok(response.map(|source| ResponseBody::new(source, request.record.take(), busy)))
+        })
+    }
+}
+
+async fn answer(
+    session: &Session,
+    backend: &Arc<Backend>,
+    request: &Outgoing,
+) -> Result<Response<Source>, Failure> {
+    let mode = &session.front.mode;
+    if let Some(failure) = request.invalid {
+        return Err(failure);
+    }
+    if let Some(webroot) = &mode.acme_webroot
+        && let Some(token) = request.path.path().strip_prefix(local::ACME_PATH)
+    {
+        return local::acme_challenge(request, webroot, token).await;
+    }
+    if let Some(port) = mode.redirect_to_https.filter(|_| !request.user.https) {
+        return local::redirect(request, port);
+    }
+    let PlaneResponse { mut response, connection } = forward(session, backend, request).await?;
+    let is_grpc = request.kind == Kind::Grpc && grpc::is_grpc(response.headers());
+    if is_grpc {
+        // The gateway may end the call early.
+        response.headers_mut().remove(CONTENT_LENGTH);
+    }
+    let messages = is_grpc.then(Box::default);
+    let (version, backend) = (response.version(), Arc::clone(backend));
+    Ok(response
+        .map(|body| Source::Plane(PlaneBody { body, version, messages, connection, backend })))
+}
+
+/// Makes the head that the client gets.
+fn finish(
+    session: &Arc<Session>,
+    backend: &Backend,
+    request: &mut Outgoing,
+    answer: Result<Response<Source>, Failure>,
+) -> Response<Source> {
+    let response = answer.unwrap_or_else(|failure| {
+        local::report(session, backend, failure);
+        request.record.iter().for_each(|record| record.failed(failure));
+        local::error(session, request, failure)
+    });
+    let (mut head, source) = response.into_parts();
+    let connection = source.connection();
+    let from = connection.map(|it| &it.to);
+    head.version = Version::HTTP_11;
+    if let Some(id) = request.id.as_ref().filter(|_| session.front.mode.request_id) {
+        head.headers.insert(REQUEST_ID, id.clone());
+    }
+    for change in &backend.headers.response {
+        change.apply(&mut head.headers, |variable| request.value_of(variable, from));
+    }
+    request.record.iter().for_each(|record| record.responded(head.status, from));
+    if head.status == StatusCode::SWITCHING_PROTOCOLS
+        && let (Some(client), Some(connection)) = (request.upgrade.take(), connection)
+        && let Some(plane) = head.extensions.remove::<OnUpgrade>()
+    {
+        session.flags.upgraded.set(true);
+        session.flags.stays_with_hyper.set(true);
+        // As a task of the plane's connection, the tunnel is cut with it.
+        connection.tasks.execute(tunnel(client, plane, request.record.take(), session.begin()));
+    }
+    // A client that got no `100 Continue` may send its body or not, so no request can follow.
+    let awaits_continue = request.upload.as_ref().is_some_and(Upload::awaits_continue);
+    let is_last = awaits_continue || session.flags.closing.get();
+    if is_last && !request.is_multiplexed() && !session.flags.upgraded.get() {
+        head.headers.append(CONNECTION, HeaderValue::from_static("close"));
+    }
+    Response::from_parts(head, source)
+}
+
+/// Copies between the client and the plane once both have switched protocols.
+async fn tunnel(
+    client: OnUpgrade,
+    plane: OnUpgrade,
+    record: Option<Box<Record>>,
+    _busy: RequestGuard,
+) {
+    let Ok((client, plane)) = tokio::try_join!(client, plane) else { return };
+    // After an error, both sides are closed.
+    let _ = copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(plane)).await;
+    drop(record);
+}

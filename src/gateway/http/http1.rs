@@ -1,0 +1,154 @@
+//! Serves an HTTP/1 connection.
+//!
+//! hyper keeps 16 kB of buffers for each connection. So it gets the connection only while there is a
+//! request, and an idle connection is little more than its socket.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use hyper::StatusCode;
+use hyper::server::conn::http1::{Builder, UpgradeableConnection};
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::timeout;
+
+use super::client_io::{ClientIo, Http1Io};
+use super::failure::Failure;
+use super::handler::Requests;
+use super::local;
+use super::record::Record;
+use super::session::Session;
+use crate::{limits, upstream};
+
+enum State {
+    Idle(Http1Io),
+    Serving(Box<UpgradeableConnection<TokioIo<Http1Io>, Requests>>),
+    Taken,
+}
+
+/// A future that serves requests. Afterwards, [`Http1Connection::close`] must end the connection.
+pub(super) struct Http1Connection {
+    session: Arc<Session>,
+    state: State,
+    shutting_down: bool,
+}
+
+impl Http1Connection {
+    pub(super) fn new(io: ClientIo) -> Self {
+        let session = Arc::clone(&io.session);
+        Self { session, state: State::Idle(Http1Io::new(io)), shutting_down: false }
+    }
+
+    /// Ends the connection after the request in flight, if there is one.
+    pub(super) fn graceful_shutdown(&mut self) {
+        self.shutting_down = true;
+        if let State::Serving(connection) = &mut self.state {
+            Pin::new(&mut **connection).graceful_shutdown();
+        }
+    }
+
+    /// Takes the connection back from hyper. Returns `None` if it has become a tunnel.
+    fn take_io(&mut self) -> Option<Http1Io> {
+        match std::mem::replace(&mut self.state, State::Taken) {
+            State::Idle(io) => Some(io),
+            State::Serving(connection) => {
+                let parts = connection.into_parts()?;
+                let mut io = parts.io.into_inner();
+                io.restart(&parts.read_buf);
+                Some(io)
+            }
+            State::Taken => None,
+        }
+    }
+
+    fn give_to_hyper(&self, io: Http1Io) -> State {
+        let connection = Builder::new()
+            // `idle_timeout` covers slow headers, without a timer for each request.
+            .header_read_timeout(None)
+            .allow_multiple_spaces_in_request_line_delimiters(true)
+            .max_headers(limits::HEADER_LINES)
+            .max_header_size(limits::HEAD_BYTES as usize)
+            .max_buf_size(limits::HTTP_BUFFER)
+            .serve_connection(TokioIo::new(io), Requests(Arc::clone(&self.session)));
+        State::Serving(Box::new(connection.with_upgrades()))
+    }
+
+    /// Closes the connection. `ended` is the future's output, or `None` if the gateway aborted it.
+    pub(super) async fn close(&mut self, ended: Option<hyper::Result<()>>) {
+        let Some(Http1Io { inner: mut io, refusal, .. }) = self.take_io() else { return };
+        let response = match ended {
+            Some(Err(error)) if error.is_parse() => self.refuse(refusal, &error),
+            // hyper reports a failed body as a user error. An HTTP/1.0 client would take an orderly
+            // close for the end of the body.
+            Some(Err(error)) if error.is_user() => return upstream::reset_at_close(io.socket()),
+            None => return upstream::reset_at_close(io.socket()),
+            Some(_) => String::new(),
+        };
+        let closed = timeout(limits::LINGER, finish(&mut io, &response));
+        self.session.shared().stop.run_until_cancelled(closed).await;
+    }
+
+    /// Reports a request that hyper could not parse. Returns the response, which is empty if hyper
+    /// has already sent one.
+    fn refuse(&self, withheld: Option<StatusCode>, error: &hyper::Error) -> String {
+        let session = &self.session;
+        session.flags.unread_input.set(true);
+        let failure =
+            if error.is_parse_too_large() { Failure::HeadTooLarge } else { Failure::Malformed };
+        local::report(session, &session.front.default, failure);
+        Record::log_unparsed(session, failure);
+        let (status, text) = failure.response();
+        let head = "content-type: text/plain; charset=utf-8\r\nconnection: close";
+        let response = |_| {
+            format!(
+                "HTTP/1.1 {status}\r\n{head}\r\ncontent-length: {}\r\n\r\n{text}\n",
+                text.len() + 1
+            )
+        };
+        withheld.map(response).unwrap_or_default()
+    }
+}
+
+impl Future for Http1Connection {
+    type Output = hyper::Result<()>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let this = self.get_mut();
+        loop {
+            this.state = match &mut this.state {
+                State::Idle(io) => {
+                    if this.shutting_down || ready!(io.poll_readable(context)).is_err() {
+                        return Poll::Ready(Ok(()));
+                    }
+                    this.take_io().map_or(State::Taken, |io| this.give_to_hyper(io))
+                }
+                State::Serving(connection) => {
+                    let polled = Pin::new(connection).poll(context);
+                    let session = &this.session;
+                    if polled.is_ready()
+                        || !session.is_between_requests()
+                        || session.flags.unflushed.get()
+                    {
+                        return polled;
+                    }
+                    this.take_io().map_or(State::Taken, State::Idle)
+                }
+                State::Taken => return Poll::Ready(Ok(())),
+            };
+        }
+    }
+}
+
+/// Sends the last bytes. Closing with unread input would send a reset, which can destroy the
+/// response before the client reads it, so that input is read first (RFC 9112, section 9.6).
+async fn finish(io: &mut ClientIo, response: &str) -> io::Result<()> {
+    io.write_all(response.as_bytes()).await?;
+    io.shutdown().await?;
+    if io.session.flags.unread_input.get() {
+        let mut discarded = vec![0; limits::COPY_BYTES];
+        while timeout(limits::LINGER_PAUSE, io.read(&mut discarded)).await?? > 0 {}
+    }
+    Ok(())
+}
