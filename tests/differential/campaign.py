@@ -1,0 +1,116 @@
+"""Sends the same requests and responses through Biplane, nginx and HAProxy, and reports where Biplane differs.
+
+A difference is a message that nginx or HAProxy passes and Biplane does not, one that Biplane passes
+unlike both, or one that only Biplane passes. Those that are meant are in accepted.toml.
+"""
+import argparse
+import asyncio
+import os
+import resource
+import shutil
+import sys
+import tempfile
+import tomllib
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+import clients
+import connection_cases
+import judge
+import proxies
+import request_cases
+import response_cases
+from plane import Plane
+from proxies import PROXIES
+from script import Request, both
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+GUIDE = ROOT / "docs/guides/http-compatibility.md"
+AT_ONCE = 48
+# Proxies that pass nothing would agree on everything, so these always run and must pass all three.
+CONTROLS = both("control", Request())
+
+
+async def run(cases):
+    """Returns the outcomes by case name and proxy."""
+    turns, servers = asyncio.Semaphore(AT_ONCE), []
+
+    async def through(proxy, number, case):
+        async with turns:
+            plane = Plane(case)
+            servers.append(await plane.listen(proxies.plane(proxy, number)))
+            return proxy, judge.Outcome(plane.requests, await clients.ask(case, proxies.listener(proxy, number)))
+
+    async def through_all(number, case):
+        return case.name, dict(await asyncio.gather(*(through(proxy, number, case) for proxy in PROXIES)))
+
+    outcomes = dict(await asyncio.gather(*(through_all(number, case) for number, case in enumerate(cases))))
+    # A smuggled request can reach its plane after the client has its response.
+    await asyncio.sleep(0.5)
+    for server in servers:
+        server.close()
+    return outcomes
+
+
+def show(name, outcomes):
+    print(name)
+    for proxy, outcome in outcomes.items():
+        for message in outcome.requests + outcome.responses:
+            parts = [*message.start.values(), *map(": ".join, message.headers[:12]), message.body, *message.trailers]
+            print(f"  {proxy:<8}", *map(judge.short, parts), message.fault)
+
+
+def report(cases, outcomes, all_names):
+    """Prints the findings, and returns their number."""
+    accepted = tomllib.loads((HERE / "accepted.toml").read_text())
+    findings, alike = [], []
+    for case in cases:
+        lines = list(judge.differences(outcomes[case.name]))
+        if not lines:
+            alike.append(case.name)
+        if judge.is_accepted(case.name, accepted):
+            lines = []
+        lines = lines[:3] + list(judge.errors_without_text(case, outcomes[case.name]["Biplane"]))
+        if case in CONTROLS:
+            lines += [f"does not pass {proxy}" for proxy, outcome in outcomes[case.name].items() if len(outcome.passed()) != 2]
+        if lines:
+            findings.append(f"{case.name}: " + "; ".join(lines))
+    guide = GUIDE.read_text() if accepted else ""
+    findings += [f"accepted.toml: {line}" for line in judge.stale_entries(accepted, guide, all_names, alike)]
+    print(*findings, f"{len(cases)} cases: {len(alike)} alike, {len(cases) - len(alike)} different; {len(findings)} findings", sep="\n")
+    return len(findings)
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="tests/campaign differential", description=__doc__)
+    target = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
+    parser.add_argument("names", nargs="*", metavar="NAME", help="run only the cases whose names contain this pattern")
+    parser.add_argument("--binary", metavar="FILE", default=target / "debug/biplane", help="default: the debug build")
+    parser.add_argument("--show", action="store_true", help="print what arrived through each proxy")
+    args = parser.parse_args()
+    binary = os.path.abspath(args.binary)
+    for tool in binary, "nginx", "haproxy":
+        if not shutil.which(tool):
+            parser.exit(3, f"{tool} is missing: run `cargo build` and `apt-get install nginx-light haproxy`\n")
+
+    cases = [*connection_cases.cases(), *response_cases.cases(), *request_cases.cases()]
+    all_names = [case.name for case in cases]
+    assert len(set(all_names)) == len(all_names), "two cases have the same name"
+    for name in args.names:
+        if not any(fnmatchcase(known, f"*{name}*") for known in all_names):
+            parser.error(f"there is no case `{name}`")
+    cases = CONTROLS + [case for case in cases if any(fnmatchcase(case.name, f"*{name}*") for name in args.names or [""])]
+
+    files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+    with tempfile.TemporaryDirectory() as work, proxies.running(binary, cases, Path(work)):
+        outcomes = asyncio.run(run(cases))
+    if args.show:
+        for case in cases[len(CONTROLS) :]:
+            show(case.name, outcomes[case.name])
+    return 1 if report(cases, outcomes, all_names) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
