@@ -129,11 +129,13 @@ impl Sums {
         self.slowest = self.slowest.max(converged);
         self.automatic += result["automatic"].as_u64().unwrap_or(0);
         println!(
-            "seed {seed}, {}: {}; {} automatic; {} verified; longest outage {longest} ms; converged in {converged} ms; {}",
+            "seed {seed}, {}: {}; {} automatic; {} verified; {} pages, {} in http mode; longest outage {longest} ms; converged in {converged} ms; {}",
             result["distance"].as_str().unwrap_or("no distance"),
             operations.join(", "),
             result["automatic"],
             result["verified"],
+            result["served"],
+            result["served_by_http"],
             kinds.join(" ")
         );
         let findings = result["findings"].as_array().into_iter().flatten();

@@ -58,6 +58,14 @@ impl Files {
         Ok(files)
     }
 
+    /// Puts the gateway's listener for a group into `http` mode.
+    pub(crate) fn use_http_mode(&self, group: usize) -> Result<(), String> {
+        let file = self.cluster().join("gateway.toml");
+        let text = std::fs::read_to_string(&file).map_err(|error| error.to_string())?;
+        let route = format!("\nroute = \"{}\"\n", GROUPS[group].0);
+        write(&file, &text.replace(&route, &format!("{route}mode = \"http\"\n")))
+    }
+
     /// Returns the directory that `biplane init` created.
     pub(crate) fn cluster(&self) -> PathBuf {
         self.dir.join("cluster")

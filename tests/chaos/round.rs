@@ -47,6 +47,8 @@ pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
     let length = u64::try_from(plan.length.as_millis()).unwrap_or(u64::MAX);
     let schedule = Schedule::draw(plan.seed, length);
     let files = Files::make(&plan.dir, &plan.biplane)?;
+    // One listener of each mode, in turns, so that the same faults and checks apply to both.
+    files.use_http_mode(usize::from(plan.seed % 2 == 1))?;
     let words: Vec<String> = schedule.troubles.iter().map(ToString::to_string).collect();
     write(&plan.dir.join("schedule"), &(words.join("\n") + "\n"))?;
     let mut world = World::build(files, plan.biplane.clone(), schedule.odd)?;
@@ -103,7 +105,7 @@ pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
         "seed": plan.seed, "kinds": kinds, "operations": counts, "automatic": verdict.automatic,
         "verified": verdict.verified, "replayed": verdict.replayed,
         "converged_ms": verdict.converged_ms, "distance": distance.map(|it| it.to_string()),
-        "outage_ms": seen.longest, "served": seen.served, "failed": seen.failed,
+        "outage_ms": seen.longest, "served": seen.served, "served_by_http": seen.served_by_http, "failed": seen.failed,
         "resolved": seen.resolved, "findings": verdict.findings,
     }))
 }

@@ -1,7 +1,7 @@
 //! Simulated users. They fetch pages through the gateway, resolve names at every node, and check
 //! that epochs never decrease.
 
-use std::io::{Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -35,6 +35,8 @@ pub(crate) struct UserObservations {
     /// The numbers of successful and failed fetches.
     pub(crate) served: u64,
     pub(crate) failed: u64,
+    /// How many of the successful fetches passed an `http` listener.
+    pub(crate) served_by_http: u64,
     /// For each group, the longest gap between successful fetches, in milliseconds.
     pub(crate) longest: [u64; 2],
     /// The number of successful epoch queries to DNS servers and the gateway.
@@ -55,20 +57,53 @@ fn note(seen: &SharedObservations, how: impl FnOnce(&mut UserObservations)) {
 
 /// Sends one request through the gateway on a new connection, and returns the plane that responded.
 pub(crate) fn fetch(group: usize) -> Result<usize, String> {
-    let ask = || -> std::io::Result<String> {
-        let mut stream = TcpStream::connect_timeout(&front_door(group), USER_TIMEOUT)?;
-        stream.set_read_timeout(Some(USER_TIMEOUT))?;
-        stream.write_all(b"GET / HTTP/1.1\r\nhost: shop\r\nconnection: close\r\n\r\n")?;
-        let mut text = String::new();
-        stream.take(64 * 1024).read_to_string(&mut text)?;
-        Ok(text)
-    };
-    let text = ask().map_err(|error| error.to_string())?.to_ascii_lowercase();
-    if !text.starts_with("http/1.1 200") {
-        return Err(format!("answer: {}", text.lines().next().unwrap_or("nothing")));
+    User::new(group).fetch().map(|page| page.plane)
+}
+
+/// A successful response through the gateway.
+struct Page {
+    plane: usize,
+    /// Whether the plane got `X-Forwarded-Proto`, which only an `http` listener adds.
+    by_http: bool,
+}
+
+/// A user of one group. It keeps its connection to an `http` listener, where each request must
+/// follow the route. In `tcp` mode only a new connection does.
+struct User {
+    group: usize,
+    kept: Option<TcpStream>,
+}
+
+impl User {
+    const fn new(group: usize) -> Self {
+        Self { group, kept: None }
     }
-    let plane = PLANES.iter().position(|plane| text.contains(&format!("\r\nx-plane: {plane}\r\n")));
-    plane.ok_or_else(|| format!("no plane in {text}"))
+
+    fn fetch(&mut self) -> Result<Page, String> {
+        let (stream, head) = self.get().map_err(|error| error.to_string())?;
+        if !head.starts_with("http/1.1 200") {
+            return Err(format!("answer: {}", head.lines().next().unwrap_or("nothing")));
+        }
+        let has = |line: &str| head.lines().any(|found| found == line);
+        let plane = PLANES.iter().position(|plane| has(&format!("x-plane: {plane}")));
+        let plane = plane.ok_or_else(|| format!("no plane in {head}"))?;
+        let by_http = has("x-got-proto: http");
+        self.kept = (by_http && !has("connection: close")).then_some(stream);
+        Ok(Page { plane, by_http })
+    }
+
+    /// Returns the connection, and the head of the response in lower case.
+    fn get(&mut self) -> std::io::Result<(TcpStream, String)> {
+        let connect = || TcpStream::connect_timeout(&front_door(self.group), USER_TIMEOUT);
+        let mut stream = self.kept.take().map_or_else(connect, Ok)?;
+        stream.set_read_timeout(Some(USER_TIMEOUT))?;
+        stream.write_all(b"GET / HTTP/1.1\r\nhost: shop\r\n\r\n")?;
+        let (mut reader, mut head) = (BufReader::new(&stream), String::new());
+        while !head.ends_with("\r\n\r\n") && reader.read_line(&mut head)? > 0 {}
+        // A plane's page is one line.
+        reader.skip_until(b'\n')?;
+        Ok((stream, head.to_ascii_lowercase()))
+    }
 }
 
 /// Queries a node's DNS server for a group's epoch and plane.
@@ -109,11 +144,12 @@ pub(crate) fn start(
 fn fetches(group: usize, seen: &SharedObservations, stop: &AtomicBool) {
     let mut last = Instant::now();
     while !stop.load(Ordering::Relaxed) {
-        match fetch(group) {
-            Ok(_) => {
+        match User::new(group).fetch() {
+            Ok(page) => {
                 let gap = u64::try_from(last.elapsed().as_millis()).unwrap_or(u64::MAX);
                 note(seen, |seen| {
                     seen.served += 1;
+                    seen.served_by_http += u64::from(page.by_http);
                     seen.longest[group] = seen.longest[group].max(gap);
                 });
                 last = Instant::now();
@@ -188,11 +224,12 @@ fn resolves(node: usize, life: &AtomicU64, seen: &SharedObservations, stop: &Ato
 fn follows(began: Instant, life: &AtomicU64, seen: &SharedObservations, stop: &AtomicBool) {
     Network::enter(Host::Gateway).expect("its namespace was made");
     let mut shown = NeverOlder::new(GATEWAY, life);
+    let mut users: Vec<User> = (0..GROUPS.len()).map(User::new).collect();
     let now = || u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
     while !stop.load(Ordering::Relaxed) {
         for (group, (name, ..)) in GROUPS.iter().enumerate() {
             let (before, sent) = (gateway_route(name), now());
-            let (answer, received) = (fetch(group), now());
+            let (answer, received) = (users[group].fetch().map(|page| page.plane), now());
             let after = gateway_route(name);
             if let (Ok((epoch, _)), Ok(plane), true) = (&after, answer, before == after) {
                 note(seen, |seen| {

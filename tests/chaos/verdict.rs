@@ -100,6 +100,9 @@ pub(crate) fn judge(evidence: Evidence<'_>) -> Verdict {
             findings.extend(audit(&operations, &records));
             let seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
             findings.extend(seen.faults.iter().cloned());
+            if seen.served_by_http == 0 || seen.served_by_http == seen.served {
+                findings.push("users were not served in both `tcp` and `http` mode".to_owned());
+            }
             findings.extend(shown(&seen.shown, &records));
             let claims = records.claims();
             findings.extend(false_claims(&claims, &seen.answers, &strikes.changes));

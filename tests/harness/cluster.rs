@@ -71,7 +71,8 @@ pub fn nginx(
     for address in addresses {
         let _ = writeln!(
             text,
-            "server {{ listen {address}; location / {{ add_header X-Plane {name} always; return 200 \"{name}\\n\"; }} }}"
+            "server {{ listen {address}; location / {{ add_header X-Plane {name} always; \
+             add_header X-Got-Proto $http_x_forwarded_proto; return 200 \"{name}\\n\"; }} }}"
         );
     }
     setpriv.args(["--pdeathsig", "KILL", "nginx", "-c"]).arg(&file).args(["-e", &log]);
