@@ -52,8 +52,9 @@ pub(crate) fn run(first: u64, rounds: u64) -> bool {
             .collect();
         words.iter().for_each(|word| *troubles.entry((*word).to_owned()).or_default() += 1);
         println!(
-            "round {number}, {way}: {} writes, {} late ({} bytes, {} ms), {} refused, {} packets held back; {}",
+            "round {number}, {way}: {} writes ({} over HTTP), {} late ({} bytes, {} ms), {} refused, {} packets held back; {}",
             count("writes"),
+            count("over_http"),
             count("late"),
             count("late_bytes"),
             count("overlap_us") / 1_000,

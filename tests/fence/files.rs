@@ -21,8 +21,10 @@ pub(crate) const CHECKED: u16 = 9001;
 /// The port on which a store accepts writes. The store has its own host, or in gateway rounds there
 /// is one on each plane.
 pub(crate) const STORE: u16 = 9100;
-/// The port on which the gateways accept users.
+/// The port on which the gateways accept users in `tcp` mode.
 pub(crate) const FRONT: u16 = 8001;
+/// The port on which they accept users in `http` mode.
+pub(crate) const HTTP_FRONT: u16 = 8002;
 
 /// The setup of a round's cluster and lease holders.
 #[derive(Clone, Debug)]
@@ -143,10 +145,11 @@ fn controllers() -> String {
 fn gateway_file(number: usize, host: Host, shape: &Shape) -> String {
     let mut text = format!(
         "name = \"edge-{}\"\ncontrollers = {}\nca = \"ca.crt\"\ntoken = \"gateway.token\"\nadmin = \"127.0.0.1:7460\"\n\
-         [[listen]]\naddress = \"{}:{FRONT}\"\nroute = \"db\"\n",
+         [[listen]]\naddress = \"{address}:{FRONT}\"\nroute = \"db\"\n\
+         [[listen]]\naddress = \"{address}:{HTTP_FRONT}\"\nroute = \"db\"\nmode = \"http\"\n",
         number + 1,
         controllers(),
-        host.address()
+        address = host.address()
     );
     if let Some(nft) = &shape.gate {
         let _ = writeln!(text, "[kernel_gate]\nnft = \"{}\"", nft.display());

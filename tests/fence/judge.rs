@@ -1,6 +1,8 @@
 //! Parses the log of a store (the test server that the planes write to), and counts the late
 //! writes.
 
+use std::fs::File;
+use std::io::{Seek as _, SeekFrom};
 use std::path::Path;
 
 /// A write that arrived at a store.
@@ -8,6 +10,8 @@ use std::path::Path;
 pub(crate) struct Write {
     /// The arrival time in nanoseconds, on the monotonic clock that all processes share.
     pub(crate) at: u64,
+    /// The protocol: `tcp`, `udp`, or one of the two ways to write over HTTP.
+    pub(crate) how: String,
     pub(crate) plane: String,
     /// The writer: the name of a plane, or of the gateway that a client wrote through.
     pub(crate) by: String,
@@ -22,23 +26,27 @@ pub(crate) fn counter(epoch: &str) -> Option<u64> {
     Some(generation.parse::<u64>().ok()? << 32 | u64::from(counter.parse::<u32>().ok()?))
 }
 
-/// Reads a store's log of writes, in order of arrival. Skips an incomplete last line.
-pub(crate) fn writes(file: &Path) -> Vec<Write> {
-    let text = std::fs::read_to_string(file).unwrap_or_default();
-    text.lines().filter_map(parsed).collect()
+/// Reads a store's log of writes from a byte offset, in order of arrival. Skips an incomplete last
+/// line.
+pub(crate) fn writes(file: &Path, offset: u64) -> Vec<Write> {
+    let text = File::open(file).and_then(|mut file| {
+        file.seek(SeekFrom::Start(offset))?;
+        std::io::read_to_string(file)
+    });
+    text.unwrap_or_default().lines().filter_map(parsed).collect()
 }
 
 fn parsed(line: &str) -> Option<Write> {
     let mut words = line.split(' ');
     let at = words.next()?.parse().ok()?;
-    let _how = words.next()?;
+    let how = words.next()?.to_owned();
     let plane = words.next()?.to_owned();
     let epoch = counter(words.next()?)?;
     let _seq = words.next()?;
     let bytes = words.next()?.parse().ok()?;
     let taken = words.next()? == "1";
     let by = plane.clone();
-    Some(Write { at, plane, by, epoch, bytes, taken })
+    Some(Write { at, how, plane, by, epoch, bytes, taken })
 }
 
 /// Statistics of late writes. A write is late if it arrives after the first write of a newer epoch,

@@ -19,6 +19,7 @@
 mod campaign;
 mod cuts;
 mod files;
+mod http;
 mod judge;
 mod lifecycle;
 mod nft;

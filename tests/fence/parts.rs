@@ -12,6 +12,8 @@ use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
+use super::http;
+
 /// Pause between two writes.
 const PACE: Duration = Duration::from_millis(2);
 
@@ -21,6 +23,7 @@ pub(crate) fn play(words: &[&str]) -> Option<ExitCode> {
     match words {
         ["store", address, file, mode] => store(address.parse().ok()?, file, *mode == "refuses"),
         ["write", plane, epoch, store] => write(plane, epoch, store.parse().ok()?),
+        ["write-http", how, name, gateway] => http::write(how, name, gateway.parse().ok()?),
         ["answers", address] => answers(address.parse().ok()?),
         ["clock", millis] => clock(Duration::from_millis(millis.parse().ok()?)),
         ["nft", dir, args @ ..] => return Some(super::nft::play(Path::new(dir), args)),
@@ -71,9 +74,18 @@ fn store(address: SocketAddr, file: &str, refuses: bool) {
     for stream in TcpListener::bind(address).expect("a free port").incoming().flatten() {
         let ledger = Arc::clone(&ledger);
         spawn(move || {
+            let take = |how: &str, line: &str| {
+                ledger.lock().unwrap_or_else(PoisonError::into_inner).take(how, line);
+            };
+            // A request begins with its method, and a plain write with a name in lower case.
+            let mut first = [0];
+            if stream.peek(&mut first).is_ok() && first[0].is_ascii_uppercase() {
+                let _ = http::serve(&stream, take);
+                return;
+            }
             for line in BufReader::new(stream).lines() {
                 let Ok(line) = line else { return };
-                ledger.lock().unwrap_or_else(PoisonError::into_inner).take("tcp", &line);
+                take("tcp", &line);
             }
         });
     }

@@ -10,6 +10,7 @@ use biplane_harness::network::Host;
 use serde_json::{Value, json};
 
 use super::files::{Files, Shape};
+use super::http::{POSTS, UPLOAD};
 use super::judge::{Late, Write, late};
 use super::trouble::{DRIFT_PPM, Trouble, strike};
 use super::world::World;
@@ -128,10 +129,13 @@ pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
             format!("{} writes of an old plane were taken after the first of the new", sum.taken);
         findings.push(why);
     }
-    let writes = world.taken().len();
+    let taken = world.taken();
+    let writes = taken.len();
+    let over_http = taken.iter().filter(|write| [POSTS, UPLOAD].contains(&&*write.how)).count();
     Ok(json!({
         "way": way.name(), "troubles": troubles, "writes": writes, "late": sum.taken, "refused": sum.refused,
         "late_bytes": sum.bytes, "overlap_us": sum.overlap_us, "held_back": held_back, "findings": findings,
+        "over_http": over_http,
     }))
 }
 

@@ -18,7 +18,8 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::BIPLANE;
-use super::files::{CHECKED, FRONT, Files, GATEWAYS, STORE, Shape};
+use super::files::{CHECKED, FRONT, Files, GATEWAYS, HTTP_FRONT, STORE, Shape};
+use super::http::{POSTS, UPLOAD};
 use super::judge::{Write, writes};
 
 /// Timeout for anything that a round waits for.
@@ -84,7 +85,7 @@ impl World {
             world.start_gateway()?;
             let second = world.gateway_process(1)?;
             world.others.push(second);
-            (0..GATEWAYS.len()).try_for_each(|gateway| world.start_user(gateway))?;
+            (0..GATEWAYS.len()).try_for_each(|gateway| world.start_users(gateway))?;
         }
         world.wait_for_writes(0)?;
         Ok(world)
@@ -110,12 +111,19 @@ impl World {
         Ok(())
     }
 
-    /// Starts a client that writes through a gateway, without knowing which plane it reaches.
-    fn start_user(&mut self, gateway: usize) -> Result<(), String> {
-        let mut command = Command::new(own_program());
-        let front = format!("{}:{FRONT}", GATEWAYS[gateway].address());
-        command.args(["write", &format!("edge-{}", gateway + 1), "1.0", &front]);
-        self.others.push(Process::start(&mut command, &self.files.log("user"))?);
+    /// Starts the clients that write through a gateway, without knowing which plane they reach.
+    fn start_users(&mut self, gateway: usize) -> Result<(), String> {
+        let name = format!("edge-{}", gateway + 1);
+        let [tcp, http] =
+            [FRONT, HTTP_FRONT].map(|port| format!("{}:{port}", GATEWAYS[gateway].address()));
+        for args in [
+            ["write", &name, "1.0", &tcp],
+            ["write-http", POSTS, &name, &http],
+            ["write-http", UPLOAD, &name, &http],
+        ] {
+            let mut command = Command::new(own_program());
+            self.others.push(Process::start(command.args(args), &self.files.log("user"))?);
+        }
         Ok(())
     }
 
@@ -209,13 +217,18 @@ impl World {
         })
     }
 
+    /// Returns the log that holds a plane's writes.
+    fn log_of(&self, plane: usize) -> PathBuf {
+        self.files.taken().with_extension(if self.shape.gateway { PLANES[plane] } else { "" })
+    }
+
     /// Returns all writes that reached the stores, including refused ones, in order of arrival.
     pub(crate) fn taken(&self) -> Vec<Write> {
         if !self.shape.gateway {
-            return writes(&self.files.taken());
+            return writes(&self.files.taken(), 0);
         }
         let of = |plane: usize| {
-            let mut all = writes(&self.files.taken().with_extension(PLANES[plane]));
+            let mut all = writes(&self.log_of(plane), 0);
             all.iter_mut().for_each(|write| write.plane = PLANES[plane].to_owned());
             all
         };
@@ -230,9 +243,16 @@ impl World {
     }
 
     /// Waits until the store accepts new writes of a plane under the holder that faults affect: the
-    /// plane's agent, or the first gateway.
+    /// plane's agent, or the first gateway. Each of a gateway's clients must get through, so that
+    /// the next fault hits all of them.
     pub(crate) fn wait_for_holder_writes(&self, plane: usize) -> Result<(), String> {
-        self.wait_for_matching_writes(plane, |write| self.is_of_holder(write))
+        if !self.shape.gateway {
+            return self.wait_for_writes(plane);
+        }
+        ["tcp", POSTS, UPLOAD].into_iter().try_for_each(|how| {
+            let counts = |write: &Write| self.is_of_holder(write) && write.how == how;
+            self.wait_for_matching_writes(plane, counts).map_err(|why| format!("{how}: {why}"))
+        })
     }
 
     /// Returns whether a write was made under the holder that faults affect.
@@ -245,17 +265,17 @@ impl World {
         plane: usize,
         counts: impl Fn(&Write) -> bool,
     ) -> Result<(), String> {
-        let count = || {
-            let of = |write: &&Write| write.taken && write.plane == PLANES[plane] && counts(write);
-            self.taken().iter().filter(of).count()
-        };
-        let before = count();
+        // Parsing the whole log at each poll would take most of a round's time.
+        let log = self.log_of(plane);
+        let known = std::fs::metadata(&log).map_or(0, |file| file.len());
+        let is_of_plane = |write: &Write| self.shape.gateway || write.plane == PLANES[plane];
         try_until(LIMIT, || {
-            let now = count();
-            if now > before + 2 {
+            let new = writes(&log, known);
+            let now = new.iter().filter(|it| it.taken && is_of_plane(it) && counts(it)).count();
+            if now > 2 {
                 return Ok(());
             }
-            Err(format!("nothing of {} is taken: {now} writes so far", PLANES[plane]))
+            Err(format!("nothing of {} is taken: {now} new writes", PLANES[plane]))
         })
     }
 
