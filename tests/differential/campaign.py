@@ -27,6 +27,8 @@ from script import Request, both
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 GUIDE = ROOT / "docs/guides/http-compatibility.md"
+# The only row of the guide that admits an error response without a text.
+WITHOUT_TEXT = "untidy pipelined request"
 AT_ONCE = 48
 # Proxies that pass nothing would agree on everything, so these always run and must pass all three.
 CONTROLS = both("control", Request())
@@ -67,11 +69,13 @@ def report(cases, outcomes, all_names):
     findings, alike = [], []
     for case in cases:
         lines = list(judge.differences(outcomes[case.name]))
-        if not lines:
+        without_text = list(judge.errors_without_text(case, outcomes[case.name]["Biplane"]))
+        excused = judge.is_accepted(case.name, {WITHOUT_TEXT: accepted[WITHOUT_TEXT]})
+        if not lines and not without_text:
             alike.append(case.name)
         if judge.is_accepted(case.name, accepted):
             lines = []
-        lines = lines[:3] + list(judge.errors_without_text(case, outcomes[case.name]["Biplane"]))
+        lines = lines[:3] + ([] if excused else without_text)
         if case in CONTROLS:
             lines += [f"does not pass {proxy}" for proxy, outcome in outcomes[case.name].items() if len(outcome.passed()) != 2]
         if lines:
