@@ -23,12 +23,15 @@ const SAVED_REWIND: &str = "biplane_before_rejoin";
 /// A replica method that Patroni never gets to run. Its presence lets a cluster without a leader
 /// copy the other site with the methods before it.
 const COPY_METHOD: &str = "biplane_copy";
-/// The settings that a rejoin changes, as section and key.
-const REWIND_KEYS: [(&str, &str); 4] = [
-    ("postgresql", "use_pg_rewind"),
-    ("postgresql", "remove_data_directory_on_rewind_failure"),
-    ("postgresql", COPY_METHOD),
-    (STANDBY, "create_replica_methods"),
+/// The settings that a rejoin changes, each as its path of keys.
+const REWIND_KEYS: [&[&str]; 5] = [
+    &["postgresql", "use_pg_rewind"],
+    &["postgresql", "remove_data_directory_on_rewind_failure"],
+    &["postgresql", COPY_METHOD],
+    &[STANDBY, "create_replica_methods"],
+    // The DCS keeps the last position of the fork. Compared with that, a rewound member would lag
+    // too much to become the leader.
+    &["maximum_lag_on_failover"],
 ];
 
 /// The role that the dynamic configuration gives the site.
@@ -139,28 +142,28 @@ impl Dynamic {
         if self.is_on(SAVED_REWIND) {
             return None;
         }
-        let before = REWIND_KEYS.map(|(section, key)| self.get(section, key));
+        let before = REWIND_KEYS.map(|path| path.iter().fold(&self.0, |table, key| &table[key]));
         let methods = self.get(STANDBY, "create_replica_methods").as_array().cloned();
         let mut methods = methods.unwrap_or_else(|| vec![json!("basebackup")]);
         methods.push(json!(COPY_METHOD));
         let method = json!({ "command": "false", "no_leader": true });
-        let mut change = json!({ SAVED_REWIND: json!(before).to_string() });
-        let values = [json!(true), json!(true), method, json!(methods)];
-        for ((section, key), value) in REWIND_KEYS.into_iter().zip(values) {
-            change[section][key] = value;
-        }
-        Some(change)
+        let values = [json!(true), json!(true), method, json!(methods), json!(i64::MAX)];
+        Some(with_rewind_keys(json!({ SAVED_REWIND: json!(before).to_string() }), values))
     }
 
     /// Returns the change that undoes `allow_rewind`.
     pub(super) fn end_rewind(&self) -> Option<Value> {
         let before: Vec<Value> = serde_json::from_str(self.0[SAVED_REWIND].as_str()?).ok()?;
-        let mut change = json!({ SAVED_REWIND: null });
-        for ((section, key), value) in REWIND_KEYS.into_iter().zip(before) {
-            change[section][key] = value;
-        }
-        Some(change)
+        Some(with_rewind_keys(json!({ SAVED_REWIND: null }), before))
     }
+}
+
+/// Adds a value for each of `REWIND_KEYS` to a change.
+fn with_rewind_keys(mut change: Value, values: impl IntoIterator<Item = Value>) -> Value {
+    for (path, value) in REWIND_KEYS.into_iter().zip(values) {
+        *path.iter().fold(&mut change, |table, key| &mut table[key]) = value;
+    }
+    change
 }
 
 fn is_set(value: &Value) -> bool {
@@ -221,6 +224,14 @@ mod tests {
         assert_eq!(config.allow_rewind(), None);
         config = changed(&config, &config.follow("east", 5432));
         assert_eq!(changed(&config, &config.end_rewind().unwrap()), standby());
+    }
+
+    #[test]
+    fn rewound_member_may_lead_however_far_the_fork_had_got() {
+        let own = changed(&standby(), &json!({ "maximum_lag_on_failover": 4096 }));
+        let rejoining = changed(&own, &own.allow_rewind().unwrap());
+        assert_eq!(rejoining.0["maximum_lag_on_failover"], i64::MAX);
+        assert_eq!(changed(&rejoining, &rejoining.end_rewind().unwrap()), own);
     }
 
     #[test]
