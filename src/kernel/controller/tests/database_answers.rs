@@ -125,6 +125,16 @@ fn old_report_is_stale_although_nothing_was_logged_since() {
 }
 
 #[test]
+fn last_report_of_a_primary_is_stale_once_the_other_plane_has_the_lease() {
+    let (f, group) = (replicating(), shop());
+    let mut view = DatabaseView::of(&f.cx.ledger, &group, f.cx.wall_now()).unwrap();
+    std::mem::swap(&mut view.primary, &mut view.standby);
+    let servers = view.summary().servers;
+    assert!(servers[&plane("east")].stale_since.is_some());
+    assert!(servers[&plane("west")].stale_since.is_none());
+}
+
+#[test]
 fn missing_guarantee_names_its_cause() {
     assert!(why(&unadopted(TEN_SECONDS)).contains("biplane database check"));
     let mut f = replicating();

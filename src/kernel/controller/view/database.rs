@@ -9,7 +9,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::domain::{Field, GroupName, PlaneName, Reason, ServiceName, WallTime, reasons};
-use crate::lease::{Database, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss};
+use crate::lease::{
+    Database, DatabaseReport, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss,
+};
 use crate::ledger::{DatabaseStatus, Ledger, Logged};
 use crate::switchover::DataLoss;
 
@@ -129,9 +131,16 @@ impl<'a> DatabaseView<'a> {
         by_wall.max(self.ledger.time().since(logged.at)) > STALE_AFTER
     }
 
+    /// Returns whether a server's report is old, or was made under a lease that has since moved. The
+    /// last report of a lost site would otherwise show a second primary.
+    fn is_outdated(&self, logged: &Logged<DatabaseReport>) -> bool {
+        let had_lease = logged.report.replication.is_some();
+        self.is_stale(logged) || (had_lease && logged.report.plane != *self.primary)
+    }
+
     /// Returns the state of a plane's server, unless its report is missing or stale.
     pub(crate) fn fresh(&self, plane: &PlaneName) -> Option<&'a DatabaseState> {
-        let logged = self.status.servers.get(plane).filter(|it| !self.is_stale(it))?;
+        let logged = self.status.servers.get(plane).filter(|it| !self.is_outdated(it))?;
         Some(&logged.report.state)
     }
 
@@ -241,7 +250,7 @@ impl<'a> DatabaseView<'a> {
             synchronous: state.synchronous,
             note: state.note,
             fork: state.fork,
-            stale_since: logged.filter(|it| self.is_stale(it)).map(|it| it.wall),
+            stale_since: logged.filter(|it| self.is_outdated(it)).map(|it| it.wall),
         }
     }
 
