@@ -118,7 +118,10 @@ impl<'a> Inspector<'a> {
         let mut findings = self.findings(name);
         let (last_served, history) = self.last_served(group);
         findings.push(history);
-        if !checks_of(self.survey.config, name).any(names_plane) {
+        // The checks of a database are built in, so the user could not follow the advice.
+        let settings = self.survey.config.groups.get(name)?;
+        let only_database = settings.database.is_some() && settings.services.len() == 1;
+        if !only_database && !checks_of(self.survey.config, name).any(names_plane) {
             let text = "no check names the plane that answers, so Biplane trusts that each endpoint belongs to its plane";
             let advice = "let an HTTP check expect the plane's name: body_contains = \"${plane}\"";
             findings.push(Finding { advice, ..Finding::note(Standby, text) });
