@@ -46,9 +46,11 @@ pub(crate) fn status(status: &Status) -> String {
     }
     text.push_str(&comparison::totals(&status.groups));
     section(&mut text, &groups(&status.groups, status.quorum));
-    for shown in status.groups.iter().filter_map(|group| group.database.as_ref()) {
+    for group in &status.groups {
+        let Some(shown) = &group.database else { continue };
         text.push('\n');
         text.push_str(&database::summary(shown));
+        text.extend(group.lease.iter().map(|it| database::item(&format!("lease: {}", it.words()))));
     }
     section(&mut text, &services(&status.groups));
     section(&mut text, &planes(status));
@@ -95,7 +97,8 @@ fn groups(groups: &[GroupStatus], quorum: bool) -> Table {
         if let Some(id) = &group.switchover {
             let _ = write!(because, " [switchover {id}]");
         }
-        if let Some(lease) = &group.lease {
+        // A database has its own section, where the lease fits 80 columns.
+        if let Some(lease) = group.lease.as_ref().filter(|_| group.database.is_none()) {
             let _ = write!(because, " [{}]", lease.words());
         }
         table.row([

@@ -17,7 +17,7 @@ pub(crate) fn transactions(count: Option<u64>) -> String {
 }
 
 /// Formats one indented item, with its further lines indented more.
-fn item(text: &str) -> String {
+pub(super) fn item(text: &str) -> String {
     // The dummy word makes the first line wrap at the same column as the others.
     format!("  {}", wrapped(&format!("_ {}", printable(text)), "    ").split_off(2))
 }
