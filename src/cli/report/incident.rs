@@ -165,9 +165,10 @@ impl Incident {
         }
         let skipped = data::other_skips(record);
         if !skipped.is_empty() {
-            // The quorum skips nothing, so an operator has intervened.
-            let by = if record.kind == "automatic" { "an operator" } else { by };
-            said.push(format!("Skipped by {by}: {}.", skipped.join(", ")));
+            // Without force, the switchover's author has skipped nothing. A lease may have expired,
+            // or another operator may have intervened.
+            let by = if by_force { format!(" by {by}") } else { String::new() };
+            said.push(format!("Skipped{by}: {}.", skipped.join(", ")));
         }
         said.extend(data::sentences(record));
         said.extend(record.impact.connections_lost.map(connections_lost));

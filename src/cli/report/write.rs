@@ -183,6 +183,13 @@ mod tests {
     }
 
     #[test]
+    fn expired_lease_in_a_failover_is_not_blamed_on_an_operator() {
+        let skipped = serde_json::json!({ "skipped": ["confirmation that a on b has stopped"] });
+        let said = Incident::of(&record(4, &skipped), &GOALS).summary.join(" ");
+        assert!(said.contains(" Skipped: confirmation that"), "{said}");
+    }
+
+    #[test]
     fn forced_switchover_report_claims_no_evidence_about_users() {
         let forced = serde_json::json!({ "kind": "forced", "by": "ann", "skipped": ["target"] });
         let said = Incident::of(&record(4, &forced), &GOALS).summary.join(" ");
