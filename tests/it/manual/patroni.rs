@@ -27,6 +27,8 @@ const SET_UP: &[Step] = &[
     Page("patroni"),
     InputOf("CREATE ROLE", "on east \"PGUSER=postgres $(cat)\""),
     InputOf("edit-config", "at_both_sites"),
+    // Each site has one member here.
+    Replace("lease = { on_loss = \"keep\" }", ""),
     InputOf("biplane config apply", "bash -e"),
     Do("for at in east west; do put $at agent.token < agent.token; done"),
     Do("for at in east west; do put $at ca.crt < prod/ca.crt; done"),

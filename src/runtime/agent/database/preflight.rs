@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use biplane_config::AgentSettings;
-use biplane_database::{EngineContext, Finding, Severity};
+use biplane_database::{EngineContext, EngineSettings, Finding, Severity};
 use biplane_edge::api::client::ApiError;
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::domain::{Address, GroupName, ServiceName};
@@ -87,6 +87,10 @@ async fn check(
     let mut findings = vec![finding(Severity::Ok, engine, "")];
     findings.extend(check_listener(settings, cluster));
     findings.push(check_role(settings, entry, cluster.adopted, &database.state().await));
+    let engine = settings.databases.get(group).and_then(|own| own.engine.as_ref());
+    if let Some(EngineSettings::Patroni(patroni)) = engine {
+        findings.extend(check_other_members(patroni.api.len(), entry.keep));
+    }
     match &database.engine {
         Some(engine) => findings.extend(engine.preflight(&topology).await),
         None => findings.extend(check_hooks(database, group)),
@@ -139,9 +143,21 @@ fn check_role(
             );
         }
         _ if adopted => "start the agent, and follow `biplane status`",
-        _ => "start the primary, and set `home` or switch to the plane that has it",
+        (DatabaseRole::Primary | DatabaseRole::Standby, _) => {
+            "if `home` was wrong, start both agents, which leave the servers as they are, and \
+             `biplane switch` to the primary's plane. Changing `home` does not move the group"
+        }
+        _ => "start the primary",
     };
     finding(Severity::Error, text, advice)
+}
+
+/// The end of a lease proves nothing about Patroni members that outlive the agent's host. `keep` is
+/// whether a failover waits for a confirmation instead.
+fn check_other_members(members: usize, keep: bool) -> Option<Finding> {
+    let text = "if only this host fails, a leader on another member keeps writing after a failover";
+    let advice = "give the group lease = { on_loss = \"keep\" }, as docs/guides/patroni.md shows";
+    (members > 1 && !keep).then(|| finding(Severity::Warning, text.to_owned(), advice))
 }
 
 fn check_hooks(database: &Database, group: &GroupName) -> Vec<Finding> {
@@ -181,5 +197,17 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patroni_site_with_several_members_is_warned_of_a_lease_that_expires() {
+        assert!(check_other_members(2, false).is_some());
+        assert!(check_other_members(2, true).is_none());
+        assert!(check_other_members(1, false).is_none());
     }
 }

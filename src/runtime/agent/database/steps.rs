@@ -63,7 +63,7 @@ impl Database {
         if state.role != DatabaseRole::Primary {
             let note = state.note.map(|note| format!(" ({note})")).unwrap_or_default();
             return Err(format!(
-                "Biplane first needs a running primary, but this server's role is {}: start it, or set `home` or switch to the plane that has the primary{note}",
+                "Biplane first needs a running primary, but this server's role is {}: start it, or start both agents and switch to the plane that has the primary{note}",
                 state.role.as_str()
             ));
         }
