@@ -97,8 +97,11 @@ def run_lab(plan, keep):
 
     def record(verdict, error=None):
         name, max_loss = plan.rounds[min(len(results), len(plan.rounds) - 1)]
-        synchronous = max_loss == 0 and not name.startswith("sync-")
-        results.append(table.Result(plan.engine, f"{name}, sync" if synchronous else name, verdict, error))
+        if verdict and verdict.accepted:
+            name += ", held"
+        elif max_loss == 0 and not name.startswith("sync-"):
+            name += ", sync"
+        results.append(table.Result(plan.engine, name, verdict, error))
         print(table.line(results[-1]), flush=True)
 
     command = [*ISOLATED, sys.executable, "-B", __file__, "inside", directory]

@@ -59,6 +59,8 @@ class Verdict:
     # The longest time without an acknowledgement, for `gateway`, `dns` and `any` client.
     interruptions: dict[str, float]
     violations: list[str]
+    # Whether Biplane held the failover until a person accepted any loss.
+    accepted: bool
 
 
 def span(writes):
@@ -129,4 +131,5 @@ def judge(round):
     writers = {name: [it for it in round.writes if it.client == name] for name in ("gateway", "dns")} | {"any": round.writes}
     interruptions = {name: interruption(writes, round.began, round.ended) for name, writes in writers.items() if writes}
     lost = round.lost()
-    return Verdict(len(lost), span(lost), interruptions, list(violations(round)))
+    accepted = round.max_loss is None and round.reports is not None
+    return Verdict(len(lost), span(lost), interruptions, list(violations(round)), accepted)

@@ -75,7 +75,7 @@ def returns_stale(lab, old, new):
     require(Path(saved).exists(), f"the fork is not at {saved}")
     time.sleep(5)
     require(lab.status().role(old) == "forked", f"{old} discarded its fork without permission")
-    lab.command("database", "rejoin", GROUP)
+    lab.command("database", "rejoin", GROUP, "--yes")
 
 
 def failback(lab, old, new):
@@ -183,6 +183,17 @@ def keep_power_loss(lab, old, new):
     lab.power_on(old)
 
 
+def keep_agent_lost(lab, old, new):
+    """Nothing can stop the primary, as when a Patroni site loses only its agent's host. The failover must wait."""
+    lab.kill_agent_and_guard(old)
+    since = time.monotonic()
+    until("a switchover", lambda: lab.status().switchover)
+    time.sleep(LONG_ENOUGH)
+    require(not lab.clients.latest(new, since), f"{new} was promoted while {old} was writing")
+    lab.start_agent(old)
+    lab.await_writes(new)
+
+
 def agent_restarted(lab, old, new, number=signal.SIGTERM):
     lab.stop_agent(old, number)
     lab.start_agent(old)
@@ -229,6 +240,8 @@ SCENARIOS = {
         Scenario("no-controllers-stop", no_controllers_stop, moves=None, lossless=True, setup=STOP),
         Scenario("no-controllers-keep", no_controllers, **UNNOTICED, setup=KEEP),
         Scenario("keep-power-loss", keep_power_loss, moves=True, setup=KEEP),
+        Scenario("keep-planned", planned, moves=True, lossless=True, setup=KEEP),
+        Scenario("keep-agent-lost", keep_agent_lost, moves=True, setup=KEEP),
         Scenario("agent-restarted", agent_restarted, **UNNOTICED),
         Scenario("agent-killed", agent_killed, **UNNOTICED),
         Scenario("agent-dead-cut-off", agent_dead_cut_off, moves=True),

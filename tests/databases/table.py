@@ -11,7 +11,8 @@ WAYS = ["gateway", "dns", "any"]
 LEGEND = """
 lost, span: the most rows that a round lost, and the seconds that they cover.
 gateway, dns, any: the longest time without a write by that client, in seconds:
-median (maximum) of the rounds."""
+median (maximum) of the rounds.
+held: there was no guarantee, so the failover waited for `--accept-loss any`."""
 
 
 class Result(NamedTuple):
