@@ -23,7 +23,7 @@ const SET_UP: &[Step] = &[
     Page("postgresql"),
     InputOf("CREATE ROLE", "on east"),
     Do("on east 'cat /etc/biplane/orders.password' | put west /etc/biplane/orders.password"),
-    InputOf("pg_hba.conf", "on_both"),
+    InputOf("start.conf", "on_both"),
     InputOf("biplane config apply", "bash -e"),
     Run("biplane token create"),
     InputOf("controllers =", "install_agent_files"),
@@ -55,6 +55,8 @@ const REJOIN: &[Step] = &[
     Do("ip link set west up"),
     Until("biplane status | grep 'forked, with [1-9]'"),
     Do("on west 'grep -r --include=records.txt COMMIT /var/lib/biplane-agent'"),
+    InputOf("cp -a", "on west"),
+    Do("on west 'runuser -u postgres -- psql -p 5433 -Atc \"TABLE t\"' | grep -x 3"),
     // The command asks for confirmation only at a terminal.
     Replace("orders", "orders --yes"),
     Await("biplane database rejoin"),
