@@ -18,8 +18,13 @@ def field_meanings(kind, fields):
     values = {}
     for name, value in fields:
         # A proxy may unfold a line into any number of spaces.
-        values.setdefault(name, []).append(re.sub("[ \t]{2,}", " ", value))
+        values.setdefault(name, []).append(re.sub("[ \t]{2,}", " ", value.lower() if name == "expect" else value))
     return {f"{kind} {name}": ("\n" if name in NOT_LISTS else ", ").join(lines) for name, lines in values.items()}
+
+
+def escaped(target):
+    """Servers read these bytes of a URL alike, with or without percent-encoding."""
+    return re.sub('["<>`\x80-\xff]', lambda found: f"%{ord(found[0]):02X}", target)
 
 
 def meaning(message):
@@ -29,6 +34,7 @@ def meaning(message):
     lengths, codings = message.tokens("content-length"), message.tokens("transfer-encoding")
     return {
         **message.start,
+        "target": escaped(message.start.get("target", "")),
         **field_meanings("header", headers),
         **field_meanings("trailer", message.trailers),
         "body": message.body,
