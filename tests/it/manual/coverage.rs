@@ -6,8 +6,8 @@
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
 use super::{
-    certificates, dns, followers, guides, hosts, http, incident, integrations, members, mysql,
-    offline, patroni, postgresql, proxies, recovery, settings, tutorial, upgrades, valkey,
+    certbot, certificates, dns, followers, guides, hosts, http, incident, integrations, members,
+    mysql, offline, patroni, postgresql, proxies, recovery, settings, tutorial, upgrades, valkey,
 };
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
@@ -65,7 +65,7 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         proxies::NGINX,
         hosts::SSH,
         hosts::SYSTEMD,
-        &[http::TOUR],
+        &[http::TOUR, certbot::TOUR],
         certificates::TOUR,
         recovery::TOUR,
         upgrades::TOUR,

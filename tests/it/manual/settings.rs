@@ -17,6 +17,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("agents", "controllers =", "agent"),
     ("alerting", "secret =", "node"),
     ("alerting", "# node.toml", "node"),
+    ("certbot", "[[listen]]", "gateway"),
     ("database-hooks", "controllers =", "agent"),
     ("drivers", "[targets.", "driver"),
     ("drivers-cloud", "[targets.", "driver"),
