@@ -131,7 +131,7 @@ async fn open(shared: &GatewayState, route: &CarriedRoute, client: &Client) -> O
             while let Some(to) = Destination::next(&entry, &lane, &mut tried) {
                 match link::open(shared, route, &to, client).await {
                     Ok(link) => {
-                        to.succeeded(route);
+                        to.succeeded();
                         counter.connected(link.began);
                         return Some(Opened { link, to, counter: Some(counter) });
                     }

@@ -7,7 +7,6 @@ use biplane_kernel::domain::{Endpoint, PlaneName};
 use tokio::time::Instant;
 
 use crate::lane::Lane;
-use crate::route::CarriedRoute;
 use crate::servers::{ServerFault, Tried};
 
 /// One server of a plane, with the route entry under which it was chosen.
@@ -56,33 +55,22 @@ impl Destination {
                 && (&then.upstream, &then.more_servers) == (&now.upstream, &now.more_servers))
     }
 
-    pub(crate) fn failed(&self, route: &CarriedRoute, fault: ServerFault) {
-        let (plane, server) = (self.plane(), self.server());
+    pub(crate) fn failed(&self, fault: ServerFault) {
+        let Lane { route, plane, servers, avoidance_log, .. } = &*self.lane;
+        let server = self.server();
         self.lane.count_server_failure(server);
-        if !self.has_siblings() {
-            return;
-        }
-        let servers = &self.lane.servers;
-        let was_silent = servers.is_silent(server);
-        if servers.failed(server, fault, Instant::now()) && self.lane.avoidance_log.should_log() {
-            tracing::warn!(route = %route.name, %plane, %server, "a server fails, so the other servers of its plane get its clients; /routes on the admin port lists such servers");
-        }
-        if was_silent != servers.is_silent(server) {
-            route.recheck_connections();
+        if self.has_siblings()
+            && servers.failed(server, fault, Instant::now())
+            && avoidance_log.should_log()
+        {
+            tracing::warn!(%route, %plane, %server, "a server fails, so the other servers of its plane get its clients; /routes on the admin port lists such servers");
         }
     }
 
-    pub(crate) fn succeeded(&self, route: &CarriedRoute) {
-        if !self.has_siblings() {
-            return;
-        }
-        let (plane, server) = (self.plane(), self.server());
-        let was_silent = self.lane.servers.is_silent(server);
-        if self.lane.servers.succeeded(server) && self.lane.recovery_log.should_log() {
-            tracing::info!(route = %route.name, %plane, %server, "a server works again");
-        }
-        if was_silent {
-            route.recheck_connections();
+    pub(crate) fn succeeded(&self) {
+        let Lane { route, plane, servers, recovery_log, .. } = &*self.lane;
+        if self.has_siblings() && servers.succeeded(self.server()) && recovery_log.should_log() {
+            tracing::info!(%route, %plane, server = %self.server(), "a server works again");
         }
     }
 }

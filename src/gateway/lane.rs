@@ -9,6 +9,7 @@ use biplane_kernel::shift::Tally;
 use metrics::{Counter, Gauge, Histogram, Label};
 use tokio::time::Instant;
 
+use super::liveness::Probes;
 use super::log_throttle::LogThrottle;
 use super::servers::Servers;
 use super::{limits, traffic};
@@ -55,7 +56,9 @@ impl RequestOutcome {
 #[derive(Debug)]
 pub(super) struct Lane {
     pub(super) plane: PlaneName,
+    pub(super) route: ServiceName,
     pub(super) servers: Servers,
+    pub(super) probes: Probes,
     /// Rate limits for the log lines about this plane.
     pub(super) connect_log: LogThrottle,
     pub(super) response_log: LogThrottle,
@@ -112,7 +115,9 @@ impl Lane {
         let round_trip_ms = AtomicU64::new(whole_ms(RoundTrip::SUPPORTED));
         Self {
             plane: plane.clone(),
+            route: route.clone(),
             servers: Servers::default(),
+            probes: Probes::default(),
             connect_log: LogThrottle::default(),
             response_log: LogThrottle::default(),
             cut_log: LogThrottle::default(),

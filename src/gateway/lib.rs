@@ -29,6 +29,7 @@ mod lane;
 pub mod limits;
 mod link;
 mod listener;
+mod liveness;
 mod log_throttle;
 mod network;
 mod path_check;

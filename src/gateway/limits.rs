@@ -123,7 +123,7 @@ pub(crate) const DRAIN: Duration = Duration::from_secs(3600);
 /// A connection to a server that may be off ends if the server takes no data and answers no probe
 /// for this long.
 pub(crate) const SUSPECT_SILENCE: Duration = Duration::from_secs(10);
-/// Interval between keepalive probes to a server that may be off.
+/// Interval between probes of a server that may be off.
 pub(crate) const SUSPECT_PROBE_EVERY: Duration = Duration::from_secs(2);
 /// Number of consecutive failed requests after which one of a plane's servers is avoided.
 pub(crate) const SERVER_FAILURES: u32 = 3;
@@ -146,7 +146,7 @@ pub(crate) const HALF_CLOSED: Duration = Duration::from_secs(2);
 /// Maximum time for which the rest of a refused upload is read, so that the client gets the response.
 pub(crate) const LINGER: Duration = Duration::from_secs(30);
 /// Maximum pause in the rest of a refused upload.
-pub(crate) const LINGER_PAUSE: Duration = Duration::from_secs(2);
+pub(crate) const LINGER_PAUSE: Duration = Duration::from_secs(5);
 /// A gRPC message of up to this many bytes is passed on only when it is complete, so that a cut
 /// falls between two messages.
 pub(crate) const GRPC_MESSAGE_BYTES: usize = 1 << 20;
@@ -154,3 +154,10 @@ pub(crate) const GRPC_MESSAGE_BYTES: usize = 1 << 20;
 pub(crate) const PAGE_BYTES: u64 = 1 << 20;
 /// Maximum length of a trusted proxy's request id, in bytes. A longer one is replaced.
 pub(crate) const REQUEST_ID_BYTES: usize = 200;
+/// An HTTP/1 client that sends its next request within this time keeps its buffers for this long.
+pub(crate) const HOT_CONNECTION: Duration = Duration::from_millis(100);
+/// With `reuse = "auto"`, this many requests a second that cannot be repeated get a new connection,
+/// for each listener and route. Each blocks a port for a minute, so further ones reuse connections.
+pub(crate) const NEW_CONNECTIONS: u32 = 100;
+/// A reused connection that breaks this soon after a request may have been closing already.
+pub(crate) const CROSSED_CLOSE: Duration = Duration::from_secs(1);

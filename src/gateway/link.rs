@@ -165,7 +165,7 @@ async fn enter_and_connect(
         lane.connect_timed_out();
     }
     let slow = began.elapsed() >= patience / 2;
-    to.failed(route, if slow { ServerFault::Silent } else { ServerFault::Refused });
+    to.failed(if slow { ServerFault::Silent } else { ServerFault::Refused });
     // Skip only a plane that was slow to fail. Trying one that refuses at once costs no time.
     let all_silent = || entry.servers(plane).all(|server| lane.servers.is_silent(server));
     if slow && *plane == entry.plane && (!to.has_siblings() || all_silent()) {

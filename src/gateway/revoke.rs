@@ -10,15 +10,15 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::destination::Destination;
 use crate::link::Permission;
+use crate::liveness::watch_silence;
 use crate::route::CarriedRoute;
 use crate::shared::GatewayState;
 
 /// Completes when a connection must be cut: its route says so, its permission has ended, or the
 /// gateway stops.
 ///
-/// `set_suspect` is called when the server becomes suspect, and when that ends. A failed health
-/// check alone must not cut the users of the active plane, since the check may be wrong. The caller
-/// lets TCP find out whether the server is still there.
+/// `set_suspect` is called when the server has stopped answering probes, and when it answers again.
+/// It may only have a full accept queue, so the caller lets TCP decide on each connection.
 pub(crate) async fn revoked(
     shared: &GatewayState,
     route: &CarriedRoute,
@@ -55,6 +55,7 @@ async fn cut_by_route(
     let mut entries = route.entry.subscribe();
     let mut history = History::new(to);
     let mut suspect = false;
+    let mut silence = None;
     loop {
         if let Some(entry) = entries.borrow_and_update().as_deref() {
             if entry.exclusive && matches!(right, Permission::Shared { .. }) {
@@ -63,11 +64,18 @@ async fn cut_by_route(
             if let Some(why) = history.follow(entry, to) {
                 return why;
             }
-            if suspect != is_suspect(entry, to) {
-                suspect = !suspect;
-                set_suspect(suspect);
-            }
+            silence = needs_probes(entry, to).then(|| watch_silence(&shared.names, to));
         }
+        if suspect != silence.as_mut().is_some_and(|it| *it.borrow_and_update()) {
+            suspect = !suspect;
+            set_suspect(suspect);
+        }
+        let probed = async {
+            match &mut silence {
+                Some(silence) => Box::pin(silence.changed()).await,
+                None => pending().await,
+            }
+        };
         let drained = async {
             match history.drain_deadline(|| shared.settings.load().drain_timeout) {
                 Some(deadline) => Box::pin(sleep_until(deadline)).await,
@@ -78,6 +86,7 @@ async fn cut_by_route(
             biased;
             // This cannot fail, because the sender lives as long as the route.
             _ = entries.changed() => {}
+            Ok(()) = probed => {}
             () = drained => return "they have drained for `drain_timeout`",
         }
     }
@@ -132,9 +141,10 @@ fn is_removed(entry: &RouteEntry, to: &Destination) -> bool {
     !std::ptr::eq(entry, &*to.entry) && !entry.servers(to.plane()).any(|it| it == to.server())
 }
 
-/// Returns whether a server may be off. Nobody checks a server that has left the route.
-fn is_suspect(entry: &RouteEntry, to: &Destination) -> bool {
+/// Returns whether a server may be off without a switchover following. The controllers do not
+/// report on single servers, and a failed health check of the active plane may be wrong.
+fn needs_probes(entry: &RouteEntry, to: &Destination) -> bool {
     entry.down.contains(to.plane())
         || is_removed(entry, to)
-        || (!entry.more_servers.is_empty() && to.lane.servers.is_silent(to.server()))
+        || entry.more_servers.contains_key(to.plane())
 }

@@ -77,8 +77,15 @@ fn read_upstream(file: &Path, section: &Section<'_>) -> UpstreamSettings {
         http2: section.choice("protocol", &[("http1", false), ("http2", true)]),
         tls: section.boolean("tls", false).then_some(tls),
         host: read_host(section),
-        reuse: section
-            .choice("reuse", &[("all", Reuse::All), ("safe", Reuse::Safe), ("none", Reuse::None)]),
+        reuse: section.choice(
+            "reuse",
+            &[
+                ("auto", Reuse::Auto),
+                ("all", Reuse::All),
+                ("safe", Reuse::Safe),
+                ("none", Reuse::None),
+            ],
+        ),
         ..UpstreamSettings::default()
     };
     if settings.tls.is_none() {
@@ -116,7 +123,10 @@ pub(super) fn read_retries(section: &Section<'_>, inherited: &UpstreamSettings) 
 
 fn read_host(section: &Section<'_>) -> PlaneHost {
     let parse = |text: &str| {
-        request_host(text)?.parse().map_err(|_| format!("`{text}` is not the name of a host"))
+        request_host(text)
+            .ok()
+            .and_then(|host| host.parse().ok())
+            .ok_or_else(|| format!("`{text}` is not the name of a host"))
     };
     let Some(mut table) = section.text_or_table("host") else {
         let host = section.parsed_or_none(

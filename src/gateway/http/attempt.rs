@@ -20,7 +20,7 @@ use super::session::Session;
 use crate::destination::Destination;
 use crate::lane::{Lane, RequestOutcome};
 use crate::limits;
-use crate::servers::Tried;
+use crate::servers::{ServerFault, Tried};
 
 /// The head of a plane's response, and the connection on which its body arrives.
 pub(super) struct PlaneResponse {
@@ -70,14 +70,24 @@ impl Drop for AttemptCounter<'_> {
             return;
         }
         let now = Instant::now();
-        let exchange = self.exchange;
-        let uploading = exchange.request.upload.as_ref().is_some_and(|it| it.progress().waits);
-        // Clients leave a long poll at any time, and a rule with its own timeout may be for one.
-        let gave_up = !uploading
-            && !exchange.backend.has_own_timeout
-            && now - exchange.waits_since(self.began) >= limits::ABANDONED_AFTER;
-        let served = if gave_up { RequestOutcome::Timeout } else { RequestOutcome::Cancelled };
-        self.finish(Some(exchange.loser.get().copied().unwrap_or(served)), now);
+        self.finish(Some(self.exchange.outcome_if_dropped(self.began)), now);
+    }
+}
+
+/// Counts a request against its server if it is dropped because that server is too slow.
+struct Unanswered<'a> {
+    exchange: &'a Exchange<'a>,
+    by: Option<&'a Destination>,
+    began: Instant,
+}
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        if let Some(server) = self.by
+            && self.exchange.outcome_if_dropped(self.began) == RequestOutcome::Timeout
+        {
+            server.failed(ServerFault::Request);
+        }
     }
 }
 
@@ -106,6 +116,17 @@ impl Exchange<'_> {
             self.session.shared().hints.send(&self.backend.route.name, plane);
         }
         outcome
+    }
+
+    /// Returns how an attempt counts whose client has left, or which has lost a hedge.
+    fn outcome_if_dropped(&self, began: Instant) -> RequestOutcome {
+        let uploading = self.request.upload.as_ref().is_some_and(|it| it.progress().waits);
+        // Clients leave a long poll at any time, and a rule with its own timeout may be for one.
+        let gave_up = !uploading
+            && !self.backend.has_own_timeout
+            && self.waits_since(began).elapsed() >= limits::ABANDONED_AFTER;
+        let outcome = if gave_up { RequestOutcome::Timeout } else { RequestOutcome::Cancelled };
+        self.loser.get().copied().unwrap_or(outcome)
     }
 
     /// Returns the status to count for a response. A gRPC server that fails at once responds 200,
@@ -174,7 +195,10 @@ impl Exchange<'_> {
     ) -> Outcome {
         let mut failure = Failure::Unreachable;
         while let Some(to) = Destination::next(self.entry, lane, tried) {
-            match self.send(&to, now).await {
+            let mut unanswered = Unanswered { exchange: self, by: Some(&to), began: now };
+            let outcome = self.send(&to, now).await;
+            unanswered.by.take();
+            match outcome {
                 Err(unsent @ (Failure::Unreachable | Failure::Overloaded)) => failure = unsent,
                 outcome => return outcome,
             }

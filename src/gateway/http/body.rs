@@ -128,7 +128,7 @@ impl Body for ResponseBody {
                 Ok(frame) => frame,
                 Err(error) => {
                     plane.report(&error);
-                    record.iter().for_each(|record| record.failed(Failure::Interrupted));
+                    record.iter().for_each(|record| record.set_error(Some(Failure::Interrupted)));
                     if plane.messages.is_none() || is_reset_by_server(&error) {
                         return Poll::Ready(Some(Err(error)));
                     }

@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
-use hyper::StatusCode;
 use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Sleep, sleep};
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
-use super::session::Session;
+use super::session::{Flags, Session};
 use super::target::RequestLine;
 use crate::limits;
 
@@ -23,6 +22,8 @@ pub(super) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 /// A write of this many bytes is more than the acknowledgements of an idle HTTP/2 connection.
 const PROGRESS: usize = 64;
+/// Copying this many bytes for one `send` costs less than a `writev`.
+const SMALL: usize = 1024;
 
 /// A connection that tells its session how responses progress, so that a slow reader is not idle.
 pub(super) struct ClientIo {
@@ -64,9 +65,13 @@ impl AsyncWrite for ClientIo {
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.session.flags.unflushed.set(true);
+        let is_plain = matches!(self.stream, Either::Left(_));
         let stream = Pin::new(&mut self.stream);
         let written = ready!(match pieces {
             [only] => stream.poll_write(context, only),
+            [head, body] if is_plain && head.len() + body.len() <= SMALL => {
+                stream.poll_write(context, &[&head[..], body].concat())
+            }
             _ => stream.poll_write_vectored(context, pieces),
         })?;
         if written >= PROGRESS {
@@ -93,18 +98,21 @@ impl AsyncWrite for ClientIo {
 /// An HTTP/1 connection, which adapts hyper to a proxy's needs:
 ///
 /// - It gives hyper no input after a request has ended, so that the caller can take it back.
-/// - It escapes the first request target that it reads.
+///   A hot connection continues if hyper cannot have read a part of the next request.
+/// - It escapes the target of the request that follows.
 /// - It delays the end of the input, so that a client that has half-closed gets its response.
 /// - It withholds hyper's own error responses, which have no text, and hyper's shutdown.
 pub(super) struct Http1Io {
     pub(super) inner: ClientIo,
     /// Input that was read and escaped, but not yet given to hyper.
-    unread: Bytes,
+    pub(super) unread: Bytes,
     line: RequestLine,
+    /// Whether the input so far ends with an empty line, and so not within a head.
+    after_empty_line: bool,
     /// Expires when a client that has closed its sending side counts as gone.
     half_closed: Option<Pin<Box<Sleep>>>,
-    /// The status with which hyper wanted to refuse a request.
-    pub(super) refusal: Option<StatusCode>,
+    /// Whether hyper wanted to refuse a request.
+    pub(super) withheld_refusal: bool,
 }
 
 impl Http1Io {
@@ -113,8 +121,9 @@ impl Http1Io {
             inner,
             unread: Bytes::new(),
             line: RequestLine::Method,
+            after_empty_line: false,
             half_closed: None,
-            refusal: None,
+            withheld_refusal: false,
         }
     }
 
@@ -153,9 +162,15 @@ impl AsyncRead for Http1Io {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        // This needs no waker: the caller takes the connection back once the response is flushed.
-        if self.inner.session.is_between_requests() {
-            return Poll::Pending;
+        let session = &self.inner.session;
+        if session.is_between_requests() {
+            let Flags { hot, unflushed, .. } = &session.flags;
+            if !hot.get() || unflushed.get() || !self.after_empty_line {
+                hot.set(false);
+                // No waker is needed: the caller takes the connection once the response is flushed.
+                return Poll::Pending;
+            }
+            self.restart(&[]);
         }
         if self.unread.is_empty() {
             let before = buffer.filled().len();
@@ -164,10 +179,12 @@ impl AsyncRead for Http1Io {
             if read.is_empty() {
                 return self.poll_end_of_input(context).map(Ok);
             }
+            self.after_empty_line = read.ends_with(b"\r\n\r\n");
             let Some(escaped) = self.line.escape(read) else { return Poll::Ready(Ok(())) };
             self.unread = escaped.into();
             buffer.set_filled(before);
         }
+        self.after_empty_line = false;
         let length = self.unread.len().min(buffer.remaining());
         buffer.put_slice(&self.unread.split_to(length));
         Poll::Ready(Ok(()))
@@ -190,8 +207,7 @@ impl AsyncWrite for Http1Io {
     ) -> Poll<io::Result<usize>> {
         // Without a request, hyper can only be writing a refusal.
         if !self.inner.session.flags.has_served.get() {
-            let status = pieces.first().and_then(|line| line.split(|byte| *byte == b' ').nth(1));
-            self.refusal = status.and_then(|status| StatusCode::from_bytes(status).ok());
+            self.withheld_refusal = true;
             return Poll::Ready(Ok(pieces.iter().map(|piece| piece.len()).sum()));
         }
         Pin::new(&mut self.inner).poll_write_vectored(context, pieces)

@@ -11,6 +11,10 @@ pub(super) enum Failure {
     Malformed,
     /// The request has too many or too large headers.
     HeadTooLarge,
+    /// The client stopped sending its headers.
+    HeadStalled,
+    /// The client uses no TLS on a listener with certificates.
+    PlainHttp,
     /// `acme_webroot` has no file for the token.
     NoChallenge,
     /// The gateway has no permission to read the token's file.
@@ -76,6 +80,10 @@ impl Failure {
                 StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
                 "The URL or the headers of the request are too large. Deleting cookies may help.",
             ),
+            Self::HeadStalled => {
+                (StatusCode::REQUEST_TIMEOUT, "The headers of the request did not arrive in time.")
+            }
+            Self::PlainHttp => (StatusCode::BAD_REQUEST, "This port expects TLS. Use https://."),
             Self::NoChallenge => {
                 (StatusCode::NOT_FOUND, "This gateway has no such ACME challenge.")
             }

@@ -85,7 +85,7 @@ fn finish(
 ) -> Response<Source> {
     let response = answer.unwrap_or_else(|failure| {
         local::report(session, backend, failure);
-        request.record.iter().for_each(|record| record.failed(failure));
+        request.record.iter().for_each(|record| record.set_error(Some(failure)));
         local::error(session, request, failure)
     });
     let (mut head, source) = response.into_parts();
@@ -124,8 +124,10 @@ async fn tunnel(
     record: Option<Box<Record>>,
     _busy: RequestGuard,
 ) {
+    // A cut drops this future, and the record with it.
+    record.iter().for_each(|record| record.set_error(Some(Failure::Interrupted)));
     let Ok((client, plane)) = tokio::try_join!(client, plane) else { return };
-    // After an error, both sides are closed.
-    let _ = copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(plane)).await;
-    drop(record);
+    if copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(plane)).await.is_ok() {
+        record.inspect(|record| record.set_error(None));
+    }
 }

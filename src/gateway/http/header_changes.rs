@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use hyper::header::{CONTENT_LENGTH, EXPECT, HOST, HeaderMap, HeaderName, HeaderValue};
+use hyper::header::{CONTENT_LENGTH, DATE, EXPECT, HOST, HeaderMap, HeaderName, HeaderValue};
 
 use super::headers;
 
@@ -50,11 +50,14 @@ pub struct HeaderChange {
 impl HeaderChange {
     /// Removes all lines of a header.
     pub fn remove(name: &str) -> Result<Self, HeaderError> {
-        let name = HeaderName::try_from(name).map_err(|_| HeaderError::Name(name.to_owned()))?;
+        let name = HeaderName::try_from(name)
+            .ok()
+            .filter(|_| !name.contains('*'))
+            .ok_or_else(|| HeaderError::Name(name.to_owned()))?;
         if name == HOST {
             return Err(HeaderError::Host);
         }
-        if name == CONTENT_LENGTH || name == EXPECT || headers::is_hop_by_hop(&name) {
+        if matches!(name, CONTENT_LENGTH | DATE | EXPECT) || headers::is_hop_by_hop(&name) {
             return Err(HeaderError::Managed(name));
         }
         Ok(Self { name, value: None })

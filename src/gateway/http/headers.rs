@@ -10,10 +10,8 @@ const KEEP_ALIVE: &str = "keep-alive";
 /// Returns whether a header is removed even if `Connection` does not name it (RFC 9110, section
 /// 7.6.1).
 pub(super) fn is_hop_by_hop(name: &HeaderName) -> bool {
-    matches!(
-        name.as_str(),
-        "connection" | KEEP_ALIVE | "proxy-connection" | "te" | "transfer-encoding" | "upgrade"
-    )
+    matches!(*name, CONNECTION | TE | TRANSFER_ENCODING | UPGRADE)
+        || matches!(name.as_str(), KEEP_ALIVE | "proxy-connection")
 }
 
 /// Returns the items of a comma-separated header.
@@ -57,7 +55,8 @@ pub(super) struct Hop {
 pub(super) fn remove_hop_by_hop(headers: &mut HeaderMap) -> Hop {
     let mut hop = Hop::default();
     let mut named = Vec::new();
-    while let Some(name) = headers.keys().find(|name| is_hop_by_hop(name)).cloned() {
+    let found: Vec<_> = headers.keys().filter(|name| is_hop_by_hop(name)).cloned().collect();
+    for name in found {
         match name {
             CONNECTION => {
                 for option in items(headers, CONNECTION) {

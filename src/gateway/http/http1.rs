@@ -1,18 +1,18 @@
 //! Serves an HTTP/1 connection.
 //!
 //! hyper keeps 16 kB of buffers for each connection. So it gets the connection only while there is a
-//! request, and an idle connection is little more than its socket.
+//! request, and an idle connection is little more than its socket. A *hot* connection, whose requests
+//! follow each other quickly, stays with hyper for [`limits::HOT_CONNECTION`] at a time.
 
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use hyper::StatusCode;
 use hyper::server::conn::http1::{Builder, UpgradeableConnection};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::time::timeout;
+use tokio::time::{Instant, Sleep, sleep, timeout};
 
 use super::client_io::{ClientIo, Http1Io};
 use super::failure::Failure;
@@ -33,12 +33,22 @@ pub(super) struct Http1Connection {
     session: Arc<Session>,
     state: State,
     shutting_down: bool,
+    /// When the connection was last taken from hyper.
+    idle_since: Option<Instant>,
+    /// Expires when a hot connection is no longer known to be hot.
+    cools: Option<Pin<Box<Sleep>>>,
 }
 
 impl Http1Connection {
     pub(super) fn new(io: ClientIo) -> Self {
         let session = Arc::clone(&io.session);
-        Self { session, state: State::Idle(Http1Io::new(io)), shutting_down: false }
+        Self {
+            session,
+            state: State::Idle(Http1Io::new(io)),
+            shutting_down: false,
+            idle_since: None,
+            cools: None,
+        }
     }
 
     /// Ends the connection after the request in flight, if there is one.
@@ -63,7 +73,11 @@ impl Http1Connection {
         }
     }
 
-    fn give_to_hyper(&self, io: Http1Io) -> State {
+    fn give_to_hyper(&mut self, io: Http1Io) -> State {
+        if self.idle_since.is_some_and(|since| since.elapsed() < limits::HOT_CONNECTION) {
+            self.cools.get_or_insert_with(|| Box::pin(sleep(limits::HOT_CONNECTION)));
+            self.session.flags.hot.set(true);
+        }
         let connection = Builder::new()
             // `idle_timeout` covers slow headers, without a timer for each request.
             .header_read_timeout(None)
@@ -75,11 +89,32 @@ impl Http1Connection {
         State::Serving(Box::new(connection.with_upgrades()))
     }
 
+    /// Returns whether hyper holds no more than the start of a request. While a head arrives piece
+    /// by piece, that is only asked once, when the connection has `cooled`.
+    fn may_leave_hyper(&self, cooled: bool) -> bool {
+        let flags = &self.session.flags;
+        (flags.has_served.get() || cooled)
+            && !flags.hot.get()
+            && !self.session.is_responding()
+            && !flags.stays_with_hyper.get()
+    }
+
     /// Closes the connection. `ended` is the future's output, or `None` if the gateway aborted it.
     pub(super) async fn close(&mut self, ended: Option<hyper::Result<()>>) {
-        let Some(Http1Io { inner: mut io, refusal, .. }) = self.take_io() else { return };
+        let Some(Http1Io { inner: mut io, unread, withheld_refusal, .. }) = self.take_io() else {
+            return;
+        };
+        let session = &self.session;
         let response = match ended {
-            Some(Err(error)) if error.is_parse() => self.refuse(refusal, &error),
+            Some(Err(error)) if error.is_parse() => {
+                let too_large = error.is_parse_too_large();
+                let response =
+                    self.refuse(if too_large { Failure::HeadTooLarge } else { Failure::Malformed });
+                if withheld_refusal { response } else { String::new() }
+            }
+            None if !unread.is_empty() && !session.shared().stop.is_cancelled() => {
+                self.refuse(Failure::HeadStalled)
+            }
             // hyper reports a failed body as a user error. An HTTP/1.0 client would take an orderly
             // close for the end of the body.
             Some(Err(error)) if error.is_user() => return upstream::reset_at_close(io.socket()),
@@ -90,24 +125,22 @@ impl Http1Connection {
         self.session.shared().stop.run_until_cancelled(closed).await;
     }
 
-    /// Reports a request that hyper could not parse. Returns the response, which is empty if hyper
-    /// has already sent one.
-    fn refuse(&self, withheld: Option<StatusCode>, error: &hyper::Error) -> String {
+    /// Answers with an error, without reading the request.
+    pub(super) async fn reject(mut self, failure: Failure) {
+        if let Some(mut io) = self.take_io() {
+            let _ = timeout(limits::LINGER, finish(&mut io.inner, &self.refuse(failure))).await;
+        }
+    }
+
+    /// Reports a request without a valid head, and returns its response.
+    fn refuse(&self, failure: Failure) -> String {
         let session = &self.session;
         session.flags.unread_input.set(true);
-        let failure =
-            if error.is_parse_too_large() { Failure::HeadTooLarge } else { Failure::Malformed };
         local::report(session, &session.front.default, failure);
         Record::log_unparsed(session, failure);
         let (status, text) = failure.response();
         let head = "content-type: text/plain; charset=utf-8\r\nconnection: close";
-        let response = |_| {
-            format!(
-                "HTTP/1.1 {status}\r\n{head}\r\ncontent-length: {}\r\n\r\n{text}\n",
-                text.len() + 1
-            )
-        };
-        withheld.map(response).unwrap_or_default()
+        format!("HTTP/1.1 {status}\r\n{head}\r\ncontent-length: {}\r\n\r\n{text}\n", text.len() + 1)
     }
 }
 
@@ -117,6 +150,11 @@ impl Future for Http1Connection {
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.get_mut();
         loop {
+            let cooled =
+                this.cools.take_if(|timer| timer.as_mut().poll(context).is_ready()).is_some();
+            if cooled {
+                this.session.flags.hot.set(false);
+            }
             this.state = match &mut this.state {
                 State::Idle(io) => {
                     if this.shutting_down || ready!(io.poll_readable(context)).is_err() {
@@ -126,13 +164,10 @@ impl Future for Http1Connection {
                 }
                 State::Serving(connection) => {
                     let polled = Pin::new(connection).poll(context);
-                    let session = &this.session;
-                    if polled.is_ready()
-                        || !session.is_between_requests()
-                        || session.flags.unflushed.get()
-                    {
+                    if polled.is_ready() || !this.may_leave_hyper(cooled) {
                         return polled;
                     }
+                    this.idle_since = Some(Instant::now());
                     this.take_io().map_or(State::Taken, State::Idle)
                 }
                 State::Taken => return Poll::Ready(Ok(())),

@@ -31,7 +31,9 @@ fn tokens(all: &HeaderMap, names: [HeaderName; 2]) -> impl Iterator<Item = &[u8]
 
 /// Returns whether a request with these headers may authenticate its connection.
 pub(super) fn is_attempted(headers: &HeaderMap) -> bool {
-    tokens(headers, [AUTHORIZATION, PROXY_AUTHORIZATION]).next().is_some()
+    // Most requests have neither header, and looking through a few names is faster than hashing two.
+    headers.keys().any(|name| matches!(*name, AUTHORIZATION | PROXY_AUTHORIZATION))
+        && tokens(headers, [AUTHORIZATION, PROXY_AUTHORIZATION]).next().is_some()
 }
 
 /// Returns whether the response is a challenge, whose reply the plane expects on the same

@@ -59,7 +59,7 @@ pub(super) async fn connect(
     };
     let (route, plane) = (&backend.route.name, to.plane());
     shared.hints.send(route, plane);
-    to.failed(&backend.route, fault);
+    to.failed(fault);
     if to.lane.response_log.should_log() {
         tracing::warn!(%route, %plane, server = %to.server(), "the handshake with a plane failed: {error}; check `tls`, `ca` and `server_name` in [upstreams.{route}]");
     }
@@ -85,6 +85,7 @@ async fn start_http1(stream: Stream, tasks: &Tasks) -> hyper::Result<Sender> {
         .allow_obsolete_multiline_headers_in_responses(true)
         .allow_spaces_after_header_name_in_responses(true)
         .ignore_invalid_headers_in_responses(true)
+        .writev(false)
         .max_headers(limits::HEADER_LINES)
         .max_header_size(limits::HEAD_BYTES as usize)
         .max_buf_size(limits::HTTP_BUFFER)

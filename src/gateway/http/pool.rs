@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use biplane_kernel::domain::PlaneName;
 use futures_util::FutureExt as _;
@@ -155,18 +156,34 @@ impl Planes {
 
 /// The pooled connections of one route. The gateway's `connections` setting limits their number.
 #[derive(Default)]
-pub(super) struct Pool(Mutex<Planes>);
+pub(super) struct Pool {
+    planes: Mutex<Planes>,
+    /// The time until which the connections that `affords_new_connection` allowed use up its rate.
+    paid_until: Mutex<Option<Instant>>,
+}
 
 impl Pool {
     fn planes(&self) -> MutexGuard<'_, Planes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.planes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns an idle HTTP/1 connection, if it was used at `used_since` or later.
+    /// Returns whether a usable connection may be replaced, within [`limits::NEW_CONNECTIONS`].
+    pub(super) fn affords_new_connection(&self, now: Instant) -> bool {
+        const SECOND: Duration = Duration::from_secs(1);
+        let mut paid_until = self.paid_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let next = paid_until.map_or(now, |it| it.max(now)) + SECOND / limits::NEW_CONNECTIONS;
+        let affords = next <= now + SECOND;
+        if affords {
+            *paid_until = Some(next);
+        }
+        affords
+    }
+
+    /// Returns an idle HTTP/1 connection, if the best one is `acceptable`.
     pub(super) fn take_http1(
         self: &Arc<Self>,
         to: &Destination,
-        used_since: Option<Instant>,
+        acceptable: impl FnOnce(&Connection) -> bool,
     ) -> Option<Checkout> {
         let mut planes = self.planes();
         let idle = &mut planes.of(to).http1;
@@ -174,10 +191,9 @@ impl Pool {
         while idle.pop_if(|it| !usable(it)).is_some() {}
         let from_end =
             idle.iter().rev().take(MAX_CANDIDATES).position(|it| usable(it) && it.has_room())?;
-        // A connection that is too old is closed, since the request's new one takes its place.
+        // A rejected connection is closed, since the request's new one takes its place.
         let connection = idle.remove(idle.len() - 1 - from_end);
-        (Some(connection.used) >= used_since)
-            .then(|| Checkout::new(connection, Owner::Pool(Arc::clone(self))))
+        acceptable(&connection).then(|| Checkout::new(connection, Owner::Pool(Arc::clone(self))))
     }
 
     /// Returns an HTTP/2 connection that has room for another stream.
@@ -276,5 +292,21 @@ impl Drop for Checkout {
             (Owner::RefusedUpload, _) => connection.tasks.cut.cancel(),
             _ => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_connections_are_limited_for_each_second() {
+        let (pool, start) = (Pool::default(), Instant::now());
+        let allowed = |ms| {
+            (0..999)
+                .filter(|_| pool.affords_new_connection(start + Duration::from_millis(ms)))
+                .count()
+        };
+        assert_eq!([0, 0, 500, 60_000].map(allowed), [100, 0, 50, 100]);
     }
 }

@@ -123,7 +123,7 @@ impl Record {
     /// Logs a request of which nothing is known but its error.
     pub(super) fn log_unparsed(session: &Session, failure: Failure) {
         if let Some(record) = Self::new(session, &session.front.default.route.name) {
-            record.failed(failure);
+            record.set_error(Some(failure));
             record.responded(failure.response().0, None);
         }
     }
@@ -146,8 +146,8 @@ impl Record {
         AttemptRecord { record: self, index: attempts.len() - 1, began: Instant::now() }
     }
 
-    pub(super) fn failed(&self, failure: Failure) {
-        self.fields().error = Some(failure);
+    pub(super) fn set_error(&self, error: Option<Failure>) {
+        self.fields().error = error;
     }
 
     /// Records the head of the response. `from` is `None` for one of the gateway's own.

@@ -38,7 +38,7 @@ impl Exchange<'_> {
         // A PROXY header ties a connection to one client.
         let proxied = session.client.proxy_protocol.or(entry.proxy_protocol).is_some();
         let reuses = match backend.settings.reuse {
-            Reuse::All => true,
+            Reuse::Auto | Reuse::All => true,
             Reuse::Safe => request.is_safe(),
             Reuse::None => false,
         };
@@ -52,35 +52,43 @@ impl Exchange<'_> {
         }
         // An HTTP/1 server closes an idle connection without notice. A request that crosses the close
         // is lost unless it can be repeated.
-        let used_since =
-            if self.request.is_safe() { None } else { now.checked_sub(limits::POOL_FRESH) };
-        pool.take_http1(to, used_since)
+        let safe = self.request.is_safe();
+        let auto = self.backend.settings.reuse == Reuse::Auto;
+        pool.take_http1(to, |idle| {
+            safe || (now - idle.used <= limits::POOL_FRESH
+                && !(auto && pool.affords_new_connection(now)))
+        })
     }
 
-    /// Returns whether the server may have closed a reused connection because it was idle or old,
-    /// and the request can be repeated.
-    fn needs_new_connection(&self, outcome: &Outcome) -> bool {
-        matches!(outcome, Err(Failure::Broken | Failure::Unreachable)) && self.request.may_be_sent()
+    /// Returns whether a request that failed on a reused connection is sent again on a new one: the
+    /// server may have closed the connection because it was idle or old.
+    fn needs_new_connection(&self, outcome: &Outcome, sent_at: Instant) -> bool {
+        let is_stale = match outcome {
+            Err(Failure::Unreachable) => true,
+            Err(Failure::Broken) => sent_at.elapsed() < limits::CROSSED_CLOSE,
+            _ => false,
+        };
+        is_stale && self.request.may_be_sent()
     }
 
     /// Sends the request to a server, and records what that says about the server's health.
     pub(super) async fn send(&self, to: &Destination, now: Instant) -> Outcome {
-        let record = self.request.record.as_ref().map(|record| record.attempt(to));
+        let new_record = || self.request.record.as_ref().map(|record| record.attempt(to));
+        let mut record = new_record();
         let outcome = 'sent: {
             if let Some(connection) = self.pooled_connection(to, now) {
                 let outcome = self.ask(connection, now, true).await;
-                if !self.needs_new_connection(&outcome) {
+                if !self.needs_new_connection(&outcome, now) {
                     break 'sent outcome;
                 }
+                record.inspect(|record| record.ended(status_of(&outcome)));
+                record = new_record();
             }
             Box::pin(self.send_on_new_connection(to, record.as_ref())).await
         };
-        let route = &self.backend.route;
         match &outcome {
-            Ok(answer) if !self.is_error(answer) => to.succeeded(route),
-            Ok(_) | Err(Failure::Broken | Failure::Timeout) => {
-                to.failed(route, ServerFault::Request)
-            }
+            Ok(answer) if !self.is_error(answer) => to.succeeded(),
+            Ok(_) | Err(Failure::Broken | Failure::Timeout) => to.failed(ServerFault::Request),
             Err(_) => {}
         }
         record.inspect(|record| record.ended(status_of(&outcome)));
@@ -100,9 +108,10 @@ impl Exchange<'_> {
         let patience = session.shared().settings.load().connect_timeout;
         timeout(patience, connection.ready()).await.ok().filter(|ready| *ready)?;
         let record = request.record.as_ref().map(|record| record.attempt(&connection.to));
-        let outcome = self.ask(self.for_this_client(connection), Instant::now(), true).await;
+        let now = Instant::now();
+        let outcome = self.ask(self.for_this_client(connection), now, true).await;
         record.inspect(|record| record.ended(status_of(&outcome)));
-        (!self.needs_new_connection(&outcome)).then_some(outcome)
+        (!self.needs_new_connection(&outcome, now)).then_some(outcome)
     }
 
     fn for_this_client(&self, connection: Box<Connection>) -> Checkout {
@@ -138,7 +147,7 @@ impl Exchange<'_> {
                 outcome => return outcome,
             }
         }
-        to.failed(&backend.route, ServerFault::Refused);
+        to.failed(ServerFault::Refused);
         self.log_no_response(to, "it refused the request on new connections", false);
         Err(Failure::Unreachable)
     }
@@ -181,9 +190,10 @@ impl Exchange<'_> {
         if unread {
             return Err(Failure::Unreachable);
         }
-        if !(reused && request.may_be_sent()) {
-            let error = error.error();
-            self.log_no_response(&connection.to, &error.to_string(), reused && !error.is_parse());
+        let error = error.error();
+        let crossed_close = reused && !error.is_parse() && began.elapsed() < limits::CROSSED_CLOSE;
+        if !(crossed_close && request.may_be_sent()) {
+            self.log_no_response(&connection.to, &error.to_string(), crossed_close);
         }
         Err(Failure::Broken)
     }

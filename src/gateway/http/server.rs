@@ -8,10 +8,11 @@ use std::time::Duration;
 use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::either::Either;
 
 use super::client_io::{ClientIo, Stream};
+use super::failure::Failure;
 use super::front::HttpFrontend;
 use super::handler::Requests;
 use super::http1::Http1Connection;
@@ -48,13 +49,23 @@ pub(crate) async fn serve(
 
 /// Performs the TLS handshake if the listener has certificates. Returns the stream and whether the
 /// client speaks HTTP/2.
-async fn negotiate(session: &Session, stream: TcpStream) -> Option<(Stream, bool)> {
+async fn negotiate(session: &Arc<Session>, stream: TcpStream) -> Option<(Stream, bool)> {
     let front = &session.front;
     let Some(acceptor) = &front.tls else {
         let http2 = timeout(front.mode.idle_timeout, begins_with_preface(&stream)).await.ok()??;
         return Some((Either::Left(stream), http2));
     };
-    match Box::pin(timeout(limits::HANDSHAKE, acceptor.accept(stream))).await.ok()? {
+    let deadline = Instant::now() + limits::HANDSHAKE;
+    let mut first = [0];
+    timeout_at(deadline, stream.peek(&mut first)).await.ok()?.ok()?;
+    // A method begins with a capital letter, and no TLS record does.
+    if first[0].is_ascii_uppercase() {
+        front.default.route.count_refused(Refusal::Tls, 1);
+        let io = ClientIo { stream: Either::Left(stream), session: Arc::clone(session) };
+        Box::pin(Http1Connection::new(io).reject(Failure::PlainHttp)).await;
+        return None;
+    }
+    match Box::pin(timeout_at(deadline, acceptor.accept(stream))).await.ok()? {
         Ok(stream) => {
             let http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
             Some((Either::Right(Box::new(stream)), http2))
@@ -64,7 +75,7 @@ async fn negotiate(session: &Session, stream: TcpStream) -> Option<(Stream, bool
             let route = &front.default.route;
             let from = session.client.address();
             if route.refused(Refusal::Tls) {
-                tracing::warn!(route = %route.name, %from, "a TLS handshake failed: {error}; the client may use plain HTTP, or distrust the certificate");
+                tracing::warn!(route = %route.name, %from, "a TLS handshake failed: {error}; the client may be too old, or distrust the certificate");
             }
             None
         }

@@ -36,7 +36,9 @@ pub(super) struct Flags {
     pub(super) closing: Flag,
     /// Bytes wait for the client to read.
     pub(super) unflushed: Flag,
-    /// A request has begun since hyper got the connection.
+    /// Requests follow each other so quickly that hyper keeps the connection between them.
+    pub(super) hot: Flag,
+    /// A request has begun since the input was last known to be at the start of one.
     pub(super) has_served: Flag,
     /// Only hyper knows whether and where another request begins, so it must keep the connection.
     pub(super) stays_with_hyper: Flag,

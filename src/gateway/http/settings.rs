@@ -128,7 +128,7 @@ impl Default for UpstreamSettings {
             retry_statuses: vec![500, 502, 503, 504],
             hedge_after: None,
             host: PlaneHost::OfClient,
-            reuse: Reuse::All,
+            reuse: Reuse::Auto,
         }
     }
 }
@@ -165,6 +165,8 @@ impl PlaneHost {
 /// The requests that share connections to a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reuse {
+    /// Like `Safe` for HTTP/1, until new connections would use up too many ports.
+    Auto,
     All,
     /// Only those that can be repeated if the server closes the connection at that moment.
     Safe,

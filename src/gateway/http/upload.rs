@@ -37,7 +37,7 @@ struct Unread {
 }
 
 impl Unread {
-    /// Reads an HTTP/1 body to its end. Many clients look at the response only afterwards, and the
+    /// Reads the body to its end. Many clients look at the response only afterwards, and an HTTP/1
     /// connection remains usable.
     async fn discard(mut self) {
         let to_end = async {
@@ -85,7 +85,7 @@ impl State {
 
 impl Drop for State {
     fn drop(&mut self) {
-        match self.unread.take().filter(|_| self.version != Version::HTTP_2) {
+        match self.unread.take() {
             Some(unread) if self.awaits_continue || self.progress.broken => unread.abandon(),
             Some(unread) => drop(tokio::spawn(unread.discard())),
             None => {}

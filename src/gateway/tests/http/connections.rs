@@ -6,7 +6,7 @@ use super::*;
 
 #[tokio::test]
 async fn keep_alive_clients_share_pool_and_follow_switchover() {
-    let site = Site::start().await;
+    let site = Site::start_with(|_, it| it.reuse = crate::Reuse::All).await;
     let mut one = site.world.client().await;
     let mut other = site.world.client().await;
     assert_eq!([one.get().await, other.post().await, one.get().await], ["200 east"; 3]);
@@ -112,9 +112,10 @@ async fn idle_timeout_closes_idle_clients_but_not_waiting_requests() {
     let mut waiting = site.world.client().await;
     site.east.set(Behaviour::Hang);
     let others = async {
-        for sent in ["", "P", "GET / HTTP/1.1\r\nhost"] {
+        for sent in ["", "P"] {
             assert_eq!(site.world.exchange(sent).await, "", "{sent}");
         }
+        assert_contains(&site.world.exchange("GET / HTTP/1.1\r\nhost").await, &[" 408 "]);
         site.east.set(Behaviour::Status(200));
     };
     assert_eq!(tokio::join!(waiting.get(), others).0, "200 east");

@@ -68,7 +68,10 @@ async fn sni_selects_certificate_and_reload_picks_up_renewal() {
         let stream = secure(&site.world, client, "http/1.1").await.expect(client.1);
         assert_eq!(Client::on(stream).await.get().await, "200 east");
     }
-    assert!(!site.world.exchange("GET / HTTP/1.0\r\n\r\n").await.contains("HTTP"));
+    assert_contains(
+        &site.world.exchange("GET / HTTP/1.0\r\n\r\n").await,
+        &[" 400 ", "expects TLS"],
+    );
 
     let mut settings = GatewaySettings::new(name(GatewayName::new("g1")), Incarnation(5));
     let http = Some(mode(|it, _| it.certificates = certificates));

@@ -66,7 +66,7 @@ async fn only_listed_statuses_are_retried_and_only_if_enabled() {
 
 #[tokio::test]
 async fn broken_pooled_connection_is_retried_only_for_safe_request() {
-    let site = Site::start_with(|_, it| it.retry = false).await;
+    let site = Site::start_with(|_, it| (it.retry, it.reuse) = (false, crate::Reuse::All)).await;
     let mut client = site.world.client().await;
     for (line, sent) in [("GET /", 2), ("POST /", 1)] {
         site.east.set(Behaviour::Status(200));

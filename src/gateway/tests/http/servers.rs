@@ -52,3 +52,15 @@ async fn tcp_connections_use_all_servers_before_the_other_plane() {
     }
     assert_eq!(Vec::from_iter(reached), ["e--2", "e--3"]);
 }
+
+#[tokio::test]
+async fn server_that_keeps_losing_hedges_is_avoided() {
+    let site = Site::start_with(|_, it| it.hedge_after = Some(Duration::from_millis(200))).await;
+    site.world.add_to_east(&[Server::start("second", None).await.address]).await;
+    site.east.set(Behaviour::Hang);
+    let mut client = site.world.client().await;
+    for _ in 0..6 {
+        client.get().await;
+    }
+    assert_contains(&site.world.get("/routes").await, &[&site.east.address.to_string()]);
+}

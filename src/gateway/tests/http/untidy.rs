@@ -131,7 +131,11 @@ async fn plane_decides_on_expect_and_may_ignore_it() {
 
 #[tokio::test]
 async fn unsafe_request_avoids_connection_that_the_server_may_be_closing() {
-    for (reuse, pause) in [(Reuse::All, 2 * limits::POOL_FRESH), (Reuse::Safe, Duration::ZERO)] {
+    for (reuse, pause) in [
+        (Reuse::All, 2 * limits::POOL_FRESH),
+        (Reuse::Safe, Duration::ZERO),
+        (Reuse::Auto, Duration::ZERO),
+    ] {
         let world = scripted(mode(|_, it| it.reuse = reuse), async |mut stream| {
             read_head(&mut stream).await?;
             stream.write_all(b"HTTP/1.1 204 Done\r\nplane: east\r\n\r\n").await.ok()?;
@@ -199,4 +203,33 @@ async fn idle_timeout_spares_a_slow_reader() {
         body.flow_control().release_capacity(length).expect("it was received");
     }
     assert!(read > 3_000);
+}
+
+#[tokio::test]
+async fn early_response_does_not_reset_an_http2_upload() {
+    let world = answering("413 Too Large\r\nconnection: close\r\ncontent-length: 0\r\n\r\n").await;
+    let mut client = protocols::http2_client(world.connect().await).await;
+    let request = Request::put("http://shop.test/").body(()).expect("a request");
+    let (response, mut upload) = client.send_request(request, false).expect("sends");
+    assert_eq!(in_time(response).await.expect("a response").status(), 413);
+    for _ in 0..10 {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+        upload.send_data("more".into(), false).expect("the stream is open");
+    }
+}
+
+#[tokio::test]
+async fn hot_connection_repairs_and_refuses_like_a_new_one() {
+    let world = answering("204 Done\r\nconnection: close\r\n\r\n").await;
+    let mut stream = world.connect().await;
+    let targets = ["/", "/", "/<", "/", "/", "/?\""].repeat(20);
+    for (target, part) in
+        targets.into_iter().map(|it| (it, " 204 ")).chain([("/", " 204 "), ("/ /", "text/plain")])
+    {
+        stream
+            .write_all(format!("GET {target} HTTP/1.1\r\nhost: a\r\n\r\n").as_bytes())
+            .await
+            .expect("sends");
+        assert_contains(&read_head(&mut stream).await.expect("a response"), &[part]);
+    }
 }
