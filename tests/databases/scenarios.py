@@ -90,9 +90,10 @@ def database_dies(lab, old, new):
 
 
 def primary_paused(lab, old, new):
+    """The agent must kill the server. Patroni restarts it, and the group stays if that takes longer than `within`."""
     pids = lab.sites.processes(old, lab.engine.program)
     send(pids, signal.SIGSTOP)
-    lab.await_writes(new)
+    lab.await_writes(None if lab.engine.name == "patroni" else new)
     send(pids, signal.SIGCONT)
 
 
@@ -230,7 +231,7 @@ SCENARIOS = {
         Scenario("returns-stale", returns_stale, moves=True, setup=Setup(rejoin="ask")),
         Scenario("failback", failback, moves=True, setup=Setup(group='failback = { after = "10s" }')),
         Scenario("database-dies", database_dies, moves=None),
-        Scenario("primary-paused", primary_paused, moves=True),
+        Scenario("primary-paused", primary_paused, moves=None),
         Scenario("site-cut-off", site_cut_off, moves=True),
         Scenario("behind-power-loss", behind_then_power_loss, moves=True),
         Scenario("lagging-power-loss", lagging_power_loss, moves=True, max_loss=5),

@@ -80,6 +80,12 @@ impl Patroni {
 
     async fn halt_primaries(&self) {
         join_all(self.members.iter().map(|it| it.server.halt_primary(LOOK_TIMEOUT))).await;
+        // A hung primary obeys neither Patroni nor SQL, and would accept writes when it wakes up.
+        if let Some(run) = self.last_primary.get().and_then(|it| it.run)
+            && let Err(error) = run.kill()
+        {
+            tracing::debug!("cannot kill the last primary: {error}");
+        }
     }
 
     async fn demote(&self) -> Result<(), EngineError> {

@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::engine::EngineError;
+use crate::postgresql::process::ServerRun;
 
 /// The member that last accepted writes. No other member is sure to have all of them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +17,7 @@ pub(super) struct LastPrimary {
     /// The URL of its API.
     pub(super) member: String,
     pub(super) history: String,
+    pub(super) run: Option<ServerRun>,
 }
 
 /// The result of the last comparison with the other site.

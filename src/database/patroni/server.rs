@@ -18,6 +18,7 @@ use super::miss::{self, Miss, within};
 use super::progress::Progress;
 use crate::login::Login;
 use crate::postgresql::mark;
+use crate::postgresql::process::ServerRun;
 
 /// The server's timeline in hexadecimal. A standby has segments only of timelines that it has
 /// entered, while it may have the history file of one that it cannot enter.
@@ -34,7 +35,8 @@ const READING: &str = "SELECT pg_is_in_recovery(),
     EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
     current_setting('restore_command'),
     coalesce(pg_read_file('pg_wal/' || $1 || '.history', 0, 1048576, true), ''),
-    (pg_last_wal_replay_lsn() - '0/0')::bigint";
+    (pg_last_wal_replay_lsn() - '0/0')::bigint,
+    coalesce(pg_read_file('postmaster.pid', 0, 8192, true), '')";
 
 /// The state of a running server.
 #[derive(Clone, Debug)]
@@ -48,6 +50,7 @@ pub(super) struct Reading {
     /// Like `progress`, but without what a standby has yet to replay. That may end in a part of a
     /// record, which a crashed primary never completes.
     pub(super) replayed: Option<Progress>,
+    pub(super) run: Option<ServerRun>,
 }
 
 #[derive(Debug)]
@@ -170,5 +173,6 @@ async fn read(client: &Client) -> Result<Reading, tokio_postgres::Error> {
         fenced: row.try_get::<_, &str>(4)? == FENCE_COMMAND,
         progress: at(row.try_get(2)?),
         replayed: at(row.try_get(if is_primary { 2 } else { 6 })?),
+        run: ServerRun::parse(row.try_get(7)?),
     })
 }

@@ -114,7 +114,8 @@ impl Patroni {
     pub(super) fn remember_primary(&self, look: &Look<'_>) {
         let Some(progress) = look.progress() else { return };
         let member = look.member.api.url.to_string();
-        let last = LastPrimary { member, history: progress.history() };
+        let run = look.postgres.as_ref().ok().and_then(|it| it.run.clone());
+        let last = LastPrimary { member, history: progress.history(), run };
         if let Err(error) = self.last_primary.set(Some(&last)) {
             tracing::warn!("{error}");
         }

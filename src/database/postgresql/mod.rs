@@ -22,7 +22,7 @@ mod layout;
 pub(crate) mod mark;
 mod preflight;
 mod primary;
-mod process;
+pub(crate) mod process;
 mod promote;
 mod record;
 mod rejoin;

@@ -10,6 +10,7 @@ use std::path::Path;
 
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open, pidfd_send_signal};
+use serde::{Deserialize, Serialize};
 
 use super::{Result, Server, files};
 
@@ -64,20 +65,43 @@ fn parse_pid(text: &str) -> Option<Pid> {
     Pid::from_raw(text.parse().ok().filter(|number| *number > 0)?)
 }
 
-impl Server {
-    /// Returns the postmaster, if it runs.
-    pub(super) fn postmaster(&self) -> Result<Option<Postmaster>> {
-        Ok(self.pid_file()?.filter(|postmaster| self.owns(postmaster.pid, SERVER)))
+/// Identifies one run of a server: the first lines of its `postmaster.pid`, which have the process
+/// id, the data directory and the start time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ServerRun([String; 3]);
+
+impl ServerRun {
+    pub(crate) fn parse(pid_file: &str) -> Option<Self> {
+        let mut lines = pid_file.lines().map(str::to_owned);
+        Some(Self([lines.next()?, lines.next()?, lines.next()?]))
     }
 
+    /// Kills the server's processes, unless it is on another host or has been restarted.
+    pub(crate) fn kill(&self) -> Result<()> {
+        let Self([_, path, _]) = self;
+        let directory = DataDir(Path::new(path));
+        // The list comes first, so that it has no process of a later run.
+        let processes = directory.processes(SERVER)?;
+        let pid_file = files::read_text(&directory.0.join("postmaster.pid"))?;
+        if pid_file.as_deref().and_then(Self::parse).as_ref() == Some(self) {
+            processes.into_iter().for_each(|pid| directory.signal(pid, SERVER, Signal::KILL));
+        }
+        Ok(())
+    }
+}
+
+/// A data directory on this host.
+struct DataDir<'a>(&'a Path);
+
+impl DataDir<'_> {
     fn pid_file(&self) -> Result<Option<Postmaster>> {
-        Ok(files::read_text(&self.file("postmaster.pid"))?.as_deref().and_then(Postmaster::parse))
+        Ok(files::read_text(&self.0.join("postmaster.pid"))?.as_deref().and_then(Postmaster::parse))
     }
 
     /// Returns the living processes with one of `names` that work in the data directory.
-    pub(super) fn processes(&self, names: &[&str]) -> Result<Vec<Pid>> {
+    fn processes(&self, names: &[&str]) -> Result<Vec<Pid>> {
         // If the directory cannot be read, finding nothing would prove nothing.
-        files::exists(&self.file("postmaster.pid"))?;
+        files::exists(&self.0.join("postmaster.pid"))?;
         let all = files::names(Path::new("/proc"))?;
         let all = all.iter().filter_map(|name| parse_pid(name));
         Ok(all.filter(|pid| self.owns(*pid, names)).collect())
@@ -88,7 +112,7 @@ impl Server {
         let stat = std::fs::read_to_string(process.join("stat")).unwrap_or_default();
         let fields = stat.split_once('(').and_then(|(_, rest)| rest.rsplit_once(") "));
         let Some((_, rest)) = fields.filter(|(name, _)| names.contains(name)) else { return false };
-        let Ok(data_dir) = self.data_dir().metadata() else { return false };
+        let Ok(data_dir) = self.0.metadata() else { return false };
         match process.join("cwd").metadata() {
             Ok(cwd) => (cwd.dev(), cwd.ino()) == (data_dir.dev(), data_dir.ino()),
             // Root without CAP_SYS_PTRACE, as in a container, cannot see the working directory.
@@ -106,7 +130,7 @@ impl Server {
     }
 
     /// Signals a process, unless it has ended. Callers wait for the effect, and report its absence.
-    pub(super) fn signal(&self, pid: Pid, names: &[&str], signal: Signal) {
+    fn signal(&self, pid: Pid, names: &[&str], signal: Signal) {
         // The descriptor pins the process, so its number cannot be reused after the check.
         let pinned = pidfd_open(pid, PidfdFlags::empty());
         if !self.owns(pid, names) {
@@ -120,6 +144,22 @@ impl Server {
         if let Some(error) = sent.err().filter(|error| *error != Errno::SRCH) {
             tracing::warn!(%error, ?pid, "cannot signal a process of PostgreSQL");
         }
+    }
+}
+
+impl Server {
+    /// Returns the postmaster, if it runs.
+    pub(super) fn postmaster(&self) -> Result<Option<Postmaster>> {
+        let directory = DataDir(self.data_dir());
+        Ok(directory.pid_file()?.filter(|postmaster| directory.owns(postmaster.pid, SERVER)))
+    }
+
+    pub(super) fn processes(&self, names: &[&str]) -> Result<Vec<Pid>> {
+        DataDir(self.data_dir()).processes(names)
+    }
+
+    pub(super) fn signal(&self, pid: Pid, names: &[&str], signal: Signal) {
+        DataDir(self.data_dir()).signal(pid, names, signal);
     }
 
     /// Makes a running server read its configuration files.
