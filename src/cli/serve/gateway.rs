@@ -8,12 +8,13 @@ use biplane_gateway::Sockets;
 use biplane_runtime::gateway::life::{self as gateway_life, GatewayStartOptions};
 use biplane_runtime::shutdown::stop_on_signals;
 use listenfd::ListenFd;
+use tokio::runtime::Builder;
 
 use crate::Context;
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::operate::remove_gateway::{self, GatewayCommand};
-use crate::serve::node::{on_runtime, start_log};
+use crate::serve::node::{on_runtime_of, start_log};
 
 /// Arguments of `biplane gateway`.
 #[derive(Debug, clap::Args)]
@@ -43,13 +44,21 @@ pub(crate) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
     start_log(&settings.log)?;
     let metrics = Metrics::install().map_err(|error| Failure::failed(error.to_string(), ""))?;
     let begin = GatewayStartOptions { file: file.to_owned(), takeover: args.takeover, given };
-    on_runtime(async {
+    on_runtime_of(scheduler(), async {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
         gateway_life::run(begin, settings, metrics, stop)
             .await
             .map_err(|error| Failure::failed(error.to_string(), ""))
     })?;
     Ok(Exit::Done)
+}
+
+/// On one processor, work stealing has only costs.
+fn scheduler() -> Builder {
+    match std::thread::available_parallelism() {
+        Ok(processors) if processors.get() == 1 => Builder::new_current_thread(),
+        _ => Builder::new_multi_thread(),
+    }
 }
 
 /// Takes the sockets that systemd opened for this process (sd_listen_fds(3)), with their names from

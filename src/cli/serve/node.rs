@@ -58,8 +58,16 @@ pub(crate) fn start_log(log: &LogSettings) -> Result<(), Failure> {
 
 /// Runs `work` on a multi-threaded runtime, for long-running processes.
 pub(crate) fn on_runtime<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    on_runtime_of(tokio::runtime::Builder::new_multi_thread(), work)
+}
+
+/// Like [`on_runtime`], with the caller's choice of scheduler.
+pub(crate) fn on_runtime_of<T>(
+    mut builder: tokio::runtime::Builder,
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
     orphans::start_reaper();
-    let runtime = tokio::runtime::Builder::new_multi_thread()
+    let runtime = builder
         .enable_all()
         .build()
         .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}"), ""))?;
