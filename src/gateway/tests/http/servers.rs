@@ -64,3 +64,21 @@ async fn server_that_keeps_losing_hedges_is_avoided() {
     }
     assert_contains(&site.world.get("/routes").await, &[&site.east.address.to_string()]);
 }
+
+#[tokio::test]
+async fn server_that_answers_no_probe_is_avoided_but_keeps_its_live_connections() {
+    let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+    socket.bind(local()).expect("a port");
+    let busy = socket.listen(0).expect("listens");
+    let address = busy.local_addr().expect("an address");
+    let world = World::start([address, plane("west").await]).await;
+    world.add_to_east(&[plane("e--2").await]).await;
+    let mut client = world.connect().await;
+    let (mut served, _) = in_time(busy.accept()).await.expect("a connection");
+    let _fills_the_queue = TcpStream::connect(address).await;
+    tokio::time::sleep(crate::limits::SUSPECT_SILENCE + 3 * crate::limits::SUSPECT_PROBE_EVERY)
+        .await;
+    assert_contains(&world.get("/routes").await, &[&address.to_string()]);
+    served.write_u8(7).await.expect("sends");
+    assert_eq!(in_time(client.read_u8()).await.expect("it is not cut"), 7);
+}
