@@ -234,7 +234,12 @@ fn snippet_faults(manual: &Manual) -> Vec<String> {
 
 /// Returns the errors about `key` when it has this value.
 fn check_key(place: &str, key: &str, value: Value) -> Vec<Fault> {
-    let mut faults = check(place, Table::from_iter([(key.to_owned(), value)]));
+    let mut table = Table::from_iter([(key.to_owned(), value)]);
+    if place == "gateway/listen[]" {
+        // Only in this mode does a listener accept all its keys.
+        table.entry("mode").or_insert_with(|| "http".into());
+    }
+    let mut faults = check(place, table);
     faults.retain(|fault| fault.path.split('.').any(|part| part == key));
     faults
 }
