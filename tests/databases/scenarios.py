@@ -65,6 +65,17 @@ def power_loss(lab, old, new):
     lab.power_on(old)
 
 
+def agent_boots_late(lab, old, new):
+    """The old primary must stay closed without its agent. Patroni gives up its leader lock meanwhile."""
+    lab.power_off(old)
+    lab.await_writes(new)
+    lab.sites.heal()
+    lab.start_controller(old)
+    lab.engine.boot(old)
+    time.sleep(LONG_ENOUGH)
+    lab.start_agent(old)
+
+
 def returns_stale(lab, old, new):
     """The old primary returns with rows of its own. It must keep them until a person lets it discard them."""
     lab.sites.cut_off(old)
@@ -228,6 +239,7 @@ SCENARIOS = {
         Scenario("planned-and-back", planned_and_back, moves=True, lossless=True),
         Scenario("drill", drill, moves=True, lossless=True),
         Scenario("power-loss", power_loss, moves=True),
+        Scenario("agent-boots-late", agent_boots_late, moves=True),
         Scenario("returns-stale", returns_stale, moves=True, setup=Setup(rejoin="ask")),
         Scenario("failback", failback, moves=True, setup=Setup(group='failback = { after = "10s" }')),
         Scenario("database-dies", database_dies, moves=None),
