@@ -327,6 +327,11 @@ impl RunningGateway {
         if let Ok(Err(error)) = told {
             tracing::error!(pid, "the process that takes over is gone: {error}");
         }
+        if !self.gateway.exclusive().is_empty()
+            && self.parts.settings.listeners.iter().any(|it| it.http.is_some())
+        {
+            let _ = timeout(crate::limits::TAKEOVER_REQUESTS, self.gateway.drained()).await;
+        }
         self.stop_tasks().await;
         let exclusive = self.gateway.exclusive();
         let table = Arc::clone(&self.followed.borrow());

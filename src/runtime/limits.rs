@@ -283,3 +283,6 @@ pub const RARE_CHECK_EVERY: Duration = Duration::from_secs(20);
 pub const PUBLIC_ENDPOINTS_CHECKED: usize = 200;
 /// A secondary DNS server whose serial lags for this long counts as not following.
 pub const SECONDARY_STALE: Duration = Duration::from_secs(10);
+/// Time for which a gateway keeps its leases after a takeover, so that HTTP clients can finish a
+/// request and reconnect. New clients of exclusive groups wait meanwhile.
+pub(crate) const TAKEOVER_REQUESTS: Duration = Duration::from_millis(300);

@@ -83,8 +83,13 @@ struct Unanswered<'a> {
 
 impl Drop for Unanswered<'_> {
     fn drop(&mut self) {
-        if let Some(server) = self.by
-            && self.exchange.outcome_if_dropped(self.began) == RequestOutcome::Timeout
+        let Some(server) = self.by else { return };
+        let Exchange { request, backend, .. } = self.exchange;
+        // A gRPC client cancels at its deadline, which is often below a second.
+        let has_deadline =
+            request.kind == Kind::Grpc && request.headers.contains_key("grpc-timeout");
+        if (has_deadline && !backend.has_own_timeout)
+            || self.exchange.outcome_if_dropped(self.began) == RequestOutcome::Timeout
         {
             server.failed(ServerFault::Request);
         }
@@ -121,10 +126,12 @@ impl Exchange<'_> {
     /// Returns how an attempt counts whose client has left, or which has lost a hedge.
     fn outcome_if_dropped(&self, began: Instant) -> RequestOutcome {
         let uploading = self.request.upload.as_ref().is_some_and(|it| it.progress().waits);
+        let unnoticed =
+            if self.session.flags.gone.get() { limits::HALF_CLOSED } else { Duration::ZERO };
         // Clients leave a long poll at any time, and a rule with its own timeout may be for one.
         let gave_up = !uploading
             && !self.backend.has_own_timeout
-            && self.waits_since(began).elapsed() >= limits::ABANDONED_AFTER;
+            && self.waits_since(began).elapsed() >= limits::ABANDONED_AFTER + unnoticed;
         let outcome = if gave_up { RequestOutcome::Timeout } else { RequestOutcome::Cancelled };
         self.loser.get().copied().unwrap_or(outcome)
     }

@@ -103,7 +103,7 @@ impl Source {
 pub(super) struct ResponseBody {
     source: Source,
     record: Option<Box<Record>>,
-    _busy: RequestGuard,
+    busy: RequestGuard,
 }
 
 impl ResponseBody {
@@ -112,7 +112,19 @@ impl ResponseBody {
         record: Option<Box<Record>>,
         busy: RequestGuard,
     ) -> Self {
-        Self { source, record, _busy: busy }
+        Self { source, record, busy }
+    }
+}
+
+impl Drop for ResponseBody {
+    fn drop(&mut self) {
+        // A gateway that stops drops its responses without polling them again.
+        if let Some(record) = &self.record
+            && self.busy.0.shared().stop.is_cancelled()
+            && !self.is_end_stream()
+        {
+            record.set_error(Some(Failure::Interrupted));
+        }
     }
 }
 

@@ -152,7 +152,10 @@ impl Http1Io {
             return Poll::Ready(());
         }
         let gone = self.half_closed.get_or_insert_with(|| Box::pin(sleep(limits::HALF_CLOSED)));
-        if session.flags.unflushed.get() { Poll::Pending } else { gone.as_mut().poll(context) }
+        if session.flags.unflushed.get() {
+            return Poll::Pending;
+        }
+        gone.as_mut().poll(context).map(|()| session.flags.gone.set(true))
     }
 }
 

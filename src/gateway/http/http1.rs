@@ -74,7 +74,10 @@ impl Http1Connection {
     }
 
     fn give_to_hyper(&mut self, io: Http1Io) -> State {
-        if self.idle_since.is_some_and(|since| since.elapsed() < limits::HOT_CONNECTION) {
+        // A head that stalls must not keep its connection hot.
+        if io.unread.is_empty()
+            && self.idle_since.is_some_and(|since| since.elapsed() < limits::HOT_CONNECTION)
+        {
             self.cools.get_or_insert_with(|| Box::pin(sleep(limits::HOT_CONNECTION)));
             self.session.flags.hot.set(true);
         }

@@ -44,6 +44,8 @@ pub(super) struct Flags {
     pub(super) stays_with_hyper: Flag,
     /// The client may be sending bytes that nobody will read.
     pub(super) unread_input: Flag,
+    /// The client closed its side [`crate::limits::HALF_CLOSED`] ago, and now counts as gone.
+    pub(super) gone: Flag,
     /// The connection has switched to another protocol.
     pub(super) upgraded: Flag,
 }

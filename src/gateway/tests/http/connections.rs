@@ -115,7 +115,11 @@ async fn idle_timeout_closes_idle_clients_but_not_waiting_requests() {
         for sent in ["", "P"] {
             assert_eq!(site.world.exchange(sent).await, "", "{sent}");
         }
-        assert_contains(&site.world.exchange("GET / HTTP/1.1\r\nhost").await, &[" 408 "]);
+        // The first request has no host, and is refused.
+        assert_contains(
+            &site.world.exchange("GET / HTTP/1.1\r\n\r\nGET / HTTP/1.1\r\nhost").await,
+            &[" 408 "],
+        );
         site.east.set(Behaviour::Status(200));
     };
     assert_eq!(tokio::join!(waiting.get(), others).0, "200 east");

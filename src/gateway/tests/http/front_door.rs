@@ -168,6 +168,11 @@ async fn access_log_shows_retries_errors_and_connections_across_a_rotation() {
     east.set(Behaviour::Hang);
     world.connect().await.write_all(b"GET / HTTP/1.0\r\n\r\n").await.expect("sends");
     assert_eq!(next_line(&["/status", "/attempts/0/plane"]).await, json!([499, "east"]));
+    assert_eq!(
+        world.requests("east").await["failed"],
+        1,
+        "a client that left at once is no failure"
+    );
 
     drop(TcpStream::connect(world.gateway().listening()[1].0).await);
     assert_eq!(next_line(&["/route", "/plane"]).await, json!(["tables", "east"]));
