@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -18,6 +19,25 @@ pub struct Login {
     pub password: Option<PathBuf>,
     /// If set, connections over the network require TLS and verify the server's name.
     pub tls: Option<Tls>,
+}
+
+/// Interval at which an engine logs in to a streaming standby again.
+const LOGIN_EVERY: Duration = Duration::from_secs(5);
+
+/// Says when to close the connection on which a standby is watched.
+///
+/// An open connection survives a change of the password, but a promotion needs a new one. So a
+/// standby that the agent cannot enter must show that before the primary is stopped. A primary keeps
+/// its connection: a wrong password is no reason for a failover.
+#[derive(Debug, Default)]
+pub(crate) struct LoginRenewal(Option<Instant>);
+
+impl LoginRenewal {
+    /// Returns `true` once in each interval.
+    pub(crate) fn is_due(&mut self) -> bool {
+        self.0.get_or_insert_with(Instant::now);
+        self.0.take_if(|since| since.elapsed() >= LOGIN_EVERY).is_some()
+    }
 }
 
 /// The TLS settings of a connection.

@@ -40,7 +40,7 @@ use self::ties::{CancellableTask, follow, forward_hints, render, report, upkeep}
 use crate::holder_client::HolderClient;
 use crate::limits::{
     DEREGISTER_TIMEOUT, HINT_ANSWER, HINTS, LEASE_ANSWER, REPORT_ANSWER, REPORT_CONNECT,
-    WATCH_SILENCE,
+    TAKEOVER_REQUESTS, WATCH_SILENCE,
 };
 use crate::path_checks::carrier;
 use crate::path_checks::gateway::GatewayCarrier;
@@ -330,7 +330,7 @@ impl RunningGateway {
         if !self.gateway.exclusive().is_empty()
             && self.parts.settings.listeners.iter().any(|it| it.http.is_some())
         {
-            let _ = timeout(crate::limits::TAKEOVER_REQUESTS, self.gateway.drained()).await;
+            let _ = timeout(TAKEOVER_REQUESTS, self.gateway.drained()).await;
         }
         self.stop_tasks().await;
         let exclusive = self.gateway.exclusive();

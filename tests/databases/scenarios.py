@@ -167,6 +167,19 @@ def replication_cut(lab, old, new):
     link_cut(lab, old, new, lab.engine.port)
 
 
+def wrong_password(lab, old, new):
+    """The agents keep their open connections, but could not promote the standby. So the primary must stay."""
+    password = lab.engine.password_file.read_text()
+    lab.engine.password_file.write_text("outdated")
+    lab.await_no_guarantee()
+    with contextlib.suppress(Failed):
+        lab.switch(new)
+    time.sleep(LONG_ENOUGH)
+    row = lab.clients.latest("gateway", 0).row
+    until("the standby to keep replicating", lambda: lab.engine.has_row(new, row))
+    lab.engine.password_file.write_text(password)
+
+
 def no_controllers(lab, old, new, stops=False):
     for site in ADDRESS:
         lab.stop_controller(site)
@@ -249,6 +262,7 @@ SCENARIOS = {
         Scenario("lagging-power-loss", lagging_power_loss, moves=True, max_loss=5),
         Scenario("replay-backlog", replay_backlog, moves=True),
         Scenario("link-cut", link_cut, moves=False, lossless=True),
+        Scenario("wrong-password", wrong_password, **UNNOTICED),
         Scenario("no-controllers", no_controllers, **UNNOTICED),
         Scenario("no-controllers-stop", no_controllers_stop, moves=None, lossless=True, setup=STOP),
         Scenario("no-controllers-keep", no_controllers, **UNNOTICED, setup=KEEP),

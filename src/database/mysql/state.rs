@@ -13,6 +13,7 @@ use super::session::{Cause, Failure, Purpose, Session};
 use super::snapshot::{Channel, Snapshot};
 use super::{Mysql, clone, semisync};
 use crate::engine::EngineError;
+use crate::login::LoginRenewal;
 
 /// The time in which the state must be known.
 const STATE_TIMEOUT: Duration = Duration::from_millis(1_800);
@@ -27,6 +28,7 @@ const NOT_RUNNING: &str = "MySQL is not running";
 #[derive(Debug, Default)]
 pub(super) struct Watch {
     session: Option<Session>,
+    login: LoginRenewal,
     asked_source: Option<Instant>,
 }
 
@@ -112,7 +114,9 @@ impl Mysql {
         } else {
             writer_state(&mut session, snapshot).await?
         };
-        watch.session = Some(session);
+        if !(state.streaming && watch.login.is_due()) {
+            watch.session = Some(session);
+        }
         Ok(state)
     }
 

@@ -16,7 +16,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use super::dynamic::FENCE_COMMAND;
 use super::miss::{self, Miss, within};
 use super::progress::Progress;
-use crate::login::Login;
+use crate::login::{Login, LoginRenewal};
 use crate::postgresql::mark;
 use crate::postgresql::process::ServerRun;
 
@@ -60,11 +60,18 @@ pub(super) struct Server {
     login: Login,
     /// The connection of the last reading.
     idle: Mutex<Option<Arc<Client>>>,
+    renewal: Mutex<LoginRenewal>,
 }
 
 impl Server {
     pub(super) fn new(host: &str, port: u16, login: &Login) -> Self {
-        Self { host: host.to_owned(), port, login: login.clone(), idle: Mutex::default() }
+        Self {
+            host: host.to_owned(),
+            port,
+            login: login.clone(),
+            idle: Mutex::default(),
+            renewal: Mutex::default(),
+        }
     }
 
     fn idle(&self) -> MutexGuard<'_, Option<Arc<Client>>> {
@@ -101,6 +108,11 @@ impl Server {
             if let Some(client) = idle
                 && let Ok(reading) = read(&client).await
             {
+                if reading.streaming
+                    && self.renewal.lock().unwrap_or_else(PoisonError::into_inner).is_due()
+                {
+                    *self.idle() = None;
+                }
                 return Ok(reading);
             }
             let client = Arc::new(self.connect().await?);

@@ -59,8 +59,8 @@ impl Server {
     pub(super) fn control_file(&self) -> Result<ControlFile> {
         files::read(&self.file("global/pg_control"))?.map(ControlFile).ok_or_else(|| {
             EngineError(format!(
-                "{} has no global/pg_control: correct `data_dir` in agent.toml, or empty the \
-                 directory to get a fresh copy",
+                "{} has no global/pg_control: correct `data_dir` in agent.toml. It must be the \
+                 directory that `SHOW data_directory` names",
                 self.data_dir().display()
             ))
         })

@@ -92,8 +92,20 @@ impl Server {
         let other = findings.require(self.connect_to(&topology.other).await, &access);
         let programs = match &other {
             Some(other) if self.is_empty()? => {
-                let advice = "the agent will fill it with a copy of the primary";
-                findings.add(Severity::Warning, "the data directory is empty", advice);
+                if self.connect_to(&topology.own).await.is_ok() {
+                    let text = format!(
+                        "a server runs at {}, but the data directory is empty",
+                        topology.own
+                    );
+                    findings.add(
+                        Severity::Error,
+                        text,
+                        "correct `data_dir` or `plane` in agent.toml",
+                    );
+                } else {
+                    let advice = "the agent will fill it with a copy of the primary";
+                    findings.add(Severity::Warning, "the data directory is empty", advice);
+                }
                 self.programs_of(other.row(FACTS).await?.get("major")?)?
             }
             _ => self.programs()?,

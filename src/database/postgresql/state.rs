@@ -16,6 +16,7 @@ use super::timeline::{Lineage, Lsn};
 use super::wal::Segment;
 use super::{Result, Server, start};
 use crate::engine::EngineError;
+use crate::login::LoginRenewal;
 
 /// Time after which PostgreSQL counts as unresponsive.
 const STATE_TIME: Duration = Duration::from_millis(1_800);
@@ -52,6 +53,7 @@ pub(super) struct Progress {
 #[derive(Debug, Default)]
 pub(super) struct Observer {
     session: Option<Session>,
+    login: LoginRenewal,
     scan: Option<Scan>,
 }
 
@@ -141,7 +143,9 @@ impl Server {
             None => self.connect_local().await?,
         };
         let progress = self.progress(&session).await?;
-        observer.session = Some(session);
+        if !(progress.streaming && observer.login.is_due()) {
+            observer.session = Some(session);
+        }
         let waits = progress.waits_for_standby && !progress.standby;
         if waits && !confirmed {
             self.resume_confirmation();

@@ -168,6 +168,7 @@ impl World {
             connections: 100,
             stop_timeout: Duration::from_secs(2),
             drain_timeout: Duration::from_secs(2),
+            access_log: None,
             kernel_gate: None,
             host: None,
             data_dir: None,

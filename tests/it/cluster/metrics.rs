@@ -51,6 +51,8 @@ fn listed() -> BTreeSet<String> {
         "biplane_dns_transfers",
         "biplane_drill_succeeded",
         "biplane_driver_",
+        "biplane_gateway_access_log",
+        "biplane_gateway_interrupted",
         "biplane_gateway_error_responses",
         "biplane_gateway_request",
         "biplane_gateway_retries",

@@ -80,6 +80,7 @@ pub(super) const PUBLIC_SITE: &[Step] = &[
     Until("are_downloading west"),
     Do("power_off 198.51.100.20"),
     Until("downloads_ended west"),
+    Do("counted 'interrupted_responses_total.* 2' && counted 'access_log_dropped_total 0'"),
     Do("gets www / 'Sorry, 502' && grep 'WARN.*check `upstream`' gateway.log"),
 ];
 
