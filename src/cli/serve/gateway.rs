@@ -55,10 +55,13 @@ pub(crate) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
 
 /// On one processor, work stealing has only costs.
 fn scheduler() -> Builder {
-    match std::thread::available_parallelism() {
-        Ok(processors) if processors.get() == 1 => Builder::new_current_thread(),
-        _ => Builder::new_multi_thread(),
+    if !std::thread::available_parallelism().is_ok_and(|processors| processors.get() == 1) {
+        return Builder::new_multi_thread();
     }
+    // Finish a small batch of requests while it is in the processor's cache, before the next begins.
+    let mut builder = Builder::new_current_thread();
+    builder.max_io_events_per_tick(32).event_interval(256);
+    builder
 }
 
 /// Takes the sockets that systemd opened for this process (sd_listen_fds(3)), with their names from
