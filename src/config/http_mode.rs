@@ -18,7 +18,7 @@ use super::host::{in_ascii, request_host};
 use super::limits::{self, NumberLimit};
 use super::reader::Section;
 
-/// The keys of a listener that need `http` mode, besides those for headers.
+/// The keys of a listener that need `http` mode. `headers::KEYS` lists the others.
 const KEYS: [&str; 8] = [
     "rules",
     "certificates",

@@ -92,7 +92,7 @@ async fn cut_by_route(
     }
 }
 
-/// What has happened to a connection's route since it was opened.
+/// The changes to a connection's route since the connection was opened.
 struct History {
     epoch: Epoch,
     /// Whether the route has moved away from the connection's plane.

@@ -37,7 +37,7 @@ use crate::client::reach;
 /// A file, and the key that names it.
 type Named<'a> = (&'a str, &'a Path);
 
-/// What `config check` has found in a file that its process can parse.
+/// The findings of `config check` for a file that its process can parse.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     pub(crate) warnings: Vec<String>,

@@ -31,7 +31,7 @@ impl User {
         if !session.is_trusted {
             return user;
         }
-        // Each proxy appends its client. Whatever precedes the last untrusted address may be forged.
+        // Each proxy appends its client. Addresses before the last untrusted one may be forged.
         for address in headers::items(headers, FORWARDED_FOR).rev().map_while(parse_address) {
             user.address = address;
             if !session.front.mode.trusts(address) {

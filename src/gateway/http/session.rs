@@ -42,7 +42,7 @@ pub(super) struct Flags {
     pub(super) has_served: Flag,
     /// Only hyper knows whether and where another request begins, so it must keep the connection.
     pub(super) stays_with_hyper: Flag,
-    /// The client may be sending bytes that nobody will read.
+    /// The client may be sending the rest of a refused request.
     pub(super) unread_input: Flag,
     /// The client closed its side [`crate::limits::HALF_CLOSED`] ago, and now counts as gone.
     pub(super) gone: Flag,

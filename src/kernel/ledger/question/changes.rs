@@ -29,8 +29,8 @@ impl Ledger {
         self.votes.standing.get(service)?[plane].since
     }
 
-    /// Returns the planes on which so many critical services are down that the group's `out_when`
-    /// is met. The revision of the route table rises whenever the result can change.
+    /// Returns the planes on which enough critical services are down to meet the group's
+    /// `out_when`. The revision of the route table rises whenever the result can change.
     pub(crate) fn planes_down(&self, group: &GroupName) -> Vec<PlaneName> {
         let config = self.config().filter(|_| self.ruleset() >= SERVERS_SINCE);
         let Some((config, group)) = config.zip(self.settings.group(group)) else {
