@@ -157,10 +157,15 @@ pub mod limits {
     pub const AUTOMATIC_TIMES_KEPT: usize = 1_000;
     /// Number of groups in open confirmation rounds up to which the rounds are not extended.
     pub const ASKED_EASILY: usize = 100;
-    /// Time by which each group beyond [`ASKED_EASILY`] extends all confirmation rounds. Ten
-    /// thousand groups keep all observers busy, and a round that closes before its votes arrive
-    /// must be repeated.
+    /// Before ruleset 12, the time by which each group beyond [`ASKED_EASILY`] extends all
+    /// confirmation rounds.
     pub const ASKED_GROUP: Duration = Duration::from_millis(1);
+    /// Time by which each group beyond [`ASKED_EASILY`] extends all confirmation rounds. A round
+    /// that closes before its groups have moved must be repeated, so an overloaded cluster would
+    /// never finish.
+    pub const ROUND_TIME_PER_GROUP: Duration = Duration::from_millis(20);
+    /// Longest time by which confirmation rounds are extended.
+    pub const ROUND_EXTENSION_MAX: Duration = Duration::from_secs(60);
     /// Maximum number of open and recently closed confirmation rounds that are retained.
     pub const QUESTIONS_KEPT: usize = 64;
     /// Maximum number of configuration texts that are retained for a rollback, including the active

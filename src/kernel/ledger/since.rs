@@ -121,3 +121,6 @@ pub(super) const SERVERS_SINCE: u32 = 12;
 
 /// First ruleset in which a receiver can name the format of Teams, DingTalk, WeCom or Feishu.
 pub(super) const CHATS_SINCE: u32 = 12;
+
+/// First ruleset whose confirmation rounds stay open long enough for an overloaded cluster.
+pub(super) const LONG_ROUNDS_SINCE: u32 = 12;

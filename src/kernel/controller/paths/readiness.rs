@@ -363,10 +363,15 @@ impl<'a> Inspector<'a> {
     }
 
     fn policy(&self, group: Subject<'_>) -> Vec<Finding> {
-        let facts = self.survey.ledger.facts_toward(group.name, group.standby, Evidence::Reports);
-        let Some(facts) = facts else {
+        let ledger = self.survey.ledger;
+        let Some(mut facts) = ledger.facts_toward(group.name, group.standby, Evidence::Reports)
+        else {
             return Vec::new();
         };
+        if !facts.source.out(facts.out_when, facts.policy.degraded_is_out) {
+            // Most safety rules hold only a healthy group.
+            facts.rules = ledger.rules_against(group.name, group.standby, true);
+        }
         if let Some(leader) = facts.follows {
             return vec![Finding::note(Policy, reasons::hold_follows(leader))];
         }
@@ -391,7 +396,7 @@ impl<'a> Inspector<'a> {
             };
             Finding::no(Policy, hold.reason(), advice).quiet_if(!self.is_forgotten(group, hold))
         };
-        let changed = self.survey.ledger.first_unproven(group.name, 1 - group.standby_index);
+        let changed = ledger.first_unproven(group.name, 1 - group.standby_index);
         let mut holds = holds_in_outage(facts);
         holds.extend(changed.cloned().map(Hold::Unproven));
         // Missing data has a finding of its own.

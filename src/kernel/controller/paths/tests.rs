@@ -1,6 +1,6 @@
 //! Tests of verification and readiness, driven by reports as gateways and controllers send them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,8 +13,9 @@ use crate::controller::lease::heard::{HolderContacts, HolderLiveness};
 use crate::controller::tests::fixture::*;
 use crate::controller::{GatewayReport, limits};
 use crate::domain::VerificationResult::{Broken, Unverified, Verified};
-use crate::domain::{Endpoint, Epoch, GatewayName, Incarnation, MemberId, PlaneName};
+use crate::domain::{Endpoint, Epoch, GatewayName, Incarnation, MemberId, PlaneName, RuleName};
 use crate::ledger::{Cluster, Command, ConfigCommand, GatewayRoute};
+use crate::policy::{Demand, Mode, Rule};
 use crate::switchover::{Kind, State};
 
 /// The endpoints of the health checks.
@@ -149,6 +150,28 @@ fn gateway_without_users_proves_path_by_own_check() {
     assert_eq!((verification.result, verification.users_served), (Verified, false));
     gateway_reports(&mut f, PathResult::Passed, &[("west", users(4, 0))]);
     assert!(judged(&f, false).verification.users_served);
+}
+
+#[test]
+fn only_rules_that_hold_a_failover_make_a_group_not_ready() {
+    let other = || BTreeSet::from([group("g-1")]);
+    let both: BTreeSet<_> = [shop(), group("g-1")].into();
+    for (demand, of, is_held) in [
+        (Demand::Gate { groups: other() }, [shop()].into(), false),
+        (Demand::AtLeast { count: 2 }, both.clone(), false),
+        (Demand::AtMost { count: 1, yields: other() }, both.clone(), false),
+        (Demand::AtMost { count: 1, yields: [shop()].into() }, both, true),
+    ] {
+        let mut cluster = many(2, Mode::Auto);
+        if matches!(demand, Demand::AtMost { .. }) {
+            cluster.groups.get_mut("g-1").unwrap().home = plane("west");
+        }
+        let rule = Rule { demand, of, on: None };
+        cluster.rules.insert(RuleName::new("rule").unwrap(), rule.clone());
+        let checks = readiness(&Fixture::new(cluster)).checks;
+        let mut policy = checks.iter().filter(|it| it.topic == ReadinessTopic::Policy);
+        assert_eq!(policy.any(|it| it.result == ReadinessResult::No), is_held, "{rule:?}");
+    }
 }
 
 #[test]

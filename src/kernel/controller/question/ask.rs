@@ -162,8 +162,9 @@ impl Questions {
         for (why, mut groups) in by_reason.into_values() {
             // A group that yields may move only if the others do not need the room.
             let preferred: Vec<_> = groups.iter().flat_map(|it| cx.ledger.yields_to(it)).collect();
-            let preferred = preferred.into_iter().filter(|it| !self.is_busy(&cx.ledger, it));
-            groups.extend(preferred.cloned());
+            let needs_votes =
+                |it: &&GroupName| !self.is_busy(&cx.ledger, it) || cx.ledger.has_outdated_round(it);
+            groups.extend(preferred.into_iter().filter(needs_votes).cloned());
             self.ask_about(&cx.ledger, out, groups, &why);
         }
     }

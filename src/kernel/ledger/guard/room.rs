@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::rules::presence;
-use crate::domain::{GroupName, PlaneName, Reason, RuleName, reasons};
+use crate::domain::{GroupName, PlaneName, QuestionId, Reason, RuleName, reasons};
 use crate::ledger::since::RECHECKS_SINCE;
 use crate::ledger::{Evidence, Ledger};
 use crate::policy::{Demand, Mode, ProposedMove, Rule};
@@ -14,6 +14,21 @@ impl Ledger {
     /// Returns the groups to which `group` yields in a failover. They are checked together with it.
     pub(crate) fn yields_to(&self, group: &GroupName) -> BTreeSet<&GroupName> {
         rules(self).flat_map(|(_, rule)| preferred(rule, group)).collect()
+    }
+
+    /// Returns whether the group's open round may predate a failure that has just happened: its
+    /// votes find no fault, or have been undecided for long. Observers would not probe the group
+    /// again before its next interval, so it joins the new round of a group that yields to it.
+    pub(crate) fn has_outdated_round(&self, group: &GroupName) -> bool {
+        let outdated = || {
+            let id = self.groups().get(group)?.question?;
+            let settings = self.settings.group(group)?;
+            let source = self.source_plane(group, Evidence::Ballots(id))?;
+            let votes = self.sum(group, source, Evidence::Ballots(id));
+            let is_out = votes.out(settings.out_when, settings.policy.degraded_is_out);
+            Some(votes.good() || (!is_out && !is_in_first_half(self, id)))
+        };
+        !self.in_flight(group) && outdated() == Some(true)
     }
 
     /// Returns the rules that have room on `to` for a failover of `group`, but only room that a
@@ -78,14 +93,18 @@ fn needs_room(ledger: &Ledger, group: &GroupName, target: usize, evidence: Evide
     let is_out = |evidence| {
         ledger.sum(group, source, evidence).out(settings.out_when, settings.policy.degraded_is_out)
     };
-    // Observers may never agree, so half of the round is left for the group that yields.
+    // Observers may never agree, so half of its round is left for the group that yields.
+    let may_wait = matches!(evidence, Evidence::Ballots(id) if is_in_first_half(ledger, id));
     let is_undecided = |id| {
         let votes = ledger.sum(group, source, Evidence::Ballots(id));
-        let patience = config.timing.question_window / 2;
         votes.no_data + votes.partial > 0
-            && ledger.questions().get(&id).is_some_and(|it| ledger.time < it.asked_at + patience)
     };
-    let by_votes =
-        |id| is_out(Evidence::Ballots(id)) || (evidence != Evidence::Reports && is_undecided(id));
+    let by_votes = |id| is_out(Evidence::Ballots(id)) || (may_wait && is_undecided(id));
     may_move && (is_out(Evidence::Reports) || state.question.is_some_and(by_votes))
+}
+
+/// Returns whether less than half of a confirmation round's window has passed.
+fn is_in_first_half(ledger: &Ledger, id: QuestionId) -> bool {
+    let round = ledger.config().zip(ledger.questions().get(&id));
+    round.is_some_and(|(config, it)| ledger.time < it.asked_at + config.timing.question_window / 2)
 }

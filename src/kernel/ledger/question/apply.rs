@@ -9,7 +9,7 @@ use super::state::{Question, QuestionKey};
 use crate::domain::{
     GroupName, Incarnation, MemberId, QuestionId, Reason, ServiceName, StatePair, reasons,
 };
-use crate::ledger::since::TIME_FOR_MANY_SINCE;
+use crate::ledger::since::{LONG_ROUNDS_SINCE, TIME_FOR_MANY_SINCE};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::look_at_delays;
 use crate::ledger::{Applied, RefusalReason, Refused, limits};
@@ -22,7 +22,10 @@ impl Ledger {
         }
         let asked: usize = self.open_questions().map(|(_, question)| question.groups.len()).sum();
         let many = u32::try_from(asked.saturating_sub(limits::ASKED_EASILY)).unwrap_or(u32::MAX);
-        limits::ASKED_GROUP * many
+        if self.ruleset() < LONG_ROUNDS_SINCE {
+            return limits::ASKED_GROUP * many;
+        }
+        (limits::ROUND_TIME_PER_GROUP * many).min(limits::ROUND_EXTENSION_MAX)
     }
 }
 
@@ -38,6 +41,7 @@ pub(crate) fn open_question(
         let reason = RefusalReason::OtherConfiguration(config);
         return entry.refuse(Refused::Question, reason);
     }
+    leave_outdated_rounds(ledger, &groups);
     let groups: BTreeSet<GroupName> = groups
         .into_iter()
         .filter(|group| ledger.groups().get(group).is_some_and(|state| state.question.is_none()))
@@ -68,6 +72,22 @@ pub(crate) fn open_question(
     for group in &groups {
         if let Some(state) = ledger.groups.question_mut(group, QuestionKey(())) {
             *state.question = Some(id);
+        }
+    }
+}
+
+/// Takes those of `groups` out of their outdated rounds to which another of them yields. The rounds
+/// stay open, because other groups may depend on them.
+fn leave_outdated_rounds(ledger: &mut Ledger, groups: &BTreeSet<GroupName>) {
+    let preferred = groups.iter().flat_map(|group| ledger.yields_to(group));
+    let preferred: BTreeSet<GroupName> = preferred.cloned().collect();
+    for group in preferred.intersection(groups) {
+        if ledger.has_outdated_round(group)
+            && let Some(state) = ledger.groups.question_mut(group, QuestionKey(()))
+            && let Some(id) = state.question.take()
+            && let Some(question) = ledger.votes.question_mut(id)
+        {
+            Arc::make_mut(&mut question.groups).remove(group);
         }
     }
 }

@@ -9,7 +9,7 @@
 use super::*;
 use crate::domain::{RuleName, Verdict};
 use crate::drill::DrillKind;
-use crate::ledger::{InterveneCommand, KINDS_SINCE};
+use crate::ledger::{InterveneCommand, KINDS_SINCE, RULESET};
 use crate::policy::{Demand, Hold, Rule};
 use crate::switchover::Intervention;
 
@@ -89,6 +89,46 @@ fn rule_does_not_block_failover_unless_group_yields() {
             let [(_, how)] = book.ledger.broken_rules().try_into().expect("it is broken now");
             assert_eq!(how, "2 of mail, shop are on west, and at most 1 may be");
         }
+    }
+}
+
+/// Opens a round about `mail`, which yields, and `shop`, as the leader does.
+fn ask_about_both(book: &mut TestLedger) -> QuestionId {
+    book.log(vec![question(&["mail", "shop"])]);
+    book.ledger.groups()[&group("mail")].question.expect("a round has opened")
+}
+
+#[test]
+fn room_is_kept_for_a_preferred_group_whose_open_round_predates_the_failure() {
+    let mut book = book_with_rule(at_most_one(&["mail"]), &["shop", "mail"]);
+    book.log(vec![Command::Raise { ruleset: RULESET }]);
+    let old = book.ask("shop");
+    book.all_vote(old, "web=uu");
+    let new = ask_about_both(&mut book);
+    book.all_vote(new, "imap=du");
+    let held = format!("{:?}", refused(&book.decide(new, "mail", "west")));
+    assert!(held.contains("Rule("), "{held}");
+    book.all_vote(old, "web=du");
+    assert_eq!(refused(&book.decide(old, "shop", "west")), [&RefusalReason::QuestionClosed(old)]);
+    book.all_vote(new, "web=uu");
+    assert!(refused(&book.decide(new, "mail", "west")).is_empty());
+}
+
+#[test]
+fn preferred_group_stays_in_a_round_that_may_still_move_it() {
+    for (votes, is_late, stays) in
+        [("web=du", true, true), ("web=?u", false, true), ("web=?u", true, false)]
+    {
+        let mut book = book_with_rule(at_most_one(&["mail"]), &["shop", "mail"]);
+        book.log(vec![Command::Raise { ruleset: RULESET }]);
+        let old = book.ask("shop");
+        book.all_vote(old, votes);
+        if is_late {
+            book.pass(cluster().timing.question_window / 2);
+        }
+        let new = ask_about_both(&mut book);
+        let round = book.ledger.groups()[&group("shop")].question;
+        assert_eq!(round, Some(if stays { old } else { new }), "{votes}, late: {is_late}");
     }
 }
 
