@@ -24,7 +24,10 @@ use crate::ledger::{
     InterveneCommand, KEYS_SINCE, Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey,
     SteerCommand, SwitchCommand, UpgradeCommand,
 };
-use crate::switchover::Kind;
+use crate::switchover::{Intervention, Kind};
+
+/// The usual advice on a hold names flags of `biplane switch`, which `biplane resume` does not have.
+const ADVICE_ON_HELD_RESUME: &str = "the switchover stays paused: remove the obstacle and resume it, or end it with `biplane switchover abort`";
 
 /// A request that awaits its response.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -223,7 +226,15 @@ impl Requests {
         outcome: &Outcome,
     ) {
         let Some(id) = self.by_key.get(&key).copied() else { return };
-        self.reply(out, id, response_to(ledger, outcome));
+        let mut response = response_to(ledger, outcome);
+        if let Response::Refused(refusal) = &mut response
+            && matches!(outcome, Outcome::Refused(RefusalReason::Held(_)))
+            && let Some(Action::Intervene { what: Intervention::Resume, .. }) =
+                self.pending.get(&id).map(|pending| &pending.action)
+        {
+            ADVICE_ON_HELD_RESUME.clone_into(&mut refusal.next);
+        }
+        self.reply(out, id, response);
     }
 
     /// Responds to the requests whose outcome is in the ledger. Called after a snapshot, which may

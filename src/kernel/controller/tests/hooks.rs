@@ -278,6 +278,22 @@ fn paused_switch_waits_for_operator_but_yields_to_failover() {
 }
 
 #[test]
+fn refused_resume_advises_no_flag_of_switch() {
+    let mut trio = shared(Mode::Auto);
+    trio.lost_receipts = 100_000;
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    trio.run_until("the program", |t| t.last_state() == "preparing");
+    intervene(&mut trio, Intervention::Pause, None);
+    let drain =
+        Action::Drain { plane: plane("west"), on: true, reason: String::new(), for_ms: None };
+    assert!(matches!(trio.ask_action(1, drain), Response::Done));
+    let Response::Refused(refusal) = intervene(&mut trio, Intervention::Resume, None) else {
+        panic!("resumed onto an excluded plane")
+    };
+    assert!(refusal.next.contains("`biplane switchover abort`"), "{}", refusal.next);
+}
+
+#[test]
 fn switch_waiting_for_lease_can_be_aborted() {
     let (mut trio, _east, _west) = with_agents(Mode::Ask, terms());
     start_switch(&mut trio, "west", SwitchKind::Planned);
