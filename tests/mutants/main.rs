@@ -7,6 +7,7 @@
 //! only the unmodified kernel, and prints every violation.
 //!
 //! `mutants --file SCENARIO [--only …]` prints what a scenario detects with each mutant planted.
+//! With `--only none`, it fails if the scenario fails with the unmodified kernel.
 //!
 //! `mutants --shrink DIR [SEEDS] [--only …]` shrinks the first failing seed of three mutants
 //! instead: see [`shrunk`].
@@ -124,8 +125,8 @@ impl RunOptions {
         if wanted.from > 1 && !wanted.only.is_empty() {
             return Err("--from needs `--only none`".to_owned());
         }
-        if wanted.only.is_empty() && (wanted.file.is_some() || wanted.shrink.is_some()) {
-            return Err("--file and --shrink need a planted fault, not `--only none`".to_owned());
+        if wanted.only.is_empty() && wanted.shrink.is_some() {
+            return Err("--shrink needs a planted fault, not `--only none`".to_owned());
         }
         if let Some(dir) = wanted.shrink.as_ref().filter(|dir| !dir.is_dir()) {
             return Err(format!("{} is not a directory: create it first", dir.display()));
@@ -208,7 +209,7 @@ fn unbroken(first: u64, last: u64, jobs: usize) -> bool {
 }
 
 /// Runs a scenario file with each mutant planted, and prints what it detects. Returns `false` if
-/// the file cannot be read.
+/// the file cannot be read. Without mutants, returns whether the scenario passes.
 fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
     let text = std::fs::read_to_string(file).map_err(|error| error.to_string());
     let parse = |text: String| {
@@ -222,15 +223,14 @@ fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
             return false;
         }
     };
+    if mutants.is_empty() {
+        let failure = runs.iter().map(|(_, run)| findings(run)).find(|found| !found.is_empty());
+        return failure.inspect(|found| println!("{}", found.join("; "))).is_none();
+    }
     for mutant in mutants {
         plant(*mutant);
         for (name, run) in &runs {
-            let report = run.run(false);
-            let found = report.violation.iter().chain(&report.also);
-            let found: Vec<String> =
-                found.map(|it| format!("{}: {}", it.oracle, it.what)).collect();
-            let unmet = report.unmet.iter().map(|it| format!("demanded: {}", it.demand));
-            let found: Vec<String> = found.into_iter().chain(unmet).collect();
+            let found = findings(run);
             let found =
                 if found.is_empty() { "nothing found".to_owned() } else { found.join("; ") };
             println!("{}: {found}", format!("M{} {name}", *mutant as u8).trim_end());
@@ -238,6 +238,14 @@ fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
     }
     uproot();
     true
+}
+
+/// Runs a scenario, and returns its violations and unmet expectations.
+fn findings(scenario: &Scenario) -> Vec<String> {
+    let report = scenario.run(false);
+    let found = report.violation.iter().chain(&report.also);
+    let unmet = report.unmet.iter().map(|it| format!("demanded: {}", it.demand));
+    found.map(|it| format!("{}: {}", it.oracle, it.what)).chain(unmet).collect()
 }
 
 /// Returns whether some run of a scenario file fails with the mutant, and none fails without it.
@@ -252,11 +260,7 @@ fn detected_by_scenario(mutant: Mutant, name: &str, scenario: &str) -> bool {
         } else {
             uproot();
         }
-        runs.iter().find_map(|(_, run)| {
-            let report = run.run(false);
-            let broken = report.violation.map(|it| format!("{}: {}", it.oracle, it.what));
-            broken.or_else(|| report.unmet.first().map(|it| format!("demanded: {}", it.demand)))
-        })
+        runs.iter().find_map(|(_, run)| findings(run).into_iter().next())
     };
     let (with, without) = (wrong(true), wrong(false));
     let seconds = began.elapsed().as_secs();
