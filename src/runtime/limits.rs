@@ -23,10 +23,17 @@ use std::time::Duration;
 /// Maximum number of queued inputs from peers: frames, results of bulk transfers and notices of
 /// unreachable peers.
 pub const PEER_INPUTS: usize = 4096;
+/// Number of inputs from peers that the kernel takes before the next kind has its turn. They are
+/// small and many, and every step of a failover waits for some of them.
+pub(crate) const PEER_INPUTS_IN_ROW: usize = 32;
 /// Maximum total bytes of queued frames from peers. A single frame may be larger.
 pub const PEER_BYTES: usize = 64 << 20;
-/// Maximum number of health check results queued for the kernel.
+/// Number of health check results queued for the kernel at which further ones wait.
 pub const PROBE_INPUTS: usize = 16_384;
+/// Maximum number of health check results that the kernel takes as one input.
+pub(crate) const PROBES_IN_TURN: usize = 256;
+/// Health check results that follow another one within this time reach the kernel together.
+pub(crate) const PROBES_GATHERED: Duration = Duration::from_millis(2);
 /// Maximum number of effect receipts queued for the kernel.
 pub const RECEIPT_INPUTS: usize = 4096;
 /// Maximum number of client requests queued for the kernel.
@@ -52,7 +59,7 @@ const _: () =
     assert!(AUDIT_READS < API_RENDERS, "a disk that hangs must leave room for other answers");
 /// Nice value of the API's threads (nice(2)). The threads for the kernel, disk, peers and health
 /// checks have 0, and so take priority.
-pub const API_NICE: i32 = 10;
+pub const API_NICE: i32 = 5;
 /// Number of file descriptors that a controller may need for API connections, DNS over TCP, health
 /// checks, effects and files. It raises its limit to this number if permitted, and warns if it gets
 /// fewer.
@@ -72,6 +79,8 @@ pub const PERSIST_BATCHES: usize = 65_536;
 pub const PERSIST_BYTES: usize = 1 << 30;
 /// Maximum number of concurrent health checks. A further one gets the result "not probed".
 pub const PROBES: usize = 4096;
+/// Maximum number of threads that run a controller's health checks.
+pub(crate) const PROBE_THREADS: usize = 8;
 /// Maximum number of health check results queued before the inbox. When the queue is full, "not
 /// probed" results are dropped.
 pub const PROBED: usize = 8192;
@@ -94,6 +103,9 @@ pub const JOURNAL_NOTES: usize = 16_384;
 /// Maximum bytes of frames and texts in the notes queued for the replay journal's thread. A further
 /// note is dropped, and the journal has a gap.
 pub const JOURNAL_BYTES: usize = 64 << 20;
+/// Pause of the replay journal's thread after it has taken all notes, so that the kernel does not
+/// wake it for each input.
+pub(crate) const JOURNAL_GATHER: Duration = Duration::from_millis(20);
 /// Size in bytes at which a block of the replay journal is written.
 pub const JOURNAL_BLOCK: usize = 256 << 10;
 /// Number of inputs at which a block of the replay journal is written, even if it is smaller.
@@ -145,7 +157,7 @@ pub const GAUGES_EVERY: Duration = Duration::from_secs(1);
 pub(crate) const OVERLOAD_CHECK_EVERY: Duration = Duration::from_secs(1);
 /// A controller is behind if its kernel has not emptied the inbox for this long, if a health check
 /// started this late, or if one was skipped at a limit.
-pub(crate) const OVERLOAD_DELAY: Duration = Duration::from_millis(250);
+pub(crate) const OVERLOAD_DELAY: Duration = biplane_kernel::health::limits::OVERLOAD_WAIT;
 /// A controller reports an overload after it was behind in this many consecutive checks.
 pub(crate) const OVERLOAD_BEGINS: u32 = 3;
 /// An overload ends after the controller has kept up in this many consecutive checks.

@@ -1,6 +1,5 @@
 //! A controller process (node): the kernel's runtime and the servers around it.
 
-pub(crate) mod api_threads;
 pub mod audit_thread;
 pub mod backend;
 pub(crate) mod backups;
@@ -37,6 +36,7 @@ pub(crate) mod routes;
 pub mod secrets;
 pub mod shell;
 pub mod test_alarm;
+mod threads;
 pub(crate) mod upkeep;
 pub(crate) mod visitors;
 
@@ -54,7 +54,6 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use self::api_threads::ApiThreads;
 use self::backend::NodeBackend;
 use self::boot::{boot, open_store};
 use self::credentials::Reloaded;
@@ -86,6 +85,7 @@ use self::parties::Parties;
 use self::parts::{NodeParts, check_certificate_against_log};
 use self::pull::{self as node_pull, Pull};
 use self::shell::{Shell, ShellError, ShellParts};
+use self::threads::Threads;
 use crate::descriptors;
 use crate::path_checks::controller::ControllerChecks;
 use crate::service;
@@ -154,7 +154,7 @@ pub enum NodeError {
 struct Api {
     address: SocketAddr,
     task: JoinHandle<()>,
-    threads: ApiThreads,
+    threads: Threads,
 }
 
 /// A running controller.
@@ -170,6 +170,7 @@ pub struct Node {
     /// The background tasks: the cache of host names, the watch for overload, and those of
     /// `start_background_tasks`.
     _keeps: Vec<AbortOnDropHandle<()>>,
+    _probe_threads: Threads,
     /// Tracks which client uses which certificate or token.
     parties: Arc<Parties>,
     /// Whether the disk is full.
@@ -283,7 +284,11 @@ impl Node {
         let names = Names::of_system();
         let settings = parts.probes.clone();
         let keeps = tokio::spawn(names.clone().keep_in(parts.data_dir.clone()));
-        let runner = ProbeRunner::new(settings, move || clock.now(), results, names.clone());
+        let probe_threads = Threads::for_probes().map_err(ShellError::Thread)?;
+        let runner = {
+            let _runtime = probe_threads.handle().enter();
+            ProbeRunner::new(settings, move || clock.now(), results, names.clone())
+        };
         let tools = tools(&parts, &runner, &names);
         let backlog = runner.backlog();
         let incarnation = recovered.incarnation;
@@ -343,8 +348,18 @@ impl Node {
         if let Some(dns) = &dns {
             tokio::spawn(dns_gauges::write(Arc::downgrade(dns)));
         }
-        let node =
-            Self { shell, dns, api, pull, stop, parties, full, _follower: follower, _keeps: keeps };
+        let node = Self {
+            shell,
+            dns,
+            api,
+            pull,
+            stop,
+            parties,
+            full,
+            _follower: follower,
+            _keeps: keeps,
+            _probe_threads: probe_threads,
+        };
         node.log_started(&member, &parts.cluster, incarnation);
         Ok(node)
     }
@@ -460,7 +475,7 @@ async fn start_api(
         },
     };
     let failed = |error| NodeError::Listen { listener: Listener::API, address, error };
-    let threads = ApiThreads::start().map_err(failed)?;
+    let threads = Threads::for_api().map_err(failed)?;
     let served = threads.handle().spawn(api::serve(settings, Arc::new(backend), stop));
     let served = served.await.unwrap_or_else(|panic| Err(io::Error::other(panic)));
     let (address, task) = served.map_err(failed)?;

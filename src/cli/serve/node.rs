@@ -23,6 +23,8 @@ pub struct NodeArgs {
 }
 
 pub(crate) fn run(args: &NodeArgs) -> Result<Exit, Failure> {
+    // With huge pages, each thread's first allocation occupies 2 MiB. A failure only costs memory.
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
     let text = reach::read(&args.file)?;
     let settings = parse_node(&args.file, &text)?;
     start_log(&settings.log)?;

@@ -7,7 +7,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use rustix::io::Errno;
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::limits;
 
@@ -53,6 +53,10 @@ pub async fn race<T, F>(
 where
     F: Future<Output = io::Result<T>>,
 {
+    if let [only] = addresses {
+        let ended = timeout_at(deadline, attempt(*only)).await;
+        return ended.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+    }
     let most = 2 * u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
     let share = deadline.saturating_duration_since(Instant::now()) / most;
     let pause = share.clamp(limits::ATTEMPT_LEAST, limits::ATTEMPT);

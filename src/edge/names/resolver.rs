@@ -124,7 +124,8 @@ impl Names {
         if let Some(found) = setup.known_here(&name) {
             return Ok(interleave_families(&found, endpoint.port));
         }
-        let found = self.ask(&setup, &name, deadline).await?;
+        // Boxed, because most callers never get here, and their futures would be as large as this.
+        let found = Box::pin(self.ask(&setup, &name, deadline)).await?;
         Ok(interleave_families(&with_port(found), endpoint.port))
     }
 

@@ -1,7 +1,11 @@
 //! Runs a single probe: resolves the name, connects, does the TLS handshake and hands over to the
 //! protocol's module.
+//!
+//! A future is as large as its largest step, and is copied when its task starts. So all steps that a
+//! plain HTTP or TCP probe does not take are boxed.
 
 use std::net::SocketAddr;
+use std::pin::pin;
 
 use biplane_kernel::domain::{
     HttpProbe, MetricSample, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTarget,
@@ -12,19 +16,21 @@ use tokio::time::Instant;
 
 use super::exec::Programs;
 use super::files::Files;
+use super::meters::Meters;
 use super::progress::{Collected, Progress, Stage};
 use super::tls::{Protocol, Tls, Trust};
 use super::{certificate, dns, fault, grpc, http, limits, prometheus, sent};
 use crate::names::{self, Names};
 use crate::stream::Stream;
 
-/// The clock, resolver, TLS settings, programs and files that all probes share.
+/// The clock, resolver, TLS settings, programs, files and metrics that all probes share.
 pub(super) struct ProbeEnv {
     pub(super) now: Box<dyn Fn() -> Moment + Send + Sync>,
     pub(super) names: Names,
     pub(super) tls: Tls,
     pub(super) programs: Programs,
     pub(super) files: Files,
+    pub(super) meters: Meters,
 }
 
 /// The condition under which a TCP probe passes.
@@ -85,7 +91,10 @@ impl ProbeEnv {
         let start = Instant::now();
         let deadline = start + target.timeout;
         let travel = progress.travel.clone();
-        let outcome = travel.within(deadline, self.steps(target, taken, deadline, progress)).await;
+        let outcome = {
+            let steps = pin!(self.steps(target, taken, deadline, progress));
+            travel.within(deadline, steps).await
+        };
         let took = start.elapsed();
         let outcome = match outcome {
             Some(Err(ProbeFault::TimedOut)) | None => Err(progress.timeout_fault(target, took)),
@@ -107,7 +116,7 @@ impl ProbeEnv {
         if let ProbeKind::Exec(probe) = &target.kind {
             // The program resolves the name itself.
             progress.stage = Stage::Target;
-            return self.programs.run(endpoint, probe, target.timeout).await;
+            return Box::pin(self.programs.run(endpoint, probe, target.timeout)).await;
         }
         progress.sent = sent::headers(&self.files, target.kind.fields()).await?;
         let trust = match over_tls(&target.kind) {
@@ -121,7 +130,7 @@ impl ProbeEnv {
         progress.stage = Stage::Target;
         progress.began = (self.now)();
         if let ProbeKind::Dns(probe) = &target.kind {
-            return dns::ask(&addresses, probe, deadline, &mut progress.timings).await;
+            return Box::pin(dns::ask(&addresses, probe, deadline, &mut progress.timings)).await;
         }
         let call = Call { target, trust: trust.as_ref(), addresses: &addresses, deadline };
         let outcome = self.call(&call, taken, false, progress).await;
@@ -160,11 +169,15 @@ impl ProbeEnv {
         let connecting = Instant::now();
         let stream = names::connect(addresses, deadline + progress.travel.allowance()).await;
         let stream = stream.map_err(|error| fault::of_socket(&error))?;
-        // A failure only adds latency; the probe does not depend on this option.
-        let _ = stream.set_nodelay(true);
         progress.timings.connect = connecting.elapsed();
         progress.travel.connected(progress.timings.connect, target.kind.round_trips());
         let http2 = http2 || wants_http2(&target.kind) == Some(true);
+        let writes_once =
+            trust.is_none() && !http2 && matches!(target.kind, ProbeKind::Http(_) | ProbeKind::Tcp);
+        if !writes_once {
+            // A failure only adds latency; the probe does not depend on this option.
+            let _ = stream.set_nodelay(true);
+        }
         let (Some(tls), Some(trust)) = (over_tls(&target.kind), trust) else {
             if taken == TcpCriterion::StaysOpen && target.kind == ProbeKind::Tcp {
                 return check_stays_open(stream, target).await;
@@ -172,15 +185,14 @@ impl ProbeEnv {
             return run_protocol(Box::new(stream), target, http2, progress).await;
         };
         let shaking = Instant::now();
-        let shaken =
-            self.tls.handshake(stream, &target.endpoint, tls.host, trust, tls.protocol).await;
-        let stream = shaken?;
+        let handshake = self.tls.handshake(stream, &target.endpoint, tls.host, trust, tls.protocol);
+        let stream = Box::new(Box::pin(handshake).await?);
         progress.timings.tls = shaking.elapsed();
         if let ProbeKind::Tls(probe) = &target.kind {
             return certificate::judge(&stream, probe);
         }
         let http2 = http2 || stream.get_ref().1.alpn_protocol() == Some(b"h2");
-        run_protocol(Box::new(stream), target, http2, progress).await
+        run_protocol(stream, target, http2, progress).await
     }
 }
 
@@ -213,10 +225,10 @@ async fn run_protocol(
     match &target.kind {
         ProbeKind::Http(probe) => http::ask(stream, endpoint, probe, how, progress).await,
         ProbeKind::Grpc(probe) => {
-            grpc::ask(stream, endpoint, probe, &headers, &mut progress.timings).await
+            Box::pin(grpc::ask(stream, endpoint, probe, &headers, &mut progress.timings)).await
         }
         ProbeKind::Prometheus(probe) => {
-            prometheus::ask(stream, endpoint, probe, how, progress).await
+            Box::pin(prometheus::ask(stream, endpoint, probe, how, progress)).await
         }
         // These kinds exchange nothing over the connection.
         ProbeKind::Tcp | ProbeKind::Tls(_) | ProbeKind::Dns(_) | ProbeKind::Exec(_) => Ok(()),

@@ -136,7 +136,7 @@ where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     if question.http2 {
-        return http2::fetch(stream, question, judge_head, keep, progress).await;
+        return Box::pin(http2::fetch(stream, question, judge_head, keep, progress)).await;
     }
     http1::fetch(stream, question, judge_head, keep, progress).await
 }

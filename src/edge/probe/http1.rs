@@ -23,6 +23,8 @@ const VERSION: &[u8] = b"HTTP/";
 const SETTINGS: [u8; 6] = [4, 0, 0, 0, 0, 0];
 /// Size of the length field of an HTTP/2 frame, in bytes.
 const FRAME_LENGTH: usize = 3;
+/// Size of the first read, in bytes. Most health pages then need no second one.
+const FIRST_READ: usize = 1024;
 
 /// Sends a request and reads the response. If `judge_head` rejects the head, the body is not read.
 pub(super) async fn fetch<S>(
@@ -42,7 +44,8 @@ where
         stream.flush().await
     };
     sent.await.map_err(|error| fault::of_socket(&error))?;
-    let mut answer = ResponseReader { stream, buffer: BytesMut::new(), ended: false };
+    let mut answer =
+        ResponseReader { stream, buffer: BytesMut::with_capacity(FIRST_READ), ended: false };
     if answer.detect_version().await? == DetectedVersion::Http2 {
         progress.in_http2 = true;
         return Err(no_answer("it speaks HTTP/2"));
@@ -68,12 +71,14 @@ where
 /// Serialises the request.
 fn encode_request(question: GetRequest<'_>) -> Result<Vec<u8>, ProbeFault> {
     let request = question.request(())?;
-    let mut written = format!("GET {} HTTP/1.1\r\n", request.uri()).into_bytes();
+    let start = format!("GET {} HTTP/1.1\r\n", request.uri());
+    let mut parts = Vec::with_capacity(4 * request.headers().len() + 2);
+    parts.push(start.as_bytes());
     for (name, value) in request.headers() {
-        written.extend([name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"].concat());
+        parts.extend([name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"]);
     }
-    written.extend(b"\r\n");
-    Ok(written)
+    parts.push(b"\r\n");
+    Ok(parts.concat())
 }
 
 fn no_answer(why: impl std::fmt::Display) -> ProbeFault {

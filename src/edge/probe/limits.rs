@@ -8,6 +8,8 @@ pub const IN_FLIGHT: usize = 1_024;
 /// value is a quarter above the rate that `biplane config check` accepts, because check intervals
 /// have jitter.
 pub const A_SECOND: u32 = 25_000;
+/// Number of health checks that start before those in flight get their turn.
+pub(crate) const STARTED_AT_ONCE: usize = 16;
 /// Maximum number of bytes read from a response body. The check does not wait for the rest.
 pub const BODY_BYTES: usize = 64 * 1024;
 /// Maximum size of the result of a query for the plane comparison, in bytes. A larger result is an

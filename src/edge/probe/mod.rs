@@ -17,6 +17,7 @@ mod http;
 mod http1;
 mod http2;
 pub mod limits;
+mod meters;
 mod odd;
 mod path;
 mod progress;

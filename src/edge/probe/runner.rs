@@ -4,21 +4,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use biplane_kernel::domain::{
-    MetricSample, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
+    MetricSample, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget,
 };
 use rustls::RootCertStore;
-use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::task::JoinSet;
 use tokio::time::Instant;
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::ask::{ProbeEnv, TcpCriterion, immediate_result};
 use super::backlog::ProbeBacklog;
 use super::exec::Programs;
 use super::files::Files;
+use super::limits;
+use super::meters::Meters;
 use super::rate::Rate;
 use super::tls::Tls;
-use super::{fault, limits};
 use crate::names::{Names, Unconnected};
 
 /// The limits and permissions of a probe runner.
@@ -46,9 +47,16 @@ impl Default for ProbeSettings {
 /// cancels its probes.
 pub struct ProbeRunner {
     world: Arc<RunnerState>,
-    runtime: Handle,
-    stop: CancellationToken,
-    _stop_on_drop: DropGuard,
+    /// The probes that wait for their start. Each holds a permit, which bounds the queue.
+    queue: mpsc::UnboundedSender<Queued>,
+    _dispatcher: AbortOnDropHandle<()>,
+}
+
+/// A probe that waits for its start.
+struct Queued {
+    order: ProbeOrder,
+    ordered: Moment,
+    _permit: OwnedSemaphorePermit,
 }
 
 /// State shared by the runner and its probe tasks.
@@ -108,25 +116,18 @@ impl ProbeRunner {
         let rate = Rate::new(settings.a_second);
         let programs = Programs::new(settings.exec);
         let files = Files::new(settings.secrets);
-        let senses = Arc::new(ProbeEnv { now, names, tls, programs, files });
-        let stop = CancellationToken::new();
-        Self {
-            world: Arc::new(RunnerState {
-                senses,
-                results,
-                room,
-                rate,
-                backlog: ProbeBacklog::default(),
-            }),
-            runtime: Handle::current(),
-            _stop_on_drop: stop.clone().drop_guard(),
-            stop,
-        }
+        let senses =
+            Arc::new(ProbeEnv { now, names, tls, programs, files, meters: Meters::default() });
+        let backlog = ProbeBacklog::default();
+        let world = Arc::new(RunnerState { senses, results, room, rate, backlog });
+        let (queue, queued) = mpsc::unbounded_channel();
+        let dispatcher = tokio::spawn(dispatch(Arc::clone(&world), queued));
+        Self { world, queue, _dispatcher: AbortOnDropHandle::new(dispatcher) }
     }
 
     /// Starts a probe and returns immediately. May be called from any thread. The result arrives
     /// within the target's timeout plus the allowance for network latency (see `travel`), unless
-    /// the result channel is full.
+    /// the result channel is full or the runner is overloaded.
     pub fn start(&self, order: ProbeOrder) {
         let Ok(permit) = Arc::clone(&self.world.room).try_acquire_owned() else {
             return self.refuse(&order, "too many probes in flight on this node");
@@ -135,20 +136,8 @@ impl ProbeRunner {
         if !self.world.rate.try_admit(ordered) {
             return self.refuse(&order, "too many probes in a second on this node");
         }
-        let world = Arc::clone(&self.world);
-        let stop = self.stop.clone();
-        self.runtime.spawn(async move {
-            world.backlog.on_started((world.senses.now)().since(ordered));
-            let probe = async {
-                let result =
-                    world.senses.probe(order.id, &order.target, TcpCriterion::Accepted).await;
-                count(&order.target, &result);
-                // Fails only if the receiver was dropped.
-                let _ = world.results.send(result).await;
-            };
-            stop.run_until_cancelled(probe).await;
-            drop(permit);
-        });
+        // Fails only while the runtime shuts down.
+        let _ = self.queue.send(Queued { order, ordered, _permit: permit });
     }
 
     /// Returns a handle that runs single checks outside the runner's concurrency and rate limits.
@@ -165,10 +154,33 @@ impl ProbeRunner {
         self.world.backlog.on_skipped();
         let began = (self.world.senses.now)();
         let result = immediate_result(order.id, began, Err(ProbeFault::NotProbed(why.to_owned())));
-        count(&order.target, &result);
+        self.world.senses.meters.record(&order.target, &result);
         // If the channel is full, the result is lost, and the kernel times the probe out.
         let _ = self.world.results.try_send(result);
     }
+}
+
+/// Starts the queued probes, a few at a time, and lets those in flight proceed in between. So an
+/// overloaded runner starts probes late. If it started them all, each would take longer than its
+/// timeout, and healthy targets would count as down.
+async fn dispatch(world: Arc<RunnerState>, mut queue: mpsc::UnboundedReceiver<Queued>) {
+    let (mut running, mut batch) = (JoinSet::new(), Vec::new());
+    while queue.recv_many(&mut batch, limits::STARTED_AT_ONCE).await > 0 {
+        while running.try_join_next().is_some() {}
+        for queued in batch.drain(..) {
+            running.spawn(run_queued(Arc::clone(&world), queued));
+        }
+        tokio::task::yield_now().await;
+    }
+}
+
+async fn run_queued(world: Arc<RunnerState>, queued: Queued) {
+    let Queued { order, ordered, .. } = &queued;
+    world.backlog.on_started((world.senses.now)().since(*ordered));
+    let result = world.senses.probe(order.id, &order.target, TcpCriterion::Accepted).await;
+    world.senses.meters.record(&order.target, &result);
+    // Fails only if the receiver was dropped.
+    let _ = world.results.send(result).await;
 }
 
 /// Runs a single check for a caller that awaits its outcome.
@@ -237,23 +249,7 @@ impl Checks {
 
     async fn run(&self, target: &ProbeTarget, taken: TcpCriterion) -> Result<(), ProbeFault> {
         let result = self.0.probe(ProbeId(0), target, taken).await;
-        count(target, &result);
+        self.0.meters.record(target, &result);
         result.outcome
-    }
-}
-
-fn count(target: &ProbeTarget, result: &ProbeResult) {
-    let kind = target.kind.word();
-    let class = fault::class(&result.outcome);
-    metrics::counter!("biplane_probes_total", "kind" => kind, "result" => class).increment(1);
-    metrics::histogram!("biplane_probe_seconds", "kind" => kind, "result" => class)
-        .record(result.timings.total.as_secs_f64());
-    let ProbeTimings { connect, tls, first_byte, .. } = result.timings;
-    for (stage, took) in [("connect", connect), ("tls", tls), ("first_byte", first_byte)] {
-        // Zero means that the probe skipped or did not complete this stage.
-        if !took.is_zero() {
-            metrics::histogram!("biplane_probe_stage_seconds", "kind" => kind, "stage" => stage)
-                .record(took.as_secs_f64());
-        }
     }
 }

@@ -1,5 +1,6 @@
 //! The recorder behind `GET /metrics`.
 
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
@@ -28,7 +29,11 @@ pub enum MetricsError {
 #[derive(Clone)]
 pub struct Metrics {
     handle: PrometheusHandle,
+    collector: Arc<Mutex<Option<Collector>>>,
 }
+
+/// Updates gauges that are too costly to keep current.
+type Collector = Box<dyn FnMut() + Send>;
 
 impl std::fmt::Debug for Metrics {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -44,11 +49,19 @@ impl Metrics {
         let handle = builder().map_err(twice)?.install_recorder().map_err(twice)?;
         describe_all();
         metrics::gauge!(BUILD_INFO, "version" => env!("CARGO_PKG_VERSION")).set(1.0);
-        Ok(Self { handle })
+        Ok(Self { handle, collector: Arc::default() })
+    }
+
+    /// Makes [`Self::render`] call `collect` first, in place of any earlier function.
+    pub fn before_render(&self, collect: impl FnMut() + Send + 'static) {
+        *self.collector.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(collect));
     }
 
     /// Renders all metrics in the Prometheus text format.
     pub fn render(&self) -> String {
+        if let Some(collect) = &mut *self.collector.lock().unwrap_or_else(PoisonError::into_inner) {
+            collect();
+        }
         self.handle.render()
     }
 
@@ -66,5 +79,5 @@ fn builder() -> Result<PrometheusBuilder, metrics_exporter_prometheus::BuildErro
 pub(super) fn local() -> (metrics_exporter_prometheus::PrometheusRecorder, Metrics) {
     let recorder = builder().unwrap().build_recorder();
     let handle = recorder.handle();
-    (recorder, Metrics { handle })
+    (recorder, Metrics { handle, collector: Arc::default() })
 }

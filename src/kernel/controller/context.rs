@@ -2,9 +2,11 @@
 //! identity.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::limits;
 use super::member::clock::Clocks;
 use super::member::distances::Distances;
 use crate::domain::{Incarnation, MemberId, Moment};
@@ -32,6 +34,12 @@ pub(crate) struct Context {
 impl Context {
     pub(crate) fn timing(&self) -> &Timing {
         self.ledger.config().map_or(&self.file.timing, |cluster| &cluster.timing)
+    }
+
+    /// Returns how much longer the leader waits for votes and commits while many groups are in
+    /// confirmation rounds, before it reports a hold or hands over.
+    pub(crate) fn patience_for_many(&self) -> Duration {
+        self.ledger.time_for_many().min(limits::PATIENCE_FOR_MANY)
     }
 
     /// Returns the other members, ordered by id.

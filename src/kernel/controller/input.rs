@@ -94,6 +94,8 @@ pub enum Input {
     OwnPaths(#[serde(with = "as_text")] Arc<ControllerReport>),
     /// Like [`Input::Gateway`], for a report that has observations of users.
     GatewayWithUsers(#[serde(with = "as_text")] GatewayReport),
+    /// Several probes finished, in this order. They share one turn.
+    ProbedMany(Vec<ProbeResult>),
 }
 
 impl From<GatewayReport> for Input {
@@ -119,6 +121,15 @@ fn report_without_users<'de, D: Deserializer<'de>>(from: D) -> Result<GatewayRep
 }
 
 impl Input {
+    /// Returns the results of the probes that this input reports.
+    pub fn probe_results(&self) -> &[ProbeResult] {
+        match self {
+            Self::Probed(result) => std::slice::from_ref(result),
+            Self::ProbedMany(results) => results,
+            _ => &[],
+        }
+    }
+
     /// Returns the input's kind, as a metric label.
     pub const fn kind(&self) -> &'static str {
         match self {
@@ -128,7 +139,7 @@ impl Input {
             Self::BulkSent { .. } => "bulk",
             Self::Persisted { .. } => "persisted",
             Self::DiskFailed(_) => "disk-failed",
-            Self::Probed(_) => "probe",
+            Self::Probed(_) | Self::ProbedMany(_) => "probe",
             Self::Receipt(_) => "receipt",
             Self::Request(_) => "request",
             Self::Hint(_) => "hint",

@@ -6,6 +6,13 @@ use crate::consensus::limits::PROPOSAL_BYTES;
 
 /// An observer's message or a request to the leader is resent after this time without effect.
 pub const RESEND: Duration = Duration::from_millis(500);
+/// Number of an observer's states on their way to the log up to which [`RESEND`] applies.
+pub(crate) const RESEND_BACKLOG: usize = 100;
+/// Time by which each state beyond `RESEND_BACKLOG` delays an observer's resends. The leader is
+/// probably still working through them, and copies would slow it down further.
+pub(crate) const RESEND_PER_STATE: Duration = Duration::from_millis(10);
+/// Longest time by which an observer's backlog delays its resends.
+pub(crate) const RESEND_DELAY_MAX: Duration = Duration::from_secs(10);
 /// A configuration is resent to the leader after this time without effect.
 pub const RESEND_CONFIG: Duration = Duration::from_secs(3);
 /// Maximum size of the command that carries a configuration, in bytes. A log entry holds slightly
@@ -24,6 +31,9 @@ pub const LEDGER_TICK: Duration = Duration::from_secs(1);
 pub const DWELL_TICK: Duration = Duration::from_secs(3);
 /// A decision that is held only because health votes are missing is not reported before this time.
 pub const VOTING: Duration = Duration::from_secs(2);
+/// Longest time by which confirmation rounds about many groups delay the report of a held decision,
+/// and the handover of a leader that commits too slowly.
+pub(crate) const PATIENCE_FOR_MANY: Duration = Duration::from_secs(10);
 /// Shortest pause between two confirmation rounds about a group.
 pub const ASK_BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// Longest pause between two confirmation rounds about a group, while there is no new evidence of a
@@ -42,6 +52,14 @@ pub const BATCH: usize = 500;
 /// Maximum number of services in the commands of one log entry. This keeps an entry well below the
 /// message size of consensus.
 pub const ENTRY_WEIGHT: usize = 4_000;
+/// The leader of a cluster with at least this many groups spaces out its log entries.
+pub(crate) const PACED_FROM: usize = 100;
+/// Number of log entries that the leader may propose at once before it spaces them out.
+pub(crate) const ENTRY_BURST: u32 = 12;
+/// Time between two log entries after a burst, for each group of the cluster.
+pub(crate) const ENTRY_GAP_PER_GROUP: Duration = Duration::from_micros(40);
+/// Longest time between two log entries after a burst.
+pub(crate) const ENTRY_GAP_MAX: Duration = Duration::from_millis(100);
 /// Maximum number of client requests in progress. Further ones are refused.
 pub const REQUESTS: usize = 1_024;
 /// Maximum number of effects in progress. Further ones wait.
@@ -168,7 +186,7 @@ pub const HELD_LOOKED_AT: usize = 500;
 /// delay is at most `observer_silence` plus this time.
 pub const SITE_WAIT: Duration = Duration::from_secs(10);
 /// If more than [`HELD_LOOKED_AT`] groups have a held decision, all are checked again after this
-/// time, measured by the replicated log.
+/// time for each such number of groups, measured by the replicated log.
 pub const HELD_PAUSE: Duration = Duration::from_millis(200);
 /// Number of consecutive failures to deliver alarms to a receiver after which that raises an alarm
 /// itself.

@@ -353,7 +353,7 @@ impl Controller {
             (self.tick_due, Timer::ConsensusTick),
             (self.heartbeat_due, Timer::Heartbeat),
             self.soft.local.next_wake(),
-            self.leader.next_wake(&self.out),
+            self.leader.next_wake(&self.cx, &self.out),
             (self.reads.next_due(), Timer::Request),
             (self.requests.next_due(), Timer::Request),
             (self.logins.next_due(), Timer::Notify),

@@ -14,7 +14,7 @@ use super::paths::registry::pass_on;
 use super::peer::{ObserverHeartbeat, PeerMessage};
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
-use crate::domain::{MemberId, ServiceName, read_json, reasons};
+use crate::domain::{MemberId, ProbeResult, ServiceName, read_json, reasons};
 use crate::ledger::{Command, Ledger, MemberCommand};
 
 /// Checks that a leader's snapshot can replace this node's ledger.
@@ -38,11 +38,8 @@ impl Controller {
                 self.consensus.persisted(number);
             }
             Input::DiskFailed(why) => self.leave_consensus("disk", why),
-            Input::Probed(result) => {
-                self.soft.comparing.on_probed(self.soft.local.prober(), &result);
-                let suspects = self.soft.local.on_probed(&self.cx, result);
-                self.report_suspects(suspects);
-            }
+            Input::Probed(result) => self.on_probed([result]),
+            Input::ProbedMany(results) => self.on_probed(results),
             Input::Receipt(receipt) => {
                 if !self.soft.comparing.on_receipt(&self.cx, &receipt) {
                     self.leader.on_receipt(&self.cx, &mut self.out, receipt);
@@ -101,6 +98,15 @@ impl Controller {
                 }
             }
         }
+    }
+
+    fn on_probed(&mut self, results: impl IntoIterator<Item = ProbeResult>) {
+        let mut suspects = Vec::new();
+        for result in results {
+            self.soft.comparing.on_probed(self.soft.local.prober(), &result);
+            suspects.extend(self.soft.local.on_probed(&self.cx, result));
+        }
+        self.report_suspects(suspects);
     }
 
     fn on_peer(&mut self, from: MemberId, frame: &Bytes) {

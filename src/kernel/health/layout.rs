@@ -113,6 +113,11 @@ impl Layout {
         self.specs.iter().map(|spec| 1_000_000_u64.div_ceil(micros(spec.fast_interval))).sum()
     }
 
+    /// Returns whether there are so many targets that their probes start in batches.
+    pub(super) const fn is_batched(&self) -> bool {
+        self.specs.len() >= limits::BATCHED_FROM
+    }
+
     /// Returns the index of a service.
     pub(super) fn service(&self, name: &ServiceName) -> Option<usize> {
         self.services.binary_search_by(|service| service.name.cmp(name)).ok()

@@ -22,6 +22,26 @@ pub const REFERENCE_FAST_INTERVAL: Duration = Duration::from_millis(200);
 /// Probe intervals vary by up to one part in this many, so that probes do not synchronise.
 pub const JITTER_PART: u64 = 10;
 
+/// An observer with at least this many targets starts its probes in batches. Waking a thread costs
+/// about as much as a probe.
+pub(crate) const BATCHED_FROM: usize = 100;
+
+/// Longest time between two batches of probes.
+pub(crate) const BATCH_EVERY: Duration = Duration::from_millis(20);
+
+/// To join a batch, a probe starts early by at most one part in this many of its interval.
+pub(crate) const BATCH_PART: u32 = 50;
+
+/// An observer with at least `BATCHED_FROM` targets is overloaded if a probe spends more than
+/// this time in its queues. It then postpones that target's next routine probe.
+pub const OVERLOAD_WAIT: Duration = Duration::from_millis(100);
+
+/// The next routine probe is postponed by this many times the wait beyond [`OVERLOAD_WAIT`].
+pub(crate) const POSTPONE_FACTOR: u32 = 40;
+
+/// A routine probe is postponed by at most this many intervals.
+pub(crate) const POSTPONE_INTERVALS: u32 = 3;
+
 /// Number of recent probes of each target that are retained for display.
 pub const SAMPLES: usize = 5;
 

@@ -182,7 +182,7 @@ impl Prober {
                 if before != (target.check_state(), target.failing()) {
                     self.given_up.push((number, before));
                 }
-                let next = target.next_start(now, spec, true);
+                let next = target.next_start(now, &self.layout, spec, Some(Duration::ZERO));
                 self.schedule(number, next);
                 continue;
             }
@@ -242,6 +242,7 @@ impl Prober {
         let spec = &layout.specs[number];
         let target = &mut self.targets[number];
         let judged = !matches!(result.outcome, Err(ProbeFault::NotProbed(_)));
+        let took = judged.then_some(result.timings.total);
         let is_reference = layout.references.binary_search(&number).is_ok();
         if is_reference {
             self.distances.on_reference(&spec.judged.target.endpoint, &result);
@@ -261,7 +262,7 @@ impl Prober {
             if let Some(older) = target.older.take() {
                 self.in_flight.remove(&older);
             }
-            let next = target.next_start(now, spec, judged);
+            let next = target.next_start(now, &layout, spec, took);
             self.schedule(number, next);
         }
         if !judged && before == after {

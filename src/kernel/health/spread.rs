@@ -5,6 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use super::limits;
+use crate::domain::Moment;
 use crate::domain::bits::splitmix;
 
 /// The 64-bit FNV-1a hash (Fowler, Noll, Vo). Unlike the standard library's default hasher, it is
@@ -43,6 +44,12 @@ pub(super) fn jittered(hash: u64, count: u64, interval: Duration) -> Duration {
     let part = whole / limits::JITTER_PART;
     let drawn = splitmix(hash ^ splitmix(count)) % (2 * part + 1);
     Duration::from_micros(whole - part + drawn)
+}
+
+/// Returns the start of the last batch at or before `due`, for probes with this interval.
+pub(super) fn batched(due: Moment, interval: Duration) -> Moment {
+    let step = micros((interval / limits::BATCH_PART).min(limits::BATCH_EVERY)).max(1);
+    Moment::from_micros(due.as_micros() / step * step)
 }
 
 /// Converts to microseconds, capped so that sums cannot overflow a [`u64`].

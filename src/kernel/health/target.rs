@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::layout::{ProbeCriteria, ProbeSpec};
+use super::layout::{Layout, ProbeCriteria, ProbeSpec};
 use super::seen::{CheckSeen, Samples};
 use super::spread;
 use super::{CheckState, Debounce};
@@ -206,17 +206,28 @@ impl Target {
         }
     }
 
-    /// Returns the start time of the next probe, after one has ended or was abandoned. `judged` is
-    /// false if that probe could not run.
-    pub(super) fn next_start(&self, now: Moment, spec: &ProbeSpec, judged: bool) -> Moment {
+    /// Returns the start time of the next probe, after one has ended or was abandoned. `took` is
+    /// the duration of that probe, or `None` if it could not run.
+    pub(super) fn next_start(
+        &self,
+        now: Moment,
+        layout: &Layout,
+        spec: &ProbeSpec,
+        took: Option<Duration>,
+    ) -> Moment {
         let started = self.started.unwrap_or(now);
-        let next = if self.hastened && judged {
-            started + spec.fast_interval
-        } else if judged && self.disagrees() {
-            started + spread::jittered(self.hash, self.count, spec.fast_interval)
-        } else {
-            started + spread::jittered(self.hash, self.count, spec.interval)
-        };
+        if self.hastened && took.is_some() {
+            return now.max(started + spec.fast_interval);
+        }
+        let is_urgent = took.is_some() && self.disagrees();
+        let interval = if is_urgent { spec.fast_interval } else { spec.interval };
+        let mut next = started + spread::jittered(self.hash, self.count, interval);
+        if layout.is_batched() {
+            if let Some(took) = took.filter(|_| !is_urgent) {
+                next = next + postponement(now.since(started).saturating_sub(took), interval);
+            }
+            next = spread::batched(next, interval);
+        }
         next.max(now)
     }
 
@@ -279,6 +290,15 @@ impl Target {
             },
         }
     }
+}
+
+/// Returns by how much to postpone a routine probe, after the last one has waited this long in the
+/// observer's queues. Routine probes are most of an observer's work. When it cannot keep up, they
+/// give way to the probes and votes that decide a failover.
+fn postponement(waited: Duration, interval: Duration) -> Duration {
+    let excess = waited.saturating_sub(super::limits::OVERLOAD_WAIT);
+    let most = interval.saturating_mul(super::limits::POSTPONE_INTERVALS);
+    excess.saturating_mul(super::limits::POSTPONE_FACTOR).min(most)
 }
 
 /// Displays the duration of a probe and of each stage that it reached.

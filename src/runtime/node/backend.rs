@@ -255,8 +255,8 @@ mod tests {
 
     use super::*;
     use crate::limits::{API_RENDERS, REQUEST_INPUTS};
-    use crate::node::api_threads::ApiThreads;
     use crate::node::inbox::InboxPoll;
+    use crate::node::threads::Threads;
 
     fn backend() -> NodeBackend {
         NodeBackend {
@@ -286,7 +286,7 @@ mod tests {
         let made = std::process::Command::new("mkfifo").arg(&segment).status().unwrap();
         assert!(made.success());
         let backend = NodeBackend { data_dir: Some(dir.path().to_owned()), ..backend() };
-        let threads = ApiThreads::start().unwrap();
+        let threads = Threads::for_api().unwrap();
         let reads: Vec<_> =
             (0..2 * API_RENDERS).map(|_| threads.handle().spawn(backend.audit(0))).collect();
         let end = std::time::Instant::now() + PATIENCE;

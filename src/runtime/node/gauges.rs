@@ -8,6 +8,7 @@ use biplane_edge::telemetry::{
 };
 use biplane_edge::transport::Transport;
 use biplane_kernel::controller::View;
+use biplane_kernel::domain::Moment;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -29,11 +30,17 @@ pub struct Gauges {
 }
 
 impl Gauges {
-    /// Updates all gauges periodically until `stop` is cancelled. Updating on every published view
-    /// would be too costly, because ten thousand groups may move at once.
-    pub async fn run(mut self, stop: CancellationToken) {
+    /// Keeps the gauges current until `stop` is cancelled. Those of the cluster's status cost as
+    /// much as `biplane status`, so they are computed only for a scrape. Without `metrics`, scrapes
+    /// are unknown, and they are computed periodically.
+    pub async fn run(self, stop: CancellationToken) {
         begin_counters();
-        let mut gauges = StatusGauges::default();
+        let mut status = Some(StatusCollector::new(self.view.clone()));
+        if let Some(metrics) = &self.metrics
+            && let Some(mut status) = status.take()
+        {
+            metrics.before_render(move || status.collect());
+        }
         let mut turn = tokio::time::interval(GAUGES_EVERY);
         turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut upkeep = tokio::time::interval(UPKEEP_INTERVAL);
@@ -50,12 +57,7 @@ impl Gauges {
             }
             self.write_links();
             self.inbox.write_gauges();
-            let news = self.view.has_changed().unwrap_or(false);
-            let view = self.view.borrow_and_update().clone();
-            if let (true, Some(view)) = (news, view) {
-                let (status, further) = view.gauge_status(Clock.now(), LABELLED_GROUPS);
-                gauges.record(&status, &further);
-            }
+            status.iter_mut().for_each(StatusCollector::collect);
         }
     }
 
@@ -68,5 +70,31 @@ impl Gauges {
             metrics::counter!(FRAMES_DROPPED, "peer" => peer).absolute(state.dropped_frames);
         }
         metrics::gauge!(MEMBERS_CONNECTED).set(connected);
+    }
+}
+
+/// Sets the gauges of the cluster's status from the last view.
+struct StatusCollector {
+    view: watch::Receiver<Option<Arc<View>>>,
+    gauges: StatusGauges,
+    /// Limits the cost of frequent scrapes while views change quickly.
+    not_before: Moment,
+}
+
+impl StatusCollector {
+    fn new(mut view: watch::Receiver<Option<Arc<View>>>) -> Self {
+        view.mark_changed();
+        Self { view, gauges: StatusGauges::default(), not_before: Moment::ZERO }
+    }
+
+    fn collect(&mut self) {
+        let now = Clock.now();
+        if now < self.not_before || !self.view.has_changed().unwrap_or(false) {
+            return;
+        }
+        let Some(view) = self.view.borrow_and_update().clone() else { return };
+        let (status, further) = view.gauge_status(now, LABELLED_GROUPS);
+        self.gauges.record(&status, &further);
+        self.not_before = now + GAUGES_EVERY / 2;
     }
 }

@@ -15,8 +15,8 @@ use biplane_kernel::ledger::Cluster;
 use tokio::sync::Notify;
 
 use crate::limits::{
-    GATEWAY_INPUTS, HINT_INPUTS, PEER_BYTES, PEER_INPUTS, PROBE_INPUTS, RECEIPT_INPUTS,
-    REQUEST_INPUTS,
+    GATEWAY_INPUTS, HINT_INPUTS, PEER_BYTES, PEER_INPUTS, PEER_INPUTS_IN_ROW, PROBE_INPUTS,
+    PROBES_IN_TURN, RECEIPT_INPUTS, REQUEST_INPUTS,
 };
 
 /// The lanes, in round-robin order.
@@ -97,8 +97,12 @@ struct PendingInputs {
     gateways: BTreeMap<(GatewayName, Incarnation), GatewayReport>,
     paths: BTreeMap<GatewayName, Arc<CarrierReport>>,
     turn: usize,
+    /// Number of inputs taken from the lane whose turn it is.
+    in_row: usize,
     /// Since when the kernel has left inputs waiting each time that it took one.
     behind_since: Option<Instant>,
+    /// The longest such period that has ended since it was last read.
+    longest_behind: Duration,
     /// Whether a producer is waiting for space.
     crowded: bool,
 }
@@ -180,10 +184,12 @@ impl Inbox {
         waits(&self.lock()).map_or(Duration::ZERO, |since| since.elapsed())
     }
 
-    /// Returns for how long the kernel has not emptied the inbox.
-    pub(crate) fn behind_for(&self) -> Duration {
-        let since = self.lock().behind_since;
-        since.map_or(Duration::ZERO, |since| since.elapsed()).max(self.stuck_for())
+    /// Returns the longest time for which the kernel has not emptied the inbox since the last call.
+    pub(crate) fn take_longest_behind(&self) -> Duration {
+        let stuck = self.stuck_for();
+        let mut waiting = self.lock();
+        let running = waiting.behind_since.map_or(Duration::ZERO, |since| since.elapsed());
+        std::mem::take(&mut waiting.longest_behind).max(running).max(stuck)
     }
 
     /// Reports that the process was asked to stop.
@@ -207,8 +213,14 @@ impl Inbox {
 
     /// Enqueues a health check result, waiting for space.
     pub async fn probed(&self, result: ProbeResult) {
+        self.probed_many([result]).await;
+    }
+
+    /// Enqueues health check results, waiting until there is space for one. The kernel's thread is
+    /// woken once.
+    pub(crate) async fn probed_many(&self, results: impl IntoIterator<Item = ProbeResult>) {
         let has_room = |waiting: &PendingInputs| waiting.probes.len() < PROBE_INPUTS;
-        self.put_when(has_room, |waiting| waiting.probes.push_back(result)).await;
+        self.put_when(has_room, |waiting| waiting.probes.extend(results)).await;
     }
 
     /// Enqueues the result (receipt) of an effect, such as a hook or a notification, waiting for
@@ -291,7 +303,8 @@ impl Inbox {
         }
         let taken = waiting.take();
         if waiting.is_empty() {
-            waiting.behind_since = None;
+            let behind = waiting.behind_since.take().map(|since| since.elapsed());
+            waiting.longest_behind = waiting.longest_behind.max(behind.unwrap_or_default());
         } else {
             waiting.behind_since.get_or_insert_with(Instant::now);
         }
@@ -397,8 +410,12 @@ impl PendingInputs {
         }
         for _ in LANES {
             let lane = LANES[self.turn];
-            self.turn = (self.turn + 1) % LANES.len();
-            if let Some(input) = self.take_from(lane) {
+            let input = self.take_from(lane);
+            self.in_row += 1;
+            if input.is_none() || lane != Lane::Peers || self.in_row == PEER_INPUTS_IN_ROW {
+                (self.turn, self.in_row) = ((self.turn + 1) % LANES.len(), 0);
+            }
+            if let Some(input) = input {
                 return InboxPoll::Input(input);
             }
         }
@@ -438,6 +455,10 @@ impl PendingInputs {
                 let input = self.peers.pop_front()?;
                 self.peer_bytes -= frame_bytes(&input);
                 Some(input)
+            }
+            Lane::Probes if self.probes.len() > 1 => {
+                let count = self.probes.len().min(PROBES_IN_TURN);
+                Some(Input::ProbedMany(self.probes.drain(..count).collect()))
             }
             Lane::Probes => self.probes.pop_front().map(Input::Probed),
             Lane::Receipts => self.receipts.pop_front().map(Input::Receipt),

@@ -84,6 +84,7 @@ pub(crate) fn note_channel() -> (SyncSender<Note>, Receiver<Note>) {
 pub(crate) fn weight(input: &Input) -> usize {
     match input {
         Input::Peer { frame, .. } => frame.len(),
+        Input::ProbedMany(results) => size_of_val(results.as_slice()),
         Input::Request(request) => match &request.action {
             // The parsed configuration is a few times larger than its text.
             Action::Configure(config) => 4 * config.text.len(),

@@ -19,7 +19,7 @@ use biplane_edge::telemetry::names::{JOURNAL_BYTES as BYTES, JOURNAL_GAPS, QUEUE
 use biplane_kernel::controller::Boot;
 use biplane_kernel::domain::{Moment, WallTime};
 
-use crate::limits::{JOURNAL_BLOCK, JOURNAL_FLUSH, JOURNAL_RETRY, JOURNAL_TURNS};
+use crate::limits::{JOURNAL_BLOCK, JOURNAL_FLUSH, JOURNAL_GATHER, JOURNAL_RETRY, JOURNAL_TURNS};
 use crate::node::journal_recorder::{
     JournalQueueState, JournalRecorder, Note, SegmentStart, note_channel, weight,
 };
@@ -134,6 +134,9 @@ impl Writer {
             if Instant::now() >= self.flush_at {
                 self.flush();
                 self.retry();
+            }
+            if self.shared.notes.load(Ordering::Acquire) == 0 {
+                std::thread::sleep(JOURNAL_GATHER);
             }
         }
     }

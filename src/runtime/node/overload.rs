@@ -12,7 +12,7 @@ use crate::node::inbox::Inbox;
 /// How far a controller was behind in one interval.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sample {
-    /// Time since the kernel last had no input waiting.
+    /// The longest time for which the kernel always had inputs waiting.
     inputs: Duration,
     /// The longest time between the order for a health check and its start.
     checks: Duration,
@@ -55,7 +55,7 @@ pub(crate) async fn watch(inbox: Inbox, probes: ProbeBacklog) {
     loop {
         turn.tick().await;
         let sample = Sample {
-            inputs: inbox.behind_for(),
+            inputs: inbox.take_longest_behind(),
             checks: probes.take_longest_delay(),
             skipped: probes.take_skipped(),
         };
@@ -72,7 +72,7 @@ fn log_change(is_overloaded: bool, sample: Sample) {
             inputs_behind_ms = sample.inputs.as_millis(),
             checks_late_ms = sample.checks.as_millis(),
             checks_skipped = sample.skipped,
-            "this controller cannot keep up, so failovers may take longer: give it more processor time, or raise `interval` and `fast_interval` of the health checks"
+            "this controller cannot keep up, so health checks may run less often and failovers take longer: give it more processor time, or raise `interval` and `fast_interval` of the health checks"
         );
     } else {
         tracing::info!("this controller keeps up again");

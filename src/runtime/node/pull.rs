@@ -8,16 +8,16 @@ use biplane_edge::names::Names;
 use biplane_edge::pull::{Interfaces, bind};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::node::api_threads::ApiThreads;
 use crate::node::parts::NodeParts;
 use crate::node::routes::RouteFeed;
 use crate::node::shell::Shell;
+use crate::node::threads::Threads;
 use crate::node::{Listener, NodeError};
 
 /// The running pull interfaces. They end soon after this is dropped.
 #[derive(Debug)]
 pub(crate) struct Pull {
-    _threads: ApiThreads,
+    _threads: Threads,
     _feed: AbortOnDropHandle<()>,
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn start(
         networks.is_empty() || networks.iter().any(|network| network.contains(client))
     };
     let interfaces = Interfaces::new(snapshots, Box::new(allows), settings.overlap, names);
-    let threads = ApiThreads::start().map_err(NodeError::PullThreads)?;
+    let threads = Threads::for_api().map_err(NodeError::PullThreads)?;
     // A tokio listener is bound to the runtime in which it is created.
     let entered = threads.handle().enter();
     let listen = |listener, address| {

@@ -21,7 +21,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 use crate::clock::Clock;
-use crate::limits::{HAND_OVER, WALL_CLOCK_EVERY};
+use crate::limits::{HAND_OVER, PROBES_GATHERED, PROBES_IN_TURN, WALL_CLOCK_EVERY};
 use crate::node::audit_thread::AuditThread;
 use crate::node::backend::{NodeBackend, audit_reads};
 use crate::node::effects::{Effects, Tools};
@@ -254,8 +254,12 @@ async fn forward_peer_messages(mut incoming: mpsc::Receiver<Incoming>, inbox: In
 
 /// Forwards health check results to the kernel.
 async fn carry_results(mut probed: mpsc::Receiver<ProbeResult>, inbox: Inbox) {
-    while let Some(result) = probed.recv().await {
-        inbox.probed(result).await;
+    let mut results = Vec::new();
+    while probed.recv_many(&mut results, PROBES_IN_TURN).await > 0 {
+        inbox.probed_many(results.drain(..)).await;
+        if probed.is_empty() {
+            tokio::time::sleep(PROBES_GATHERED).await;
+        }
     }
 }
 

@@ -188,7 +188,7 @@ const fn name_of(input: &Input) -> &'static str {
         Input::BulkSent { .. } => "bulk sent",
         Input::Persisted { .. } => "persisted",
         Input::DiskFailed(_) => "disk failed",
-        Input::Probed(_) => "probed",
+        Input::Probed(_) | Input::ProbedMany(_) => "probed",
         Input::Receipt(_) => "receipt",
         Input::Request(_) => "request",
         Input::Hint(_) => "hint",

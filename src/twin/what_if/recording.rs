@@ -275,7 +275,7 @@ impl Listener for Recorder {
             self.set_clock(*wall, now);
         }
         self.advance(now);
-        if let Input::Probed(result) = input {
+        for result in input.probe_results() {
             self.probed(now, result);
         }
     }

@@ -8,6 +8,7 @@
 mod bootstrap;
 mod office;
 mod on_applied;
+mod pace;
 mod rewind;
 
 use std::sync::Arc;
@@ -322,7 +323,7 @@ impl Leader {
     }
 
     /// Returns the earliest timer of all components.
-    pub(crate) fn next_wake(&self, out: &Sink) -> (Moment, Timer) {
+    pub(crate) fn next_wake(&self, cx: &Context, out: &Sink) -> (Moment, Timer) {
         let mut tick = if self.leads() {
             self.questions.next_due().min(self.alarming.next_due())
         } else {
@@ -331,6 +332,9 @@ impl Leader {
         // Commands that Raft did not accept are retried on its next tick and need no timer.
         if self.decisions.is_waiting() && out.commands().is_empty() {
             tick = tick.min(self.office.next_tick());
+        }
+        if let Some(at) = self.office.paced_until(cx).filter(|_| !out.commands().is_empty()) {
+            tick = tick.min(at);
         }
         let step =
             self.verifying.next_due().min(self.fencing.next_due()).min(self.hooks.next_due());

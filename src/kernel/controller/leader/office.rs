@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::pace::Pace;
 use crate::consensus::{Consensus, Membership, NotProposed};
 use crate::controller::lease::waits::LeaseWaits;
 use crate::controller::member::proposals::Proposals;
@@ -22,6 +23,8 @@ pub(super) struct Office {
     /// The last log index at which no cooldown (dwell) was running.
     no_dwell_at: u64,
     proposed: Proposals,
+    #[serde(default)]
+    pace: Pace,
 }
 
 impl Office {
@@ -54,7 +57,7 @@ impl Office {
     pub(super) fn is_stalled(&self, cx: &Context) -> bool {
         let window = cx.timing().question_window;
         let waited = self.proposed.oldest().map(|at| cx.now.since(at)).unwrap_or_default();
-        waited > window && waited > window + cx.ledger.time_for_many()
+        waited > window && waited > window + cx.patience_for_many()
     }
 
     /// Returns the number of pending proposals whose latency is being measured.
@@ -137,6 +140,11 @@ impl Office {
             && self.base.is_some_and(|(since, _)| cx.now.since(since) < limits::CLOCKS_AWAITED)
     }
 
+    /// Returns the time until which commands wait to share an entry, if they must wait.
+    pub(super) fn paced_until(&self, cx: &Context) -> Option<Moment> {
+        Some(self.pace.next_entry()).filter(|at| *at > cx.now)
+    }
+
     /// Proposes the queued commands, in entries of bounded size.
     pub(super) fn flush(
         &mut self,
@@ -145,7 +153,7 @@ impl Office {
         consensus: &mut Consensus,
         waits: &mut LeaseWaits,
     ) {
-        if out.commands().is_empty() || self.awaits_clocks(cx) {
+        if out.commands().is_empty() || self.awaits_clocks(cx) || self.paced_until(cx).is_some() {
             return;
         }
         let Some(at) = self.ledger_now(cx) else { return };
@@ -171,6 +179,7 @@ impl Office {
                 return out.put_back(envelope.commands);
             }
             waits.on_appended(cx, &envelope.commands);
+            self.pace.on_entry(cx.now, cx.ledger.groups().len());
             self.last_proposal = cx.now;
             self.proposed.made(cx.now);
         }

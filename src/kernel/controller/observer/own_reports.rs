@@ -190,6 +190,10 @@ impl OwnReports {
         held: Option<&ObserverState>,
         ballot: impl Fn(QuestionId) -> Option<Option<&'a Ballot>>,
     ) -> Vec<Command> {
+        let votes: usize = self.asked.values().map(|asked| asked.ballot.in_flight()).sum();
+        let backlog = self.reports.in_flight() + votes;
+        self.reports.on_backlog(backlog);
+        self.asked.values_mut().for_each(|asked| asked.ballot.on_backlog(backlog));
         let mut commands = Vec::new();
         if let Some(report) = self.next_report(eye, held) {
             commands.push(report);

@@ -25,6 +25,9 @@ pub(crate) struct Outgoing {
     searched: Option<Moment>,
     /// The number of consecutive retransmissions.
     repeats: u32,
+    /// The time that the observer's backlog adds to the retransmission timeout.
+    #[serde(default)]
+    delay: Duration,
 }
 
 impl Outgoing {
@@ -35,8 +38,12 @@ impl Outgoing {
         self.fresh = true;
     }
 
-    /// Marks all these services as possibly changed, and forces a full scan.
+    /// Marks all these services as possibly changed, and forces a full scan. A backlog is sent
+    /// again, because a new leader knows nothing of it.
     pub(crate) fn add_all(&mut self, services: impl Iterator<Item = ServiceName>) {
+        if !self.delay.is_zero() {
+            self.sent.clear();
+        }
         self.pending.extend(services);
         self.searched = None;
         self.fresh = true;
@@ -65,7 +72,19 @@ impl Outgoing {
 
     /// Returns the retransmission timeout, which doubles with each retransmission.
     pub(crate) fn resend_timeout(&self) -> Duration {
-        limits::RESEND * 2_u32.pow(self.repeats.min(limits::RESEND_DOUBLINGS))
+        limits::RESEND * 2_u32.pow(self.repeats.min(limits::RESEND_DOUBLINGS)) + self.delay
+    }
+
+    /// Returns the number of states in flight.
+    pub(crate) fn in_flight(&self) -> usize {
+        self.sent.len()
+    }
+
+    /// Adapts the retransmission timeout to the number of the observer's states in flight.
+    pub(crate) fn on_backlog(&mut self, states: usize) {
+        let excess = u32::try_from(states.saturating_sub(limits::RESEND_BACKLOG));
+        let delay = limits::RESEND_PER_STATE * excess.unwrap_or(u32::MAX);
+        self.delay = delay.min(limits::RESEND_DELAY_MAX);
     }
 
     /// Returns the states to send and marks them as in flight. `differs` returns a service's state
@@ -143,6 +162,19 @@ mod tests {
         assert!(outgoing.take(at(1100), down).is_empty(), "a repetition waits longer");
         outgoing.heard(&[service("a")]);
         assert_eq!(outgoing.resend_timeout(), limits::RESEND);
+    }
+
+    #[test]
+    fn backlog_delays_resends_unless_everything_is_announced_again() {
+        let down = |_: &ServiceName| Some(pair(HealthState::Down));
+        let mut outgoing = Outgoing::default();
+        outgoing.add(service("a"));
+        outgoing.take(at(0), down);
+        outgoing.on_backlog(limits::RESEND_BACKLOG + 100);
+        assert!(outgoing.take(at(1_499), down).is_empty());
+        assert_eq!(outgoing.take(at(1_500), down).len(), 1);
+        outgoing.add_all([service("a")].into_iter());
+        assert_eq!(outgoing.take(at(1_501), down).len(), 1);
     }
 
     #[test]

@@ -84,7 +84,8 @@ impl Decisions {
     pub(crate) fn recheck_held_by_time(&mut self, ledger: &Ledger) {
         let now = ledger.time();
         let many = self.held.len() > limits::HELD_LOOKED_AT;
-        if !many || now >= self.held_looked_at + limits::HELD_PAUSE {
+        let batches = u32::try_from(self.held.len() / limits::HELD_LOOKED_AT).unwrap_or(u32::MAX);
+        if !many || now >= self.held_looked_at + limits::HELD_PAUSE * batches {
             self.held_looked_at = now;
             self.recheck_held(ledger);
         }
@@ -254,7 +255,7 @@ fn voting_until(cx: &Context, question: QuestionId, decision: &Decision) -> Opti
     let ledger = &cx.ledger;
     let asked_at = ledger.questions().get(&question)?.asked_at;
     let travel = cx.distances.allowance() * VOTING_ROUND_TRIPS;
-    let until = asked_at + limits::VOTING + travel + ledger.time_for_many();
+    let until = asked_at + limits::VOTING + travel + cx.patience_for_many();
     (unclear && ledger.time() < until).then_some(until)
 }
 

@@ -68,6 +68,31 @@ fn decisions_beyond_batch_limit_go_into_second_command() {
 }
 
 #[test]
+fn groups_that_fail_one_after_another_share_log_entries() {
+    let groups = 2 * limits::PACED_FROM;
+    let mut cluster = many(groups, Mode::Auto);
+    for (port, service) in (1..).zip(cluster.services.values_mut()) {
+        for target in service.checks.values_mut().flat_map(|check| check.targets.values_mut()) {
+            Arc::make_mut(target).endpoint.port = port;
+        }
+    }
+    let mut trio = Trio::of(cluster);
+    trio.run_until("configured", Trio::configured);
+    trio.run(Duration::from_secs(3));
+    let (before, failed) = (trio.view(1).applied, trio.now);
+    trio.set_plane("east", false);
+    trio.run_until("all have left", |trio| {
+        trio.views().all(|view| view.routes.values().all(|route| route.plane == plane("west")))
+    });
+    let gap = limits::ENTRY_GAP_PER_GROUP * u32::try_from(groups).expect("few");
+    let allowed =
+        u128::from(limits::ENTRY_BURST) + trio.now.since(failed).as_micros() / gap.as_micros();
+    let entries = trio.view(1).applied - before;
+    assert!(u128::from(entries) <= allowed, "{entries} entries in {:?}", trio.now.since(failed));
+    assert!(trio.now.since(failed) < Duration::from_secs(2), "{:?}", trio.now.since(failed));
+}
+
+#[test]
 fn effects_beyond_limit_wait_for_free_slot() {
     // Three DNS servers are queried for each group.
     let groups = limits::EFFECTS / 3 + 2;

@@ -87,6 +87,13 @@ impl World {
         world
     }
 
+    /// Returns a world with this many services, each with endpoints of its own.
+    fn with_services(count: usize) -> Self {
+        let names: Vec<String> = (0..count).map(|at| format!("s{at}")).collect();
+        let one = |name: &str| service(&[("tcp", check(name))], Require::All);
+        Self::new(&names.iter().map(|name| (name.as_str(), one(name))).collect::<Vec<_>>())
+    }
+
     fn configure(&mut self, services: &[(&str, Service)], references: &[Endpoint]) {
         let services = services.iter().map(|(text, s)| (name(text), s.clone())).collect();
         self.prober.configure(self.now, &planes(), &services, references, SECOND);
@@ -479,5 +486,45 @@ proptest! {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn many_targets_are_probed_in_batches_and_no_less_often() {
+    let mut world = World::with_services(limits::BATCHED_FROM);
+    world.run(ms(2_000));
+    world.log.clear();
+    world.run(ms(12_000));
+    let starts: BTreeSet<Moment> = world.log.iter().map(|(at, _)| *at).collect();
+    assert!(starts.len() as u128 <= 10_000 / limits::BATCH_EVERY.as_millis(), "{}", starts.len());
+    let per_target = world.log.len() * 10 / (2 * limits::BATCHED_FROM);
+    assert!((100..=103).contains(&per_target), "{per_target} tenths of a probe in ten seconds");
+}
+
+#[test]
+fn overloaded_observer_postpones_only_routine_probes() {
+    let late = limits::OVERLOAD_WAIT + Duration::from_millis(30);
+    for (count, waited, fails, pauses) in [
+        (limits::BATCHED_FROM, limits::OVERLOAD_WAIT, false, 880..=1_100),
+        (limits::BATCHED_FROM, late, false, 1_950..=2_200),
+        (limits::BATCHED_FROM, 8 * limits::OVERLOAD_WAIT, false, 3_880..=4_100),
+        (limits::BATCHED_FROM, late, true, 170..=220),
+        (1, late, false, 900..=1_100),
+    ] {
+        let mut world = World::with_services(count);
+        world.run(ms(3_000));
+        let began = world.prober.next_due();
+        let order = world.prober.poll(began).expect("it is due");
+        let host = &order.target.endpoint.host;
+        world.run(began + waited);
+        if fails {
+            world.fail(host, ProbeFault::Refused);
+        }
+        world.answer(&order, began);
+        world.log.clear();
+        world.run(ms(10_000));
+        let (next, _) = world.log.iter().find(|(_, to)| to == host).expect("probed again");
+        let pause = next.since(began).as_millis();
+        assert!(pauses.contains(&pause), "{pause} ms after a wait of {waited:?}, with {count}");
     }
 }

@@ -144,7 +144,8 @@ impl Ledger {
         plane: usize,
         evidence: Evidence,
     ) -> Vec<FailedCheck> {
-        let config = self.config().filter(|_| !self.outages.faults.is_empty());
+        let mut faults = self.outages.faults.values().filter_map(|planes| planes.get(plane));
+        let config = self.config().filter(|_| faults.any(|services| !services.is_empty()));
         let (Some(config), Some(settings)) = (config, self.settings.group(group)) else {
             return Vec::new();
         };

@@ -124,11 +124,15 @@ pub(crate) fn note_faults(ledger: &mut Ledger, observer: MemberId, faults: Vec<S
 
 /// Copies the current errors of the checks into the group's open outage.
 pub(super) fn add_failed_checks(ledger: &mut Ledger, group: &GroupName) {
-    change(ledger, group, |ledger, outage| {
-        for plane in [0, 1] {
-            outage.add_checks(ledger.failed_checks(group, plane, Evidence::Reports));
+    if !ledger.outages.records.open.contains_key(group) {
+        return;
+    }
+    for plane in [0, 1] {
+        let checks = ledger.failed_checks(group, plane, Evidence::Reports);
+        if !checks.is_empty() {
+            change(ledger, group, |_, outage| outage.add_checks(checks));
         }
-    });
+    }
 }
 
 /// Copies the group's delays into its open outage, before they are reset.

@@ -65,6 +65,7 @@ fn confirmation_round_stays_open_longer_for_each_group_beyond_the_threshold() {
     for (ruleset, asked, more) in [
         (4, vec![easily], Duration::ZERO),
         (4, vec![easily, further], limits::ASKED_GROUP * 10),
+        (12, vec![easily, further], limits::ROUND_TIME_PER_GROUP * 10),
         (3, vec![easily, further], Duration::ZERO),
     ] {
         let mut book = TestLedger::with(cluster.clone());

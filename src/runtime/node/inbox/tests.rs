@@ -67,24 +67,35 @@ async fn flood_in_one_lane_does_not_starve_the_others() {
     }
     inbox.probed(result(1)).await;
     assert!(inbox.request(request(1)));
-    let first: Vec<Input> = (0..3).map(|_| take(&inbox)).collect();
+    let first: Vec<Input> = (0..PEER_INPUTS_IN_ROW + 2).map(|_| take(&inbox)).collect();
+    assert!(first[..PEER_INPUTS_IN_ROW].iter().all(|input| *input == frame(1)));
     assert!(first.contains(&Input::Probed(result(1))), "{first:?}");
     assert!(first.contains(&Input::Request(request(1))), "{first:?}");
 }
 
 #[tokio::test]
+async fn waiting_probe_results_share_an_input_up_to_the_limit() {
+    let inbox = Inbox::new();
+    let last = PROBES_IN_TURN as u64;
+    inbox.probed_many((0..=last).map(result)).await;
+    assert_eq!(take(&inbox), Input::ProbedMany((0..last).map(result).collect()));
+    assert_eq!(take(&inbox), Input::Probed(result(last)));
+}
+
+#[tokio::test]
 async fn kernel_is_behind_until_it_has_emptied_the_inbox() {
     let inbox = Inbox::new();
-    for id in 1..=3 {
-        inbox.probed(result(id)).await;
+    for _ in 0..3 {
+        inbox.peer(frame(1)).await;
     }
     take(&inbox);
     let pause = Duration::from_millis(5);
     tokio::time::sleep(pause).await;
     take(&inbox);
-    assert!(inbox.behind_for() >= pause);
+    assert!(inbox.take_longest_behind() >= pause);
     take(&inbox);
-    assert_eq!(inbox.behind_for(), Duration::ZERO);
+    assert!(inbox.take_longest_behind() >= pause, "it ended since the last reading");
+    assert_eq!(inbox.take_longest_behind(), Duration::ZERO);
 }
 
 #[tokio::test]

@@ -1,19 +1,30 @@
-//! A separate tokio runtime for the API. Client requests and handshakes must never delay Raft
-//! messages on their way to the kernel, or a burst of clients could cause an election.
+//! Separate tokio runtimes for the API and for health checks. Neither may delay Raft messages on
+//! their way to the kernel. A burst of clients could cause an election, and the probes of a failed
+//! plane would hold up the votes about it.
 
 use std::io;
+use std::num::NonZero;
 
 use tokio::runtime::{Builder, Handle, Runtime};
 
-use crate::limits::{API_NICE, API_RENDERS};
+use crate::limits::{API_NICE, API_RENDERS, PROBE_THREADS};
 
-/// The API's runtime. Its threads end soon after this is dropped.
+/// A runtime whose threads end soon after this is dropped.
 #[derive(Debug)]
-pub(crate) struct ApiThreads(Option<Runtime>);
+pub(crate) struct Threads(Option<Runtime>);
 
-impl ApiThreads {
+impl Threads {
+    /// Starts one thread for every two processors. Fewer threads wake each other less often, and
+    /// leave processors for the kernel.
+    pub(crate) fn for_probes() -> io::Result<Self> {
+        let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
+        let mut threads = Builder::new_multi_thread();
+        threads.worker_threads((processors / 2).clamp(1, PROBE_THREADS));
+        Ok(Self(Some(threads.enable_all().thread_name("probes").build()?)))
+    }
+
     /// Starts one thread per processor, each with a lower priority than the kernel's thread.
-    pub(crate) fn start() -> io::Result<Self> {
+    pub(crate) fn for_api() -> io::Result<Self> {
         let mut threads = Builder::new_multi_thread();
         // Each thread has its own heap arena, so hundreds of them would hold hundreds of megabytes.
         threads.max_blocking_threads(API_RENDERS);
@@ -25,13 +36,13 @@ impl ApiThreads {
         Ok(Self(Some(threads.build()?)))
     }
 
-    /// Returns the handle for spawning API tasks.
+    /// Returns the handle for spawning tasks.
     pub(crate) fn handle(&self) -> &Handle {
         self.0.as_ref().expect("it is there until it is dropped").handle()
     }
 }
 
-impl Drop for ApiThreads {
+impl Drop for Threads {
     /// Dropping a runtime would block until its threads end, which async code must not do.
     fn drop(&mut self) {
         if let Some(threads) = self.0.take() {
@@ -51,7 +62,7 @@ mod tests {
     #[test]
     fn blocking_tasks_beyond_the_limit_wait() {
         const PATIENCE: Duration = Duration::from_secs(20);
-        let threads = ApiThreads::start().unwrap();
+        let threads = Threads::for_api().unwrap();
         let (begun, begins) = channel();
         let (leave, left) = channel::<()>();
         let left = Arc::new(Mutex::new(left));
