@@ -351,7 +351,7 @@ impl Op {
     }
 }
 
-/// Longest time for which a drill injects errors. The default outlasts a run.
+/// Longest time for which a drill injects its fault. The default outlasts a run.
 const FAULT_FOR_MS: u64 = 50_000;
 
 fn drill(group: GroupName, kind: DrillKind, stay_ms: u64, reason: String) -> Action {

@@ -70,6 +70,8 @@ pub enum Stream {
     FaultDrills = 57,
     /// Whether a run has the hook `wake`, or a second receiver of alarms.
     Features = 58,
+    /// Whether gateways mirror requests.
+    Mirrors = 59,
 }
 
 /// One stream of random numbers.

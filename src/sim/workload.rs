@@ -51,11 +51,13 @@ pub struct Workload {
     pub writes: u8,
     /// Whether all clients are behind one proxy, so that gateways see one address.
     pub proxied: bool,
+    /// The percentage of safe requests that gateways copy to the standby plane.
+    pub mirror: u8,
 }
 
 impl Default for Workload {
     fn default() -> Self {
-        Self { rate: 50, clients: 200, writes: 20, proxied: false }
+        Self { rate: 50, clients: 200, writes: 20, proxied: false, mirror: 0 }
     }
 }
 
@@ -66,13 +68,15 @@ impl Workload {
         let is_safe = rng.below(100) >= u64::from(self.writes);
         let fingerprint = mix((client * PAGES + page) * 2 + u64::from(is_safe) + 1);
         let sender = Sender::User { client, page };
-        HttpRequest { sender, address: self.address(client), is_safe, fingerprint }
+        let is_mirrored = is_safe && self.mirror > 0 && rng.below(100) < u64::from(self.mirror);
+        HttpRequest { sender, address: self.address(client), is_safe, is_mirrored, fingerprint }
     }
 
     /// Draws a request of the client that provokes errors.
     pub(crate) fn provocation(&self, rng: &mut Rng) -> HttpRequest {
         let address = self.address(self.clients);
-        HttpRequest { sender: Sender::Provoker, address, is_safe: true, fingerprint: rng.draw() }
+        let (sender, fingerprint) = (Sender::Provoker, rng.draw());
+        HttpRequest { sender, address, is_safe: true, is_mirrored: false, fingerprint }
     }
 
     fn address(&self, client: u64) -> IpAddr {
@@ -98,6 +102,8 @@ pub(crate) struct HttpRequest {
     pub(crate) sender: Sender,
     pub(crate) address: IpAddr,
     pub(crate) is_safe: bool,
+    /// Whether it belongs to the sample that is copied to the standby plane.
+    pub(crate) is_mirrored: bool,
     /// A hash of the method, URL and headers, which include the client's cookie.
     pub(crate) fingerprint: u64,
 }

@@ -2,13 +2,14 @@
 //! real gateway (`gateway::http::forward`), and runs the kernel's [`Experiment`] on the outcomes.
 //! Requests end at once, so there are no timeouts and no hedges.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_kernel::controller::{GatewayReport, RouteEntry, View};
-use biplane_kernel::domain::{DrillId, Moment, PlaneName, lot};
+use biplane_kernel::controller::{CopyCounts, GatewayReport, MirrorReport, RouteEntry, View};
+use biplane_kernel::domain::{DrillId, GroupName, Moment, PlaneName, lot};
 use biplane_kernel::drill::InjectedFault;
 use biplane_kernel::experiment::{Arm, Experiment, Observation, Outcome, Plan, Request};
-use biplane_kernel::shift::Traffic;
+use biplane_kernel::shift::{Tally, Traffic};
 
 use crate::rng::Rng;
 use crate::workload::{GROUP, HttpRequest};
@@ -27,6 +28,15 @@ pub(crate) enum Attempt {
 }
 
 impl Attempt {
+    fn count(self, tally: &mut Tally) {
+        if let Self::Answered(wait) = self {
+            tally.answered += 1;
+            tally.waits.add(wait);
+        } else {
+            tally.failed += 1;
+        }
+    }
+
     const fn outcome(self) -> Outcome {
         match self {
             Self::Answered(_) => Outcome::Passed,
@@ -51,10 +61,14 @@ impl FaultTimer {
     }
 }
 
-/// Returns the drill whose errors the entry orders. Controllers order no delays, because they
-/// need mirrored requests, which this gateway does not send.
+/// Returns the drill whose errors the entry orders.
 fn error_drill(entry: &RouteEntry) -> Option<DrillId> {
-    entry.fault.as_ref().map(|fault| fault.drill)
+    entry.fault.as_ref().filter(|fault| fault.delay_ms.is_none()).map(|fault| fault.drill)
+}
+
+fn no_copies(entry: &RouteEntry) -> MirrorReport {
+    let totals = Traffic { epoch: entry.epoch, planes: BTreeMap::new() };
+    MirrorReport { totals, recent: CopyCounts::default(), paths: BTreeMap::new() }
 }
 
 /// The route of the simulated users' group at one gateway, and what it has counted under it.
@@ -66,6 +80,7 @@ pub(crate) struct HttpRoute {
     planes: [PlaneName; 2],
     experiments: [Option<Experiment>; 2],
     traffic: Traffic,
+    copies: MirrorReport,
     observations: Vec<Observation>,
     timer: FaultTimer,
 }
@@ -95,7 +110,8 @@ impl HttpRoute {
                 let timer = route.as_ref().map(|it| it.timer).unwrap_or_default();
                 *route = Some(Box::new(Self {
                     timer,
-                    traffic: Traffic { epoch: entry.epoch, planes: Default::default() },
+                    traffic: Traffic { epoch: entry.epoch, planes: BTreeMap::new() },
+                    copies: no_copies(&entry),
                     entry,
                     applied,
                     planes: cluster.planes.clone().map(|plane| plane.name),
@@ -122,6 +138,7 @@ impl HttpRoute {
         self.timer = FaultTimer::default();
         self.experiments = [None, None];
         self.traffic.planes.clear();
+        self.copies = no_copies(&self.entry);
         self.observations.clear();
     }
 
@@ -158,17 +175,18 @@ impl HttpRoute {
         let mut seen =
             Request { client, fingerprint, plan, here: None, control: None, there: None };
         let mut attempt = |plane: usize| {
-            let is_injected = fault.is_some_and(|fault| {
+            let injected = fault.filter(|fault| {
                 fault.plane == planes[plane] && rng.chance(u32::from(fault.percent) * 10)
             });
-            let result = if is_injected { Attempt::ServerError } else { send(plane, rng) };
-            let tally = traffic.planes.entry(planes[plane].clone()).or_default();
-            if let Attempt::Answered(wait) = result {
-                tally.answered += 1;
-                tally.waits.add(wait);
-            } else {
-                tally.failed += 1;
-            }
+            let result = match injected.map(|fault| fault.delay_ms.map(Duration::from_millis)) {
+                None => send(plane, rng),
+                Some(None) => Attempt::ServerError,
+                Some(Some(delay)) => match send(plane, rng) {
+                    Attempt::Answered(wait) => Attempt::Answered(wait + delay),
+                    failed => failed,
+                },
+            };
+            result.count(traffic.planes.entry(planes[plane].clone()).or_default());
             let slot = match seen.here {
                 _ if plane != usual => &mut seen.there,
                 None => &mut seen.here,
@@ -187,7 +205,29 @@ impl HttpRoute {
         if let Some(experiment) = experiment {
             experiment.record(now, &seen);
         }
+        if request.is_mirrored && may_sample && plane == usual && self.entry.share == 0 {
+            self.count_copy(first, send(1 - plane, rng));
+        }
         first
+    }
+
+    /// Counts a request to the active plane, and its copy to the standby.
+    fn count_copy(&mut self, original: Attempt, copy: Attempt) {
+        let active = self.active();
+        let MirrorReport { totals, recent, .. } = &mut self.copies;
+        for (plane, attempt) in [(active, original), (1 - active, copy)] {
+            attempt.count(totals.planes.entry(self.planes[plane].clone()).or_default());
+        }
+        match (original.outcome(), copy.outcome()) {
+            (Outcome::Passed, Outcome::Failed) => recent.worse += 1,
+            (Outcome::Failed, Outcome::Passed) => recent.better += 1,
+            _ => recent.alike += 1,
+        }
+    }
+
+    /// Returns the group and the results of its copies, for the gateway's path report.
+    pub(crate) fn mirror_report(&self) -> (GroupName, MirrorReport) {
+        (self.entry.group.clone(), self.copies.clone())
     }
 
     /// Takes the observations for the next reports.

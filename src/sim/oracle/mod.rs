@@ -55,6 +55,7 @@ mod reports;
 mod restores;
 mod resumable;
 mod resumed;
+mod revisions;
 mod rules;
 mod settings;
 mod shifts;
@@ -340,6 +341,7 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(trust::Trust),
         Box::new(never_empty::NeverEmpty),
         Box::new(old_answers::OldAnswers),
+        Box::new(revisions::Revisions::default()),
         Box::new(fail_static::FailStatic::default()),
         Box::new(hold::Hold::new(cluster)),
         Box::new(durable::Durable::new(cluster)),
@@ -394,7 +396,7 @@ const ACROSS_RESTORES: [&str; 9] = [
 ];
 /// Oracles that start fresh after a restore. All others need the whole log, so they end at a
 /// restore.
-const AFTER_RESTORES: [&str; 14] = [
+const AFTER_RESTORES: [&str; 15] = [
     "election_safety",
     "one_vote",
     "membership",
@@ -406,6 +408,7 @@ const AFTER_RESTORES: [&str; 14] = [
     "intent",
     "never_empty",
     "old_answers",
+    "revisions",
     "weights",
     "memory",
     "convergence",

@@ -32,10 +32,11 @@ pub(super) fn read_workload(words: &[&str]) -> Result<Workload, String> {
             ["rate", rate] => workload.rate = at_most(rate, RATE_MAX)?,
             ["clients", clients] => workload.clients = at_most(clients, CLIENTS_MAX)?,
             ["writes", percent] => workload.writes = at_most(percent, 100)?,
+            ["mirror", percent] => workload.mirror = at_most(percent, 100)?,
             ["behind", "proxy"] => workload.proxied = true,
             _ => {
                 return Err(format!(
-                    "`{}` is not a setting of users: write rate N, clients N, writes PERCENT or behind proxy",
+                    "`{}` is not a setting of users: write rate N, clients N, writes PERCENT, mirror PERCENT or behind proxy",
                     pair.join(" ")
                 ));
             }
@@ -53,7 +54,9 @@ pub(super) fn write_policy(policy: UserPolicy) -> impl Iterator<Item = String> {
     max_errors.into_iter().chain(when_slow)
 }
 
-pub(super) fn write_workload(Workload { rate, clients, writes, proxied }: Workload) -> String {
+pub(super) fn write_workload(workload: Workload) -> String {
+    let Workload { rate, clients, writes, proxied, mirror } = workload;
+    let mirror = if mirror > 0 { format!(" mirror {mirror}") } else { String::new() };
     let proxy = if proxied { " behind proxy" } else { "" };
-    format!("world users rate {rate} clients {clients} writes {writes}{proxy}")
+    format!("world users rate {rate} clients {clients} writes {writes}{mirror}{proxy}")
 }

@@ -36,7 +36,10 @@ pub(crate) fn run_with_users(seed: u64, redb: bool) -> (Scenario, u64) {
     }
     let mut script = Script::new(&params, rng);
     if is_about_latency {
-        script.latency_fault();
+        let is_drilled = script.delay_drill(&params);
+        if !is_drilled || script.rng.chance(400) {
+            script.latency_fault();
+        }
     } else {
         script.error_faults(CALM_AT);
     }
@@ -93,6 +96,7 @@ fn add_users(params: &mut Params, rng: &mut Rng) {
         clients: *rng.pick(&[40, 200, 1_000]),
         writes: *rng.pick(&[0, 10, 20, 50]),
         proxied: rng.chance(80),
+        mirror: *Rng::stream(params.seed, Stream::Mirrors).pick(&[0, 0, 20, 50]),
     });
     params.gateways = 2;
 }
@@ -202,6 +206,24 @@ impl Script {
         if rng.chance(300) {
             self.ask(at + rng.small(10 * SECOND), ClientOperation::AbortDrill);
         }
+    }
+
+    /// In most runs with mirrored requests, starts a drill that delays requests, and may abort it.
+    /// Returns whether it does.
+    fn delay_drill(&mut self, params: &Params) -> bool {
+        if params.workload.is_none_or(|it| it.mirror == 0) || !self.rng.chance(600) {
+            return false;
+        }
+        let at = LEARNED_AT + self.rng.below(6 * SECOND);
+        let stay_ms = self.rng.between(0, 5_000);
+        let kind = DrillKind::Delay;
+        self.ask(at, ClientOperation::Drill { group: group(GROUP), kind, stay_ms });
+        if self.rng.chance(300) {
+            let at = at + self.rng.below(50 * SECOND);
+            self.ask(at, ClientOperation::AbortDrill);
+        }
+        self.struck += 1;
+        true
     }
 
     fn scope_and_share(&mut self) -> (Scope, u8) {

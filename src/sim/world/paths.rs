@@ -122,6 +122,9 @@ impl PathChecks {
             let of_users = cluster.routes.iter().filter(|(_, route)| route.group.as_str() == GROUP);
             state.report.http_routes = of_users.map(|(name, _)| name.clone()).collect();
         }
+        if env.params.workload.is_some_and(|it| it.mirror > 0) {
+            state.report.mirrored = gateway.http.iter().map(|it| it.mirror_report()).collect();
+        }
         state.serve_users(env, planes, gateway, which);
         state.check(planes, gateway, which);
         let Some(report) = state.due_report(env.now) else { return };
@@ -241,6 +244,11 @@ impl GatewayChecks {
                 };
                 let result = run_check(planes, &route.group, Via::Gateway(which), place, check);
                 *has_passed |= result.passed();
+                // As in a real gateway, the counts restart when the path of users is repaired.
+                let failed = results.get(plane).is_some_and(|before| !before.result.passed());
+                if failed && result.passed() && gateway.plane(&route.group) == Some(plane) {
+                    self.report.users.entry(route.group.clone()).and_modify(|it| it.planes.clear());
+                }
                 results.insert(
                     plane.clone(),
                     PlaneChecked { epoch, upstream: upstream.clone(), peer: None, result },
@@ -250,7 +258,7 @@ impl GatewayChecks {
     }
 
     /// Returns the report to send if it has changed or the last one is old. Counts that merely grow
-    /// are not a change.
+    /// are not a change, except those of mirrored requests.
     fn due_report(&mut self, now: Micros) -> Option<Arc<CarrierReport>> {
         let gist = |report: &CarrierReport| -> Vec<_> {
             let counts = |users: &GroupUsers| -> Vec<_> {
@@ -266,6 +274,7 @@ impl GatewayChecks {
         let repeats = |sent: &CarrierReport| {
             sent.routes == next.routes
                 && sent.controllers == next.controllers
+                && sent.mirrored == next.mirrored
                 && gist(sent) == gist(next)
         };
         if self.sent.as_ref().is_some_and(|(sent, at)| now < at + REPORT_EVERY && repeats(sent)) {

@@ -18,7 +18,7 @@ const STAY: Micros = 5 * SECOND;
 
 pub(super) const VERB: Verb = Verb {
     usage: "[ask WHO] switch GROUP [to P] [forced [losing TIME|any]] · propose GROUP [to P] [as proposer] · retry · skip [losing TIME|any] · abort · pause · resume · freeze GROUP|all · thaw GROUP|all · drain P · undrain P · \
-            drill GROUP [outage|controllers|dry-run|errors] [for TIME] · abort drill · evacuate P · shift GROUP for TIME · pause|resume|skip|abort shift · approve|deny [own] · remove agent N · rejoin · configure N · read · read WHO",
+            drill GROUP [outage|controllers|dry-run|errors|delay] [for TIME] · abort drill · evacuate P · shift GROUP for TIME · pause|resume|skip|abort shift · approve|deny [own] · remove agent N · rejoin · configure N · read · read WHO",
     read,
     write,
 };
@@ -135,9 +135,10 @@ fn drill(words: &[&str]) -> Result<ClientOperation, String> {
         [_, "controllers"] => DrillKind::Controllers,
         [_, "dry-run"] => DrillKind::DryRun,
         [_, "errors"] => DrillKind::Errors,
+        [_, "delay"] => DrillKind::Delay,
         _ => {
             return Err(
-                "write drill GROUP [outage|controllers|dry-run|errors] [for TIME]".to_owned()
+                "write drill GROUP [outage|controllers|dry-run|errors|delay] [for TIME]".to_owned()
             );
         }
     };
