@@ -130,6 +130,7 @@ fn mismatched_or_late_grant_starts_nothing() {
     let others = [
         Renewal { holder: holder("agent-e", 9), ..own.clone() },
         Renewal { seq: 7, ..own.clone() },
+        Renewal { group: GroupName::new("mail").expect("a name"), ..own.clone() },
         Renewal { epoch: epoch(1), ..own.clone() },
         Renewal { lease: ms(LEASE_MS + 1), ..own.clone() },
         Renewal { plane: plane("west"), ..own.clone() },
@@ -476,4 +477,41 @@ fn registrations_and_outstanding_renewals_are_limited() {
     }
     east.granted(&first, at(20));
     assert_eq!(east.order(at(20)), None);
+}
+
+#[test]
+fn running_holder_promises_nothing_to_the_other_plane() {
+    let renewal = hold("agent-w", 2, "west").renew(epoch(2), at(0)).expect("nothing is fenced");
+    assert!(hold("agent-e", 1, "east").promise(&renewal, at(9_000)));
+    assert!(!acting(0).promise(&renewal, at(9_000)));
+}
+
+#[test]
+fn longer_stop_time_applies_to_the_lease_that_is_held() {
+    let mut hold = acting(0);
+    hold.set_terms(Terms { stop: ms(2 * STOP_MS), ..terms() });
+    assert_eq!(hold.stop_time(), ms(2 * STOP_MS));
+}
+
+#[test]
+fn holder_that_gave_up_is_healthy_again_with_a_newer_lease() {
+    let mut hold = acting(0);
+    hold.give_up();
+    hold.order(at(300));
+    hold.stopped();
+    assert!(hold.has_given_up());
+    let renewal = hold.renew(epoch(2), at(400)).expect("that epoch was not given up");
+    hold.granted(&renewal, at(500));
+    assert!(!hold.has_given_up());
+}
+
+#[test]
+fn each_fence_of_an_epoch_is_confirmed_and_ends_an_unused_lease() {
+    let mut hold = hold("agent-e", 1, "east");
+    let renewal = hold.renew(epoch(1), at(0)).expect("nothing is fenced");
+    hold.granted(&renewal, at(100));
+    for fence in [5, 9] {
+        hold.fence(epoch(1), fence);
+        assert_eq!((hold.owed(), hold.granted_until()), (Some(fence), None));
+    }
 }

@@ -197,4 +197,19 @@ mod tests {
             f.pass(f.cx.ledger.tenure(&shop()).unwrap().wait());
         }
     }
+
+    #[test]
+    fn removed_holder_of_a_lease_that_never_ends_keeps_its_seat() {
+        let mut cluster = exclusive();
+        cluster.groups.get_mut(&shop()).unwrap().exclusive.as_mut().unwrap().terms.keep = true;
+        let mut f = Fixture::new(cluster);
+        let mut waits = LeaseWaits::default();
+        f.register();
+        let (request, name) = (f.key(), HolderName::new("db").unwrap());
+        f.log(Command::RemoveHolder { request, by: "ann".into(), name, reason: "gone".into() });
+        waits.on_restored(&f.cx);
+        f.pass(f.cx.ledger.tenure(&shop()).unwrap().wait() * 2);
+        SeatRelease::default().release(&f.cx, &mut f.out, &waits);
+        assert_eq!(f.out.commands(), []);
+    }
 }

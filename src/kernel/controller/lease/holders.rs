@@ -186,3 +186,24 @@ pub(crate) fn answer_renewals(ledger: &Ledger, renewals: &[Renewal]) -> Vec<Rene
     };
     answer(renewals.iter().cloned(), |group| find(group).map(|(_, tenure)| &**tenure))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::tests::fixture::*;
+    use crate::lease::HeldLease;
+
+    #[test]
+    fn renewal_is_judged_by_the_lease_of_its_own_group_only() {
+        let mut f = Fixture::new(exclusive());
+        f.register();
+        let tenure = f.cx.ledger.tenure(&shop()).unwrap();
+        let holder = tenure.seats().keys().next().unwrap().holder.clone();
+        let mut hold = HeldLease::new((holder, shop(), plane("east")), *tenure.terms(), None);
+        let own = hold.renew(tenure.last(), f.cx.now).unwrap();
+        let unknown = Renewal { group: group("blog"), ..own.clone() };
+        let answers = answer_renewals(&f.cx.ledger, &[own.clone(), unknown, own]);
+        let granted = answers.iter().map(|it| matches!(it, RenewalReply::Granted(_)));
+        assert!(granted.eq([true, false, true]), "{answers:?}");
+    }
+}

@@ -169,6 +169,7 @@ fn replication<'a>(ledger: &'a Ledger, group: &GroupName) -> Option<&'a Replicat
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::controller::EffectId;
     use crate::controller::ReceiptOutcome;
     use crate::controller::tests::fixture::*;
 
@@ -205,5 +206,16 @@ mod tests {
         assert_eq!(lags.troubles(&f.cx.ledger).len(), 1);
         poll(&mut f, &mut lags, "10ms");
         assert_eq!(lags.troubles(&f.cx.ledger), []);
+    }
+
+    #[test]
+    fn receipt_of_another_effect_is_no_lag() {
+        let mut f = Fixture::new(hooked(exclusive(), true));
+        let mut lags = Lags::default();
+        lags.ask(&f.cx, &mut f.out);
+        let [id] = f.effects();
+        let other = passed(EffectId(id.0 + 1), ReceiptOutcome::Hook("0ms".to_owned()));
+        assert!(!lags.on_receipt(&f.cx.ledger, &mut f.out, &other));
+        assert_eq!(f.out.commands(), []);
     }
 }

@@ -220,3 +220,18 @@ impl Guarantor {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn positions_that_the_standby_lacks_are_bounded() {
+        let mut guarantor = Guarantor::new(Epoch { generation: 1, counter: 1 });
+        for position in 0..3 * POSITIONS as u64 {
+            let state = DatabaseState { position: Some(position), ..DatabaseState::default() };
+            guarantor.sample(Moment::from_micros(position), &state);
+            assert!(guarantor.pending.len() <= POSITIONS);
+        }
+    }
+}

@@ -109,3 +109,23 @@ fn fence_waits_for_every_holder_except_those_that_resigned() {
     assert_eq!(fenced.resign(&holder("agent-x", 4)), Ok(()));
     assert_eq!(fenced.accounted(), Ok(()));
 }
+
+#[test]
+fn successor_replaces_its_predecessor_only_on_its_own_plane() {
+    let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
+    for on in ["east", "west"] {
+        assert_eq!(tenure.register(seat("front", 1, on), without_predecessors("a"), 2), Ok(()));
+    }
+    let after = BTreeSet::from([Run(1)]);
+    assert_eq!(tenure.register(seat("front", 2, "west"), (host("a"), &after), 3), Ok(()));
+    assert!(tenure.seats().keys().eq([&seat("front", 1, "east"), &seat("front", 2, "west")]));
+}
+
+#[test]
+fn holders_must_register_again_after_a_restore_is_certified() {
+    let mut tenure = tenure();
+    tenure.restore(plane("west"), epoch(2), 5, Some(RestoredFence::Uncertified));
+    assert!(!tenure.seats().is_empty());
+    tenure.certify_restore(6);
+    assert!(tenure.seats().is_empty());
+}

@@ -272,6 +272,8 @@ fn lease_of_unadopted_database_moves_only_to_its_primary() {
     assert!(!book.may_fence(Some(AcceptedLoss::Any)), "east may be a primary too");
     book.tell(server("east", DatabaseRole::Standby, 100));
     assert!(book.may_fence(None));
+    book.tell(server("west", DatabaseRole::Standby, 100));
+    assert!(!book.may_fence(Some(AcceptedLoss::Any)));
 }
 
 #[test]
@@ -310,13 +312,41 @@ fn promise_does_not_shrink_with_the_lease() {
 
 #[test]
 fn old_primary_resumes_without_loss_only_if_its_successor_was_never_promoted() {
-    for (history, resumes) in [("first", true), ("second", false)] {
+    for (history, role, resumes) in [
+        ("first", DatabaseRole::Stopped, true),
+        ("second", DatabaseRole::Stopped, false),
+        ("first", DatabaseRole::Primary, false),
+    ] {
         let (mut book, _) = TestLedger::failed_over(Rejoin::Ask);
         book.tell(server("east", DatabaseRole::Stopped, 100));
-        let mut west = server("west", DatabaseRole::Stopped, 120);
+        let mut west = server("west", role, 120);
         west.state.history = history.to_owned();
         book.tell(west);
         let against = book.ledger.against_fence(&group("shop"), &plane("east"), None);
         assert_eq!(against.is_none(), resumes);
     }
+}
+
+#[test]
+fn guarantee_of_the_old_primary_ends_with_the_promotion() {
+    let (book, _) = TestLedger::failed_over(Rejoin::Ask);
+    assert_eq!(book.ledger.database(&group("shop")).unwrap().1.replication, None);
+}
+
+#[test]
+fn report_of_another_process_does_not_replace_that_of_the_registered_agent() {
+    let mut book = TestLedger::replicating(Rejoin::Ask);
+    let mut command = book.report_command(server("west", DatabaseRole::Standby, 500));
+    if let Command::Database { holder: sender, .. } = &mut command {
+        *sender = holder("west", 2);
+    }
+    let refused = [(group("shop"), RefusalReason::Lease(TenureError::OldReport {}))].into();
+    assert_eq!(book.settle(command), Outcome::Leases { refused });
+}
+
+#[test]
+fn fork_on_the_new_primary_is_no_loss_of_the_switchover() {
+    let (mut book, id) = TestLedger::failed_over(Rejoin::Ask);
+    book.tell(DatabaseReport { plane: plane("west"), ..forked(Some(3)) });
+    assert_eq!(book.ledger.switchovers()[&id].handover.data.as_ref().unwrap().transactions, None);
 }

@@ -255,3 +255,50 @@ fn paused_switchover_is_not_resumed_against_a_rule_or_by_one_person() {
         assert_eq!(intervene(&mut book, id, Intervention::Resume) == needs_two, rechecks);
     }
 }
+
+#[test]
+fn room_is_not_kept_for_a_preferred_group_that_cannot_move() {
+    for (said, is_held) in [("web=du imap=du", true), ("web=dd imap=du", false)] {
+        let mut book = book_with_rule(at_most_one(&["mail"]), &["shop", "mail"]);
+        book.log(vec![Command::Raise { ruleset: RULESET }]);
+        book.all_report(said);
+        let question = ask_about_both(&mut book);
+        book.all_vote(question, said);
+        assert_eq!(!refused(&book.decide(question, "mail", "west")).is_empty(), is_held, "{said}");
+    }
+}
+
+#[test]
+fn overridden_rule_does_not_stop_the_switchover_before_users_move() {
+    let mut book = book_with_rule(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
+    book.log(vec![Command::Raise { ruleset: RULESET }]);
+    let mut command = book.switch_command(Kind::Planned, "shop", "west");
+    command.overrides.insert(name());
+    let outcome = book.settle(Command::Switch(command));
+    let question = book.ask("shop");
+    book.all_vote(question, "web=uu");
+    arrive(&mut book, &outcome);
+    assert_eq!(book.on("shop"), "west");
+}
+
+#[test]
+fn drill_may_override_a_rule() {
+    let mut book = book_with_rule(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
+    let mut command = book.drill_command(DrillKind::Switch, "shop");
+    command.overrides.insert(name());
+    book.settle(Command::Drill(command));
+    let id = book.last("shop").expect("the drill has begun its switchover");
+    assert_eq!(book.ledger.switchovers()[&id].skipped, ["rule both"]);
+}
+
+#[test]
+fn group_whose_switchover_is_stuck_has_not_arrived() {
+    let mut book = book_with_rule(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
+    let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "mail", "west") else {
+        panic!("accepted")
+    };
+    for event in [Event::Route, Event::Verify, Event::Strand] {
+        assert!(refused(&book.advance(id, event)).is_empty(), "{event}");
+    }
+    assert!(forbids(&book.switch(Kind::Planned, "shop", "west")));
+}

@@ -25,6 +25,7 @@ struct Host {
     /// The last report that the log accepted.
     logged: Option<DatabaseReport>,
     ran: Vec<HookKind>,
+    petted: Option<Moment>,
 }
 
 impl Host {
@@ -69,6 +70,7 @@ impl Host {
             peer_answers: true,
             logged: None,
             ran: Vec::new(),
+            petted: None,
         };
         host.pass(8_000);
         host
@@ -119,6 +121,10 @@ impl Host {
         Some(match output {
             AgentOutput::WaitUntil(at) => {
                 self.wake = at;
+                return None;
+            }
+            AgentOutput::Pet { .. } => {
+                self.petted = Some(self.now);
                 return None;
             }
             AgentOutput::Run { group, hook, .. } => {
@@ -192,7 +198,11 @@ impl Host {
 
     /// Returns whether the agent renews the lease that west has in the first epoch.
     fn promises(&mut self) -> bool {
-        let renewal = Renewal {
+        self.promises_for(self.renewal_of_west())
+    }
+
+    fn renewal_of_west(&self) -> Renewal {
+        Renewal {
             holder: holder(),
             seq: 1,
             group: shop(),
@@ -200,7 +210,10 @@ impl Host {
             epoch: epoch(1),
             lease: self.entry.length,
             keep: false,
-        };
+        }
+    }
+
+    fn promises_for(&mut self, renewal: Renewal) -> bool {
         let request = PeerRequest {
             holder: holder(),
             group: shop(),
@@ -386,4 +399,75 @@ fn standby_stays_ready_and_promises_nothing_during_a_long_fence() {
     assert!(!host.promises());
     host.pass(60_000);
     assert_eq!(host.agent.readiness(&shop(), host.now), Some(Ok(())));
+}
+
+#[test]
+fn standby_promises_only_a_lease_that_ends_and_only_after_its_fence_hook() {
+    let mut host = Host::new("west", DatabaseRole::Standby, FIVE_SECONDS);
+    assert!(!host.promises_for(Renewal { keep: true, ..host.renewal_of_west() }));
+    host.agent = process(&host.entry, None, host.now);
+    assert!(!host.promises(), "its server may still be a primary");
+    host.pass(100);
+    assert!(host.promises());
+}
+
+#[test]
+fn promises_of_the_standby_keep_the_watchdog_from_resetting_the_host() {
+    let mut host = Host::primary(MaxLoss::None);
+    host.agent = host.agent.with_watchdog(ms(4_500));
+    host.pass(1_000);
+    host.lose_controllers();
+    host.pass(30_000);
+    assert!(host.writes() && host.petted.is_some_and(|at| host.now.since(at) < ms(1_000)));
+}
+
+#[test]
+fn next_process_keeps_the_guarantee_that_the_log_may_hold() {
+    let mut host = Host::primary(FIVE_SECONDS);
+    let record = host.agent.lease_record(&shop());
+    (host.replicates, host.log_accepts) = (false, false);
+    host.restart(record);
+    host.pass(5_000);
+    assert!(!host.writes(), "a failover would lose more than five seconds");
+}
+
+#[test]
+fn next_process_does_not_adopt_a_primary_whose_epoch_is_fenced() {
+    let host = Host::primary(FIVE_SECONDS);
+    for (fenced, adopts) in [(None, true), (Some(epoch(1)), false)] {
+        let record = host.agent.lease_record(&shop());
+        let databases = [(shop(), DatabaseSetup { key: String::new(), entry: None, record })];
+        let (fenced, east) = ([(shop(), fenced)].into(), plane("east"));
+        let next =
+            Agent::with_databases(&holder(), &east, fenced, databases.into(), ms(2_000), host.now);
+        assert_eq!(next.lease_record(&shop()).is_some(), adopts);
+    }
+}
+
+#[test]
+fn synchronous_primary_that_hangs_keeps_its_guarantee() {
+    let mut host = Host::primary(MaxLoss::None);
+    host.server.role = DatabaseRole::Unresponsive;
+    host.pass(10_000);
+    assert_eq!(host.guarantee(), Some(MaxLoss::None));
+}
+
+#[test]
+fn crashed_primary_without_a_guarantee_is_restarted_without_waiting_for_a_failover() {
+    let mut host = Host::primary(FIVE_SECONDS);
+    host.replicates = false;
+    host.pass(10_000);
+    host.server.role = DatabaseRole::Stopped;
+    host.pass(2_000);
+    assert!(host.writes());
+}
+
+#[test]
+fn primary_on_the_standby_plane_is_left_alone_until_the_database_is_adopted() {
+    let mut host = Host::new("west", DatabaseRole::Standby, FIVE_SECONDS);
+    host.entry.database.as_mut().unwrap().adopted = false;
+    host.put(AgentInput::Followed([(shop(), host.entry.clone())].into()));
+    host.server.role = DatabaseRole::Primary;
+    host.pass(5_000);
+    assert!(host.writes());
 }

@@ -182,7 +182,9 @@ fn service_does_not_start_if_watchdog_timeout_outlasts_the_lease() {
 
 #[test]
 fn watchdog_is_used_only_if_it_would_fire_between_start_of_stop_and_end_of_lease() {
-    for (timeout, fits) in [(4_000, false), (4_001, true), (4_999, true), (5_000, false)] {
+    for (timeout, fits) in
+        [(4_000, false), (4_001, true), (4_999, true), (5_000, false), (6_000, false)]
+    {
         let bench = Bench::acting_with(watchdog(timeout));
         assert_eq!(bench.agent.is_watched(&shop()), Some(fits), "{timeout}");
         assert_eq!(!bench.pets.is_empty(), fits, "{timeout}");
@@ -238,4 +240,50 @@ fn active_agent_without_a_grant_is_not_ready() {
     bench.pass(1_500);
     let ready = bench.agent.readiness(&shop(), bench.now).expect("it is held");
     assert_eq!(ready, Err("its plane is active, but it has no lease"));
+}
+
+#[test]
+fn failed_checks_of_an_earlier_run_do_not_count() {
+    let rule = CheckRule { every: ms(1_000), stops: true, fall: 2 };
+    let mut bench = Bench::acting_with(|agent| agent.with_checks([(shop(), rule)].into()));
+    bench.pass(1_000);
+    bench.hook(HookKind::Check, false);
+    bench.controllers_reachable = false;
+    bench.now = bench.now + ms(5_000);
+    bench.put(AgentInput::TimePassed);
+    bench.hook(HookKind::Fence, true);
+    bench.controllers_reachable = true;
+    bench.pass(1_100);
+    bench.hook(HookKind::Activate, true);
+    bench.pass(1_000);
+    bench.hook(HookKind::Check, false);
+    assert!(bench.acts());
+}
+
+#[test]
+fn watchdog_is_not_used_for_a_lease_that_never_ends() {
+    let mut bench = Bench::acting_with(watchdog(4_500));
+    bench.tenure.set_terms(Terms { keep: true, ..*bench.tenure.terms() });
+    bench.follow();
+    assert_eq!(bench.agent.is_watched(&shop()), Some(false));
+}
+
+#[test]
+fn watchdog_is_not_petted_for_a_grant_that_it_would_outlast() {
+    for (delay, pets) in [(500, 1), (501, 0)] {
+        let mut bench = Bench::acting_with(watchdog(4_500));
+        bench.now = bench.now + ms(500);
+        bench.agent.handle(bench.now, AgentInput::TimePassed);
+        let mut outputs = std::iter::from_fn(|| bench.agent.poll());
+        let renewals = outputs.find_map(|output| match output {
+            AgentOutput::Renew(renewals) => Some(renewals),
+            _ => None,
+        });
+        let grants = renewals.expect("one is due").into_iter().map(RenewalReply::Granted);
+        bench.pets.clear();
+        bench.controllers_reachable = false;
+        bench.now = bench.now + ms(delay);
+        bench.put(AgentInput::Renewed(grants.collect()));
+        assert_eq!(bench.pets.len(), pets, "after {delay} ms");
+    }
 }
