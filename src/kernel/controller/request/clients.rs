@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::configure::{configure_command, resend_after};
 use super::reads::Reads;
-use super::refusals::refusal;
+use super::refusals::{advice_on_held_resume, refusal};
 use crate::controller::output::{Output, Refusal, RefusalKind, Response};
 use crate::controller::sink::LeaderAt;
 use crate::controller::soft_state::SoftState;
@@ -25,9 +25,6 @@ use crate::ledger::{
     SteerCommand, SwitchCommand, UpgradeCommand,
 };
 use crate::switchover::{Intervention, Kind};
-
-/// The usual advice on a hold names flags of `biplane switch`, which `biplane resume` does not have.
-const ADVICE_ON_HELD_RESUME: &str = "the switchover stays paused: remove the obstacle and resume it, or end it with `biplane switchover abort`";
 
 /// A request that awaits its response.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -228,11 +225,11 @@ impl Requests {
         let Some(id) = self.by_key.get(&key).copied() else { return };
         let mut response = response_to(ledger, outcome);
         if let Response::Refused(refusal) = &mut response
-            && matches!(outcome, Outcome::Refused(RefusalReason::Held(_)))
-            && let Some(Action::Intervene { what: Intervention::Resume, .. }) =
+            && let Outcome::Refused(RefusalReason::Held(holds)) = outcome
+            && let Some(Action::Intervene { what: Intervention::Resume, switchover, .. }) =
                 self.pending.get(&id).map(|pending| &pending.action)
         {
-            ADVICE_ON_HELD_RESUME.clone_into(&mut refusal.next);
+            refusal.next = advice_on_held_resume(*switchover, holds);
         }
         self.reply(out, id, response);
     }

@@ -1,7 +1,7 @@
 //! Turns the ledger's refusals into messages for operators, with advice on what to do next.
 
 use crate::controller::{Refusal, RefusalKind};
-use crate::domain::{Field, GroupName, RuleName, nearest};
+use crate::domain::{Field, GroupName, RuleName, SwitchoverId, nearest};
 use crate::ledger::{Ledger, RefusalReason};
 use crate::policy::Hold;
 
@@ -112,6 +112,15 @@ fn advice_on_holds(holds: &[Hold]) -> &'static str {
     } else {
         "`biplane explain` with the group's name shows which conditions are not met"
     }
+}
+
+/// Replaces [`advice_on_holds`], whose flags `biplane switchover resume` does not have.
+pub(super) fn advice_on_held_resume(id: SwitchoverId, holds: &[Hold]) -> String {
+    let is_excluded = holds.iter().any(|hold| matches!(hold, Hold::TargetDrained(_)));
+    let remedy = if is_excluded { "run `biplane undrain PLANE`" } else { "remove the obstacle" };
+    format!(
+        "{id} stays paused: {remedy} and resume it, or end it with `biplane switchover abort {id}`"
+    )
 }
 
 const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {

@@ -290,7 +290,8 @@ fn refused_resume_advises_no_flag_of_switch() {
     let Response::Refused(refusal) = intervene(&mut trio, Intervention::Resume, None) else {
         panic!("resumed onto an excluded plane")
     };
-    assert!(refusal.next.contains("`biplane switchover abort`"), "{}", refusal.next);
+    let abort = format!("`biplane switchover abort {}`", newest(&trio).id);
+    assert!(refusal.next.contains(&abort) && refusal.next.contains("undrain"), "{}", refusal.next);
 }
 
 #[test]
