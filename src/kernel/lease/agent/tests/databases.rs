@@ -424,10 +424,11 @@ fn promises_of_the_standby_keep_the_watchdog_from_resetting_the_host() {
 #[test]
 fn next_process_keeps_the_guarantee_that_the_log_may_hold() {
     let mut host = Host::primary(FIVE_SECONDS);
-    let record = host.agent.lease_record(&shop());
     (host.replicates, host.log_accepts) = (false, false);
-    host.restart(record);
-    host.pass(5_000);
+    host.pass(2_000);
+    host.restart(host.agent.lease_record(&shop()));
+    assert!(host.writes());
+    host.pass(3_000);
     assert!(!host.writes(), "a failover would lose more than five seconds");
 }
 
