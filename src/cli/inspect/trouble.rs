@@ -122,6 +122,9 @@ impl Trouble {
             {
                 by_hand
             }
+            _ if let Some(rule) = holding_rule(&group.because) => format!(
+                "wait until the rule allows it, or switch against it: `biplane switch {name} --override {rule}`"
+            ),
             _ => format!(
                 "wait until this reason no longer applies, or switch manually: `biplane switch {name}`, with --forced --to PLANE if the other plane is not known to be healthy"
             ),
@@ -199,6 +202,11 @@ pub(crate) fn text(troubles: &[Trouble]) -> String {
         text.push('\n');
     }
     text
+}
+
+/// Returns the safety rule that the reason for a held decision names first.
+fn holding_rule(because: &str) -> Option<&str> {
+    Some(because.strip_prefix("rule `")?.split_once('`')?.0)
 }
 
 #[cfg(test)]
@@ -280,5 +288,16 @@ mod tests {
         );
         let more = sentences(&vec![trouble; MAX_PROBLEMS_SHOWN + 1]);
         assert!(more.last().unwrap().starts_with("1 more"), "{more:?}");
+    }
+
+    #[test]
+    fn rule_is_found_in_the_reason_that_controllers_give() {
+        use biplane_kernel::domain::RuleName;
+        use biplane_kernel::policy::{Decision, Hold};
+
+        let held = |hold| Decision::Hold(vec![hold]).to_string();
+        let rule = Hold::Rule(RuleName::new("small").unwrap(), "no room".into());
+        assert_eq!(holding_rule(&held(rule)), Some("small"));
+        assert_eq!(holding_rule(&held(Hold::Frozen("see rule `small`".into()))), None);
     }
 }
