@@ -155,8 +155,8 @@ pub const HAND_OVER: Duration = Duration::from_secs(2);
 pub const GAUGES_EVERY: Duration = Duration::from_secs(1);
 /// Interval at which a controller checks whether it keeps up with its work.
 pub(crate) const OVERLOAD_CHECK_EVERY: Duration = Duration::from_secs(1);
-/// A controller is behind if its kernel has not emptied the inbox for this long, if a health check
-/// started this late, or if one was skipped at a limit.
+/// A controller is behind if its kernel has not emptied the inbox for this long, if its timer or a
+/// health check was this late, or if a health check was skipped at a limit.
 pub(crate) const OVERLOAD_DELAY: Duration = biplane_kernel::health::limits::OVERLOAD_WAIT;
 /// A controller reports an overload after it was behind in this many consecutive checks.
 pub(crate) const OVERLOAD_BEGINS: u32 = 3;

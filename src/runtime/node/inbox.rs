@@ -101,7 +101,7 @@ struct PendingInputs {
     in_row: usize,
     /// Since when the kernel has left inputs waiting each time that it took one.
     behind_since: Option<Instant>,
-    /// The longest such period that has ended since it was last read.
+    /// The longest such period, or delay of the timer, since this was last read.
     longest_behind: Duration,
     /// Whether a producer is waiting for space.
     crowded: bool,
@@ -184,7 +184,14 @@ impl Inbox {
         waits(&self.lock()).map_or(Duration::ZERO, |since| since.elapsed())
     }
 
-    /// Returns the longest time for which the kernel has not emptied the inbox since the last call.
+    /// Records that the kernel's timer has fired this late.
+    pub(crate) fn on_late_timer(&self, late: Duration) {
+        let mut waiting = self.lock();
+        waiting.longest_behind = waiting.longest_behind.max(late);
+    }
+
+    /// Returns the longest time since the last call for which the kernel has not emptied the inbox,
+    /// or by which its timer was late.
     pub(crate) fn take_longest_behind(&self) -> Duration {
         let stuck = self.stuck_for();
         let mut waiting = self.lock();

@@ -138,6 +138,7 @@ impl<M: Machine, H: OutputHandler> KernelLoop<M, H> {
                     if now < wake.moment {
                         continue;
                     }
+                    self.inbox.on_late_timer(now.since(wake.moment));
                     if !due {
                         metrics::histogram!(STALL_SECONDS).record(now.since(wake.moment));
                     }
@@ -180,7 +181,8 @@ impl<M: Machine, H: OutputHandler> KernelLoop<M, H> {
                 scribe.gives(&output);
             }
             match output {
-                Output::WaitUntil(moment, why) => (wake.moment, wake.why) = (moment, Some(why)),
+                // A moment in the past means at once, and must not count as a delay.
+                Output::WaitUntil(at, why) => (wake.moment, wake.why) = (at.max(now), Some(why)),
                 reply @ Output::Reply { .. } => replies.push(reply),
                 output => self.hands.carry_out(output),
             }
@@ -325,6 +327,30 @@ mod tests {
         assert!(
             kinds.contains(&"persisted".to_owned()) && kinds.contains(&"wall-clock".to_owned())
         );
+        thread.stop();
+    }
+
+    /// Takes long for each output, as a process does that gets too little processor time.
+    struct Sluggish;
+
+    impl OutputHandler for Sluggish {
+        fn carry_out(&mut self, _: Output) {
+            std::thread::sleep(4 * OFTEN);
+        }
+    }
+
+    #[test]
+    fn late_timer_counts_as_being_behind() {
+        let inbox = Inbox::new();
+        let echo = EchoMachine { every: OFTEN, wake: Moment::ZERO, outputs: VecDeque::new() };
+        let thread = KernelThread::start(inbox.clone(), Clock, echo, Sluggish, None).unwrap();
+        let (end, mut late) = (Clock.now() + PATIENCE, 0);
+        // The first input also counts while it waits, so wait for many.
+        while late < 10 {
+            assert!(Clock.now() < end, "seen {late} times");
+            late += usize::from(inbox.take_longest_behind() >= 2 * OFTEN);
+            std::thread::sleep(8 * OFTEN);
+        }
         thread.stop();
     }
 

@@ -12,7 +12,7 @@ use crate::node::inbox::Inbox;
 /// How far a controller was behind in one interval.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sample {
-    /// The longest time for which the kernel always had inputs waiting.
+    /// The longest time for which the kernel always had inputs waiting, or its timer was late.
     inputs: Duration,
     /// The longest time between the order for a health check and its start.
     checks: Duration,
