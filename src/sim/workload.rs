@@ -85,7 +85,7 @@ impl Workload {
     }
 }
 
-/// Who sends a request.
+/// The origin of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sender {
     User {

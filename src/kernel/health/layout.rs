@@ -113,7 +113,7 @@ impl Layout {
         self.specs.iter().map(|spec| 1_000_000_u64.div_ceil(micros(spec.fast_interval))).sum()
     }
 
-    /// Returns whether there are so many targets that their probes start in batches.
+    /// Returns whether probes start in batches, which depends on the number of targets.
     pub(super) const fn is_batched(&self) -> bool {
         self.specs.len() >= limits::BATCHED_FROM
     }

@@ -148,7 +148,7 @@ pub mod limits {
     /// Time for which request outcomes are retained, measured by the replicated log.
     pub const OUTCOMES_KEPT_FOR: Duration = Duration::from_secs(24 * 3600);
     /// The log's wall time is set back if it is more than this ahead of the clocks of a majority.
-    /// With a smaller lead, it stands still until the clocks catch up.
+    /// With a smaller lead, it does not advance until the clocks catch up.
     pub const TIME_AHEAD: Duration = Duration::from_secs(30);
     /// Maximum number of audit chain links in the replicated state. Older ones are in the log.
     pub const AUDIT_LINKS: usize = 16;

@@ -107,7 +107,7 @@ pub struct End<'a> {
     pub history: &'a [Op],
     /// The last view of each running node that can reach a quorum. Empty if none can.
     pub healthy: Vec<Arc<View>>,
-    /// Whether a quorum has been free of faults for so long that the cluster must be at rest.
+    /// Whether a quorum has been free of faults long enough for the cluster to be at rest.
     pub rested: bool,
     /// True time.
     pub at: Micros,
