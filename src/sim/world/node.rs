@@ -63,6 +63,8 @@ pub(super) struct Node {
     /// When the process wants to be woken, and when the queued wake-up event is due.
     pub(super) wake: Micros,
     pub(super) wake_queued: Micros,
+    /// Whether the process has started and has been given no input yet.
+    pub(super) is_new: bool,
     pub(super) pause: Option<Pause>,
     pub(super) doom: Option<(CrashPoint, Micros)>,
     /// Whether the process sent a Raft vote in this turn.
@@ -98,6 +100,7 @@ impl Node {
             view: None,
             wake: Micros::MAX,
             wake_queued: Micros::MAX,
+            is_new: false,
             pause: None,
             doom: None,
             voted: false,
@@ -209,6 +212,7 @@ impl Processes {
         node.incarnation = recovered.incarnation;
         node.disk_failed = false;
         node.sized = 0;
+        node.is_new = true;
         node.wake = now;
         node.wake_queued = Micros::MAX;
         env.book.started(place, node.id, &recovered);

@@ -25,6 +25,14 @@ impl World {
         if !node.lives() {
             return;
         }
+        // The runtime gives a new process a turn before any message. In that turn it applies its
+        // log, so that its first view has the routes.
+        if std::mem::take(&mut node.is_new)
+            && !matches!(input, Input::WallClock(_) | Input::TimePassed)
+        {
+            self.feed(place, Input::TimePassed);
+            return self.feed(place, input);
+        }
         let moment = node.clock.read(self.env.now);
         let Some(pause) = &mut node.pause else { return self.turn(place, moment, input) };
         if pause.after_read && pause.held.is_none() && pause.waiting.is_empty() {
