@@ -29,6 +29,8 @@ use crate::workload::GROUP;
 const CHECK_EVERY: Micros = SECOND;
 /// Interval at which an unchanged report is repeated.
 const REPORT_EVERY: Micros = 5 * SECOND;
+/// Time from the report of a repaired path to the report of its first users.
+const NEXT_USERS_AFTER: Micros = 100 * MS;
 /// The number of users in one batch.
 const USERS: u64 = 5;
 
@@ -126,17 +128,11 @@ impl PathChecks {
             state.report.mirrored = gateway.http.iter().map(|it| it.mirror_report()).collect();
         }
         state.serve_users(env, planes, gateway, which);
-        state.check(planes, gateway, which);
-        let Some(report) = state.due_report(env.now) else { return };
-        for node in reached {
-            if let Some(passage) = env.passes(node, Outsider::Gateway) {
-                processes.local(
-                    env,
-                    node,
-                    MS + passage.late,
-                    Input::CarrierPaths(Arc::clone(&report)),
-                );
-            }
+        let is_repaired = state.check(planes, gateway, which);
+        state.send(env, processes, &reached, MS);
+        if is_repaired {
+            state.serve_users(env, planes, gateway, which);
+            state.send(env, processes, &reached, NEXT_USERS_AFTER);
         }
     }
 
@@ -228,8 +224,10 @@ impl GatewayChecks {
         }
     }
 
-    fn check(&mut self, planes: &Planes, gateway: &Gateway, which: usize) {
-        let Some((cluster, checks)) = &self.told else { return };
+    /// Checks both planes. Returns whether a path of users has been repaired.
+    fn check(&mut self, planes: &Planes, gateway: &Gateway, which: usize) -> bool {
+        let Some((cluster, checks)) = &self.told else { return false };
+        let mut is_repaired = false;
         for (name, RoutePaths { planes: results, has_passed }) in self.report.routes.iter_mut() {
             let Some((route, checks)) = cluster.routes.get(name).zip(checks.routes.get(name))
             else {
@@ -248,11 +246,24 @@ impl GatewayChecks {
                 let failed = results.get(plane).is_some_and(|before| !before.result.passed());
                 if failed && result.passed() && gateway.plane(&route.group) == Some(plane) {
                     self.report.users.entry(route.group.clone()).and_modify(|it| it.planes.clear());
+                    is_repaired = true;
                 }
                 results.insert(
                     plane.clone(),
                     PlaneChecked { epoch, upstream: upstream.clone(), peer: None, result },
                 );
+            }
+        }
+        is_repaired
+    }
+
+    /// Sends the report, if one is due, so that it reaches `nodes` after `delay`.
+    fn send(&mut self, env: &mut Env, processes: &Processes, nodes: &[usize], delay: Micros) {
+        let Some(report) = self.due_report(env.now) else { return };
+        for &node in nodes {
+            if let Some(passage) = env.passes(node, Outsider::Gateway) {
+                let input = Input::CarrierPaths(Arc::clone(&report));
+                processes.local(env, node, delay + passage.late, input);
             }
         }
     }

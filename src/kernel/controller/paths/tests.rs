@@ -128,6 +128,7 @@ fn judged_after(f: &Fixture, drill: bool, age: Duration) -> VerificationProgress
         serials: &BTreeMap::new(),
         late_dns_servers: Vec::new(),
         age,
+        just_repaired: false,
         drill,
     })
 }

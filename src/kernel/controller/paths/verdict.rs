@@ -27,6 +27,9 @@ pub(crate) struct NewRoute<'a> {
     pub(crate) late_dns_servers: Vec<&'a MemberName>,
     /// How long the verification has been waiting for evidence.
     pub(crate) age: Duration,
+    /// Whether a path was broken a moment ago. A gateway restarts its counts of users at a repair,
+    /// so its first users are awaited again.
+    pub(crate) just_repaired: bool,
     /// Whether a drill made the route. A drill must show that the new plane serves all users, so
     /// any who stay on the old plane make it broken. Otherwise a minority of them only leaves it
     /// unverified.
@@ -100,8 +103,7 @@ impl Survey<'_> {
         let target = self.target(group, plane).filter(|_| self.is_healthy(group, plane))?;
         let target = Target { since: Some(epoch), ..target };
         let mut findings = self.network_paths(target);
-        let users =
-            self.carriers(target).filter_map(|it| judge_users(target, &it, Duration::MAX, true));
+        let users = self.carriers(target).filter_map(|it| judge_users(target, &it, false, true));
         findings.extend(users);
         let broken = texts(findings.iter().filter(|it| it.is_no()));
         (!broken.is_empty()).then(|| reasons::route_broken(plane, &broken))
@@ -112,6 +114,7 @@ impl Survey<'_> {
         let mut through_carriers = self.carrier_paths(target);
         let mut failing = false;
         let overdue = route.drill && route.age >= self.config.timing.verify_timeout;
+        let young = route.age < limits::USERS_AWAITED || route.just_repaired;
         for carrier in self.carriers(target) {
             let finding = if carrier.epoch < route.epoch {
                 Some(not_following(&carrier, route.drill))
@@ -125,7 +128,7 @@ impl Survey<'_> {
                 // The path report may only be later than the report of the epoch, so wait for it.
                 Some(not_following(&carrier, overdue).pending_if(true))
             } else {
-                judge_users(target, &carrier, route.age, route.drill)
+                judge_users(target, &carrier, young, route.drill)
             };
             failing |= finding.as_ref().is_some_and(Finding::is_no);
             findings.extend(finding);
@@ -219,11 +222,11 @@ fn counts(users: &GroupUsers, plane: &PlaneName) -> UserCounts {
 }
 
 /// Judges the responses that users got at one gateway since the route changed. Returns `None` if
-/// there is no problem and nothing to wait for.
+/// there is no problem and nothing to wait for. The first users are awaited while `young` is set.
 fn judge_users(
     target: Target<'_>,
     carrier: &Carrier<'_>,
-    age: Duration,
+    young: bool,
     drill: bool,
 ) -> Option<Finding> {
     let users = users_since(target, carrier)?;
@@ -246,7 +249,6 @@ fn judge_users(
     if failed >= limits::USERS_FAILED && failed > answered {
         return Some(Finding::no(topic, failing(), ""));
     }
-    let young = age < limits::USERS_AWAITED;
     if answered == 0 && failed > 0 {
         return Some(Finding::unproven(topic, failing(), "").pending_if(young));
     }

@@ -53,6 +53,9 @@ struct RunningVerification {
     /// When the first vantage was queried. Time spent queued behind other verifications does not
     /// count.
     started: Option<Moment>,
+    /// When a path was last found broken.
+    #[serde(default)]
+    last_broken: Option<Moment>,
     /// All vantages to query.
     vantages: Arc<[Vantage]>,
     /// The vantages that have confirmed the new route.
@@ -153,6 +156,7 @@ impl Verifying {
             absent: BTreeSet::new(),
             since: cx.ledger.index(),
             started: vantages.is_empty().then_some(cx.now),
+            last_broken: None,
             vantages,
             good: BTreeSet::new(),
             shut: BTreeMap::new(),
@@ -245,7 +249,7 @@ impl Verifying {
                 self.forget(id);
                 continue;
             };
-            let Some((config, running)) = cx.ledger.config().zip(self.running.get(&id)) else {
+            let Some((config, running)) = cx.ledger.config().zip(self.running.get_mut(&id)) else {
                 continue;
             };
             let standing = standing(cx, witnesses, config, &switchover, running);
@@ -333,6 +337,10 @@ impl RunningVerification {
     fn age(&self, now: Moment) -> Duration {
         self.started.map(|at| now.since(at)).unwrap_or_default()
     }
+
+    fn was_just_broken(&self, now: Moment) -> bool {
+        self.last_broken.is_some_and(|at| now.since(at) < limits::USERS_AWAITED)
+    }
 }
 
 /// Returns the result of a verification, or `None` while evidence is still awaited.
@@ -340,7 +348,7 @@ fn conclusion(
     cx: &Context,
     survey: Option<&Survey<'_>>,
     switchover: &Switchover,
-    running: &RunningVerification,
+    running: &mut RunningVerification,
     standing: Propagation<'_>,
 ) -> Option<Conclusion> {
     let Propagation { shown, followers, missing, dns_missing, late_dns_servers } = standing;
@@ -377,6 +385,12 @@ fn conclusion(
     else {
         return Some(spread);
     };
+    if judged.verification.is_broken() {
+        running.last_broken = Some(cx.now);
+    } else if running.was_just_broken(cx.now) && !judged.awaited.is_empty() {
+        // Even after the timeout: a check that passes again does not show that users are served.
+        return None;
+    }
     // A broken path may recover, for example when a service that has just started begins to listen.
     // A drill of a shared group does not make users wait for that.
     let shared_drill = switchover.drill.is_some() && cx.ledger.tenure(&switchover.group).is_none();
@@ -412,6 +426,7 @@ fn judge(
         serials: &running.serials,
         late_dns_servers,
         age: running.age(cx.now),
+        just_repaired: running.was_just_broken(cx.now),
         drill: switchover.drill.is_some(),
     }))
 }
