@@ -5,7 +5,7 @@ mod database;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
-use biplane_kernel::ledger::{AlarmKind, Cluster, Mode};
+use biplane_kernel::ledger::{AlarmKind, Cluster, Evidence, Mode};
 use biplane_kernel::policy::{Demand, Rule};
 use biplane_kernel::shift;
 use biplane_kernel::switchover::{Hooks, State, Switchover};
@@ -66,10 +66,7 @@ fn held_by_a_person(world: &World, view: &View, group: &GroupName, plane: usize)
 /// operator. One that has fenced its source and has a dead target may wait too, if an alarm reports
 /// it.
 fn switchover_should_progress(world: &World, view: &View, s: &Switchover) -> bool {
-    let told = || {
-        let mut open = view.ledger.alarms_kept().open.values().map(|alarm| &alarm.condition);
-        open.any(|it| it.kind == AlarmKind::Stuck && it.group.as_ref() == Some(&s.group))
-    };
+    let told = || has_alarm(view, AlarmKind::Stuck, &s.group);
     let dead = || {
         let target = world.cluster().plane_index(&s.to);
         target.is_some_and(|plane| world.planes().bad(&s.group, plane).any(|(_, bad)| bad))
@@ -102,7 +99,22 @@ fn stays(world: &World, view: &View, group: &GroupName, plane: usize) -> bool {
                 && it.state == State::Fencing
                 && database::awaits_acceptance(view, it)
         });
-    held_by_a_person(world, view, group, plane) || gives_way(world, group) || lacks_data
+    held_by_a_person(world, view, group, plane)
+        || gives_way(world, group)
+        || lacks_data
+        || has_unproven_checks(view, group, plane)
+}
+
+/// Returns whether the group's checks changed while its plane was down, and an alarm reports it.
+/// Such checks may be wrong, so an operator decides.
+fn has_unproven_checks(view: &View, group: &GroupName, plane: usize) -> bool {
+    view.ledger.sum(group, plane, Evidence::Reports).unproven.is_some()
+        && has_alarm(view, AlarmKind::Held, group)
+}
+
+fn has_alarm(view: &View, kind: AlarmKind, group: &GroupName) -> bool {
+    let mut open = view.ledger.alarms_kept().open.values().map(|alarm| &alarm.condition);
+    open.any(|it| it.kind == kind && it.group.as_ref() == Some(group))
 }
 
 /// Returns whether the group has an open approval request, which may delay a move until it expires.

@@ -56,7 +56,9 @@ impl Controller {
         tell(size("messages held", messages, consensus::HELD_MESSAGES + consensus::MEMBERS));
         tell(size("commands to propose", self.out.commands().len(), limits::OUTBOX));
         self.leader.sizes(&self.cx, seats, |of, is, at_most| tell(size(of, is, at_most)));
-        tell(size("questions that are answered", self.soft.local.size(), groups));
+        // A round that its groups have left for a newer one stays open until its time is over.
+        let rounds = groups.max(state.open_questions().count());
+        tell(size("questions that are answered", self.soft.local.size(), rounds));
         tell(size("notes of waits for leases", self.soft.waits.size(), groups_waited));
         tell(size("holders heard", self.soft.holders.size(), limits::HOLDERS_HEARD));
         tell(size("gateways", self.soft.gateways.heard().len(), limits::GATEWAYS));
