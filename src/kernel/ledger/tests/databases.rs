@@ -350,3 +350,11 @@ fn fork_on_the_new_primary_is_no_loss_of_the_switchover() {
     book.tell(DatabaseReport { plane: plane("west"), ..forked(Some(3)) });
     assert_eq!(book.ledger.switchovers()[&id].handover.data.as_ref().unwrap().transactions, None);
 }
+
+#[test]
+fn plane_that_holds_the_lease_would_lose_nothing() {
+    let book = TestLedger::replicating(Rejoin::Ask);
+    let bound = |to| book.ledger.data_loss(&group("shop"), &plane(to)).unwrap().bound;
+    assert_eq!(bound("east"), Some(MaxLoss::None));
+    assert_ne!(bound("west"), Some(MaxLoss::None));
+}

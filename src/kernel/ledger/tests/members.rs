@@ -181,6 +181,14 @@ fn logged_address_of_moved_controller_overrides_local_file() {
     assert_eq!(reached(&book).as_deref(), Some("new.example.com:2"));
 }
 
+#[test]
+fn local_file_gives_no_address_for_an_id_that_it_gives_to_another_controller() {
+    let book = MemberBook::without_three();
+    let file = book.file(|member, _| member.name = MemberName::new("other").expect("a name"));
+    let roster = Roster { ledger: &book.ledger, file: &file.cluster };
+    assert_eq!(roster.get(OLD).map(|it| it.name.as_str()), Some("third"));
+}
+
 pub(super) fn story_of_members(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut book = MemberBook::without_three();
     let plan = book.ledger.index() + 1;

@@ -302,3 +302,17 @@ fn group_whose_switchover_is_stuck_has_not_arrived() {
     }
     assert!(forbids(&book.switch(Kind::Planned, "shop", "west")));
 }
+
+#[test]
+fn drill_returns_although_a_rule_would_hold_another_move() {
+    let mut book = book_with_rule(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
+    book.log(vec![Command::Raise { ruleset: RULESET }]);
+    let first = book.switch(Kind::Forced, "mail", "west");
+    arrive(&mut book, &first);
+    book.start(DrillKind::Switch, "shop");
+    book.carry_out("web=uu");
+    assert_eq!(book.on("shop"), "west");
+    book.pass(secs(60));
+    book.carry_out("web=uu");
+    assert_eq!(book.on("shop"), "east");
+}

@@ -88,3 +88,27 @@ fn lists_of_agents_without_stop_report_are_bounded() {
         assert_eq!(book.ledger.unreturned().len(), kept);
     }
 }
+
+#[test]
+fn unconfirmed_stop_ends_only_when_that_agent_registers_on_that_host() {
+    let mut book = TestLedger::exclusive();
+    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    let at = |name, host| (HolderName::new(name).unwrap(), HostName::new(host).unwrap());
+    let others = [at("other", "east-1"), at("returning", "east-2")];
+    let silent = others.iter().cloned().chain([at("returning", "east-1")]).collect();
+    note_silent(&mut book.ledger, &group("shop"), &plane("east"), silent);
+    book.register(&holder("returning", 7), "east", "shop");
+    let left = book.ledger.unreturned().iter();
+    let left = left.flat_map(|(host, here)| here.keys().map(|name| (name.clone(), host.clone())));
+    assert_eq!(Vec::from_iter(left), others);
+}
+
+#[test]
+fn stop_report_is_missing_only_if_the_fence_ended_by_waiting() {
+    let (mut book, _, fence) = TestLedger::fencing();
+    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    let missing = |proof| {
+        missing_stop_reports(&book.ledger, &group("shop"), Some(FenceProof { fence, proof })).len()
+    };
+    assert_eq!((missing(Proof::Waited), missing(Proof::Accounted)), (1, 0));
+}

@@ -222,3 +222,21 @@ fn manual_switchover_records_conditions_that_would_block_failover() {
     assert!(then.frozen.is_some() && then.drained.is_some(), "{then:?}");
     assert!(!then.source_out && !then.target_good, "{then:?}");
 }
+
+#[test]
+fn site_votes_against_the_source_only_with_a_state_that_means_failure() {
+    for (third, degraded_is_out, counts) in [
+        ("web=du", false, true),
+        ("web=uu", true, false),
+        ("web=gu", false, false),
+        ("web=gu", true, true),
+    ] {
+        let mut cluster = cluster();
+        cluster.groups.get_mut(&group("shop")).unwrap().policy.degraded_is_out = degraded_is_out;
+        let mut book = TestLedger::with(cluster);
+        book.report(2, "web=du");
+        book.report(3, third);
+        let facts = book.ledger.facts(&group("shop"), Evidence::Reports).unwrap();
+        assert_eq!(facts.two_sites_voted, counts, "{third}, {degraded_is_out}");
+    }
+}
