@@ -72,6 +72,8 @@ pub enum Stream {
     Features = 58,
     /// Whether gateways mirror requests.
     Mirrors = 59,
+    /// The runs of a scenario file that a sample contains.
+    Samples = 60,
 }
 
 /// One stream of random numbers.

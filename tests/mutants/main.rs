@@ -6,8 +6,9 @@
 //! too few are detected early, or if an oracle reports the unmodified kernel. `--only none` runs
 //! only the unmodified kernel, and prints every violation.
 //!
-//! `mutants --file SCENARIO [--only …]` prints what a scenario detects with each mutant planted.
-//! With `--only none`, it fails if the scenario fails with the unmodified kernel.
+//! `mutants --file SCENARIO [--runs N] [--only …]` prints what a scenario, or N of its runs,
+//! detects with each mutant planted. With `--only none`, it fails if the scenario fails with the
+//! unmodified kernel.
 //!
 //! `mutants --shrink DIR [SEEDS] [--only …]` shrinks the first failing seed of three mutants
 //! instead: see [`shrunk`].
@@ -34,7 +35,7 @@ use biplane_kernel::mutants::{Mutant, PLANTABLE, plant, uproot};
 use biplane_sim::campaign::spread;
 use biplane_sim::cluster::{Shape, cluster};
 use biplane_sim::oracle;
-use biplane_sim::scenario::Scenario;
+use biplane_sim::scenario::{Scenario, sample};
 use biplane_sim::trace;
 use hunt::{HuntOutcome, Hunter, Run};
 
@@ -78,7 +79,7 @@ const BY_SCENARIO: [(Mutant, &str); 24] = [
 ];
 /// The number of seeds between progress reports for the unmodified kernel.
 const PROGRESS: u64 = 500;
-const USAGE: &str = "usage: mutants [--shrink DIR] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO]";
+const USAGE: &str = "usage: mutants [--shrink DIR] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO [--runs N]]";
 /// The mutants that `--shrink` uses by default. Each is detected by a different oracle.
 const SHRUNK: &str = "M12,M38,M39";
 
@@ -91,6 +92,8 @@ struct RunOptions {
     jobs: usize,
     shrink: Option<PathBuf>,
     file: Option<PathBuf>,
+    /// The most runs of `file` to try.
+    runs: usize,
 }
 
 impl RunOptions {
@@ -98,7 +101,7 @@ impl RunOptions {
         let jobs = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let only = Mutant::ALL.to_vec();
         let (shrink, file) = (None, None);
-        let mut wanted = Self { seeds: SEEDS, from: 1, only, jobs, shrink, file };
+        let mut wanted = Self { seeds: SEEDS, from: 1, only, jobs, shrink, file, runs: usize::MAX };
         let mut only = None;
         while let Some(word) = words.next() {
             let mut value = || words.next().ok_or_else(|| format!("{word} wants a value"));
@@ -106,6 +109,7 @@ impl RunOptions {
                 "--only" => only = Some(value()?),
                 "--shrink" => wanted.shrink = Some(PathBuf::from(value()?)),
                 "--file" => wanted.file = Some(PathBuf::from(value()?)),
+                "--runs" => wanted.runs = number(&value()?)?,
                 "--from" => wanted.from = number(&value()?)?,
                 "--jobs" => wanted.jobs = number(&value()?)?,
                 seeds => wanted.seeds = number(seeds)?,
@@ -210,14 +214,14 @@ fn unbroken(first: u64, last: u64, jobs: usize) -> bool {
 
 /// Runs a scenario file with each mutant planted, and prints what it detects. Returns `false` if
 /// the file cannot be read. Without mutants, returns whether the scenario passes.
-fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
+fn each_in(file: &std::path::Path, at_most: usize, mutants: &[Mutant]) -> bool {
     let text = std::fs::read_to_string(file).map_err(|error| error.to_string());
     let parse = |text: String| {
         Scenario::parse_all(&text)
             .map_err(|faults| faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
     };
     let runs = match text.and_then(parse) {
-        Ok(runs) => runs,
+        Ok(runs) => sample(runs, at_most),
         Err(faults) => {
             eprintln!("{}: {faults}", file.display());
             return false;
@@ -304,7 +308,7 @@ fn main() -> ExitCode {
         return if well { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     if let Some(file) = &wanted.file {
-        let well = each_in(file, &wanted.only);
+        let well = each_in(file, wanted.runs, &wanted.only);
         return if well { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     if wanted.only.is_empty() {

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use biplane_sim::campaign::spread;
-use biplane_sim::scenario::{Report, Scenario};
+use biplane_sim::scenario::{Report, Scenario, sample};
 use biplane_sim::world::Violation;
 use serde::Serialize;
 
@@ -52,7 +52,7 @@ struct Run<'a> {
 fn runs<'a>(args: &SimulateArgs, traced: &'a TraceOptions) -> Result<Vec<Run<'a>>, Failure> {
     let mut all = Vec::new();
     for path in &traced.scenarios {
-        let runs = read(path)?;
+        let runs = sample(read(path)?, args.runs.map_or(usize::MAX, usize::from));
         if traced.file.is_some() && runs.len() > 1 {
             let what = format!(
                 "{} contains {} runs, but a timeline shows one",

@@ -3,6 +3,7 @@
 
 use super::Scenario;
 use super::parse::{ScenarioError, parse};
+use crate::rng::{Rng, Stream};
 
 /// Maximum number of runs of one file.
 const RUNS: usize = 1_000;
@@ -29,6 +30,20 @@ pub(super) fn parse_all(text: &str) -> Result<Vec<(String, Scenario)>, Vec<Scena
         return Err(vec![ScenarioError { line, what }]);
     };
     (0..runs).map(|run| one(text, &axes, run)).collect()
+}
+
+/// Returns `at_most` of a file's runs, always the same ones, in their order. They are drawn,
+/// because a fixed step could meet only one value of an `each` line.
+pub fn sample<Run>(mut runs: Vec<Run>, at_most: usize) -> Vec<Run> {
+    let mut rng = Rng::stream(runs.len() as u64, Stream::Samples);
+    let (mut wanted, mut left) = (at_most, runs.len());
+    runs.retain(|_| {
+        let is_kept = rng.place(left) < wanted;
+        wanted -= usize::from(is_kept);
+        left -= 1;
+        is_kept
+    });
+    runs
 }
 
 /// Substitutes and parses the combination numbered `run`. Line numbers are preserved.
@@ -100,6 +115,16 @@ fn axes(text: &str) -> Result<Vec<Axis<'_>>, Vec<ScenarioError>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sample_is_repeatable_and_spread_over_the_runs() {
+        let runs = Vec::from_iter(0..504);
+        let some = sample(runs.clone(), 8);
+        assert_eq!(some, sample(runs, 8));
+        assert_eq!(some.len(), 8);
+        assert!(some[0] < 252 && some[7] >= 252, "{some:?}");
+        assert_eq!(sample(vec![1, 2, 3], 8), [1, 2, 3]);
+    }
 
     #[test]
     fn each_combination_becomes_a_labelled_run() {

@@ -17,6 +17,7 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub use expect::{Claim, Expectation, Fact};
+pub use matrix::sample;
 pub use parse::ScenarioError;
 pub use reaction::{Reaction, Trigger};
 

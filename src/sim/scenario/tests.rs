@@ -32,7 +32,7 @@ fn scenarios() -> Vec<(String, Scenario)> {
 }
 
 /// Returns a sample of each file's runs, spread over its matrix, because all runs take minutes in a
-/// debug build. `tests/run --all` runs all of them.
+/// debug build. `biplane simulate simulations/*.txt` runs all of them.
 fn some_of_each() -> Vec<(String, Scenario)> {
     let mut files: BTreeMap<String, Vec<(String, Scenario)>> = BTreeMap::new();
     for (name, scenario) in scenarios() {
