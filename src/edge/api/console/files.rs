@@ -16,9 +16,12 @@ macro_rules! files {
 
 const PAGE: &str = include_str!("page/index.html");
 const FILES: &[(&str, &str)] = files!(
-    "actions.js" "api.js" "audit.js" "cluster.js" "compare.js" "confirm.js" "database.js" "dom.js" "format.js" "group.js" "history.js"
-    "icon.svg" "live.js" "login.js" "main.js" "now.js" "outage.js" "parts.js" "practice.js" "ready.js" "settings.js" "style.css"
-    "sso.js" "switchover.js" "wall.js"
+    "actions.js" "api.js" "audit.js" "cluster.js"
+    "chart.css" "chart.js"
+    "compare.js" "confirm.js" "database.js" "dom.js" "format.js" "group.js" "history.js"
+    "icon.svg" "live.js" "login.js" "main.js" "now.js" "outage.js" "parts.js"
+    "picture.css" "picture.js"
+    "practice.js" "ready.js" "settings.js" "sso.js" "style.css" "switchover.js" "wall.js"
 );
 
 /// One ETag for all files, so that browsers reload all of them after an upgrade.

@@ -1,0 +1,1 @@
+// Charts of requests, errors, latency and health.

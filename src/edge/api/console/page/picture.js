@@ -1,0 +1,1 @@
+// The live picture of users, DNS, gateways, planes, databases and controllers.
