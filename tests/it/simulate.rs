@@ -33,22 +33,23 @@ fn scenarios_are_run_from_files() {
 }
 
 #[test]
-fn every_documented_failure_mode_links_to_existing_scenarios() {
+fn every_documented_failure_mode_names_existing_scenarios() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let page = std::fs::read_to_string(root.join("docs/reference/failure-modes.md")).unwrap();
     let rows: Vec<&str> = page.lines().filter(|line| line.starts_with("| ")).skip(1).collect();
     assert!(rows.len() >= 15, "{rows:?}");
     for row in rows {
-        let named: Vec<&str> =
-            row.split("](../../").skip(1).filter_map(|r| r.split(')').next()).collect();
+        let scenarios = row.rsplit('|').nth(1).unwrap();
+        let named: Vec<&str> = scenarios.split('`').skip(1).step_by(2).collect();
         assert!(!named.is_empty(), "no scenario: {row}");
         for file in named {
-            assert!(root.join(file).is_file(), "{file}");
+            assert!(root.join(format!("simulations/{file}.txt")).is_file(), "{file}");
         }
     }
     for file in std::fs::read_dir(root.join("simulations")).unwrap() {
         let name = file.unwrap().file_name().into_string().unwrap();
-        assert!(!name.starts_with("outcome-") || page.contains(&name), "{name} is no row");
+        let span = format!("`{}`", name.trim_end_matches(".txt"));
+        assert!(!name.starts_with("outcome-") || page.contains(&span), "{name} is no row");
     }
 }
 

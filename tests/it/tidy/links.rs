@@ -27,7 +27,7 @@ pub(crate) fn faults(
 }
 
 /// Returns the relative targets of all links outside fenced code blocks.
-fn links(text: &str) -> Vec<&str> {
+pub(super) fn links(text: &str) -> Vec<&str> {
     let prose = prose(text);
     let targets = prose.flat_map(|line| line.split("](").skip(1));
     let targets = targets.filter_map(|rest| rest.split_once(')').map(|(target, _)| target));
@@ -45,7 +45,7 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Resolves `path` against the directory of `page`, and removes `..` segments.
-fn beside(page: &str, path: &str) -> String {
+pub(super) fn beside(page: &str, path: &str) -> String {
     let mut parts: Vec<&str> = page.split('/').collect();
     parts.pop();
     for part in path.split('/') {

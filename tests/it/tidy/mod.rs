@@ -4,6 +4,7 @@ mod bounds;
 mod floors;
 mod guarantees;
 mod links;
+mod site;
 mod source;
 mod tree;
 
