@@ -6,9 +6,9 @@
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
 use super::{
-    certbot, certificates, chats, dns, followers, guides, hosts, http, incident, integrations,
-    members, mysql, offline, patroni, postgresql, proxies, recipes, recovery, settings, tutorial,
-    upgrades, valkey,
+    certbot, certificates, chats, dns, followers, guides, haproxy, hosts, http, incident,
+    integrations, members, mysql, offline, patroni, postgresql, proxies, recipes, recovery,
+    settings, tutorial, upgrades, valkey,
 };
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
@@ -27,6 +27,8 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("alerting", "site east is unreachable", "caused by src/kernel/controller/tests/sites.rs"),
     ("deployment", "ROUND TRIP", "sample output, not compared"),
+    ("docs/index", "cargo install", BY_HAND),
+    ("docs/concepts", "controllers a, b, c", NOTATION),
     ("drivers", "biplane driver --check", "run by tests/it/drivers"),
     ("drivers", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("drivers-dns", "update-policy", DRIVERS),
@@ -41,15 +43,15 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("exclusive-groups", "biplane agent", EXAMPLE),
     ("exclusive-groups", "biplane switch job", EXAMPLE),
     (
-        "kubernetes",
+        "docs/quick-start/kubernetes",
         "podman push",
         "not run: tests/kubernetes/cluster builds the image without a registry",
     ),
-    ("kubernetes", "init trial", KUBERNETES),
-    ("kubernetes", "-- biplane ready", KUBERNETES),
-    ("kubernetes", "-- biplane drill start", KUBERNETES),
-    ("kubernetes", "scale deployment", KUBERNETES),
-    ("kubernetes", "delete namespace", KUBERNETES),
+    ("docs/quick-start/kubernetes", "init trial", KUBERNETES),
+    ("docs/quick-start/kubernetes", "-- biplane ready", KUBERNETES),
+    ("docs/quick-start/kubernetes", "-- biplane drill start", KUBERNETES),
+    ("docs/quick-start/kubernetes", "scale deployment", KUBERNETES),
+    ("docs/quick-start/kubernetes", "delete namespace", KUBERNETES),
     ("kubernetes", "init prod", KUBERNETES),
     ("kubernetes", "config check", KUBERNETES),
     ("kubernetes", "dnsService:", "tests/it/chart installs such values"),
@@ -64,7 +66,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("kubernetes", "certificate renew", KUBERNETES),
     ("kubernetes", "issuerRef", "tests/it/chart installs such values"),
     (
-        "kubernetes",
+        "docs/quick-start/kubernetes",
         "docker compose",
         "not run: needs a Docker engine; tests/it/chart checks the file",
     ),
@@ -107,7 +109,7 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         mysql::TOUR,
         postgresql::TOUR,
         patroni::TOUR,
-        &[chats::TOUR],
+        &[chats::TOUR, haproxy::TOUR],
         recipes::FAILOVER,
         recipes::TOOLS,
         recipes::GROWTH,

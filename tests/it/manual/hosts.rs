@@ -13,7 +13,7 @@ pub(super) const SSH: &[&[Step]] = &[&[
     START,
     Do("take_addresses 192.0.2.10 && start_sshd"),
     Until("ssh 192.0.2.10 true"),
-    Page("getting-started"),
+    Page("docs/quick-start/web-servers"),
     Run("--members"),
     Replace("node.toml", "node.toml 2> a.log &"),
     Run("scp"),

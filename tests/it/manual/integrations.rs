@@ -8,8 +8,7 @@ const PROMETHEUS: &str = "cat > prometheus.yml && promtool check config promethe
 
 pub(super) const TOUR: &[&[Step]] = &[&[
     Do("cp \"$TREE/docs/alerts.yml\" biplane-alerts.yml"),
-    Page("integrations"),
-    InputOf("scrape_configs", PROMETHEUS),
+    Page("docs/reference/api"),
     InputOf("\"reasons\"", "python3 -m json.tool"),
     Page("monitoring"),
     InputOf("scrape_configs", PROMETHEUS),

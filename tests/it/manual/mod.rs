@@ -1,4 +1,4 @@
-//! Tests the README, the tutorial and the guides from their own text.
+//! Tests the README, the quick starts and the guides from their own text.
 //!
 //! `commands` and `settings` pass commands and snippets to the real parsers. The modules that
 //! define a tour, a list of steps for a shell, run code blocks with real programs, in private
@@ -12,6 +12,7 @@ mod coverage;
 mod dns;
 mod followers;
 mod guides;
+mod haproxy;
 mod hosts;
 mod http;
 mod incident;

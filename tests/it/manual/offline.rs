@@ -12,6 +12,8 @@ const README: &[Step] = &[
     // Retry, because a loaded machine can miss the demo's own time limits. `tests/it/demo.rs`
     // allows only one attempt.
     Await("biplane demo"),
+    Page("docs/quick-start/database"),
+    Await("biplane demo"),
     Do("biplane config check prod/cluster.toml"),
 ];
 

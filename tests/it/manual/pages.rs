@@ -1,6 +1,9 @@
-//! Extracts the code blocks, code spans and tables from the README and the guides.
+//! Extracts the code blocks, code spans and tables from the README and the pages for users.
 
 use std::path::Path;
+
+/// The pages directly in `docs` that are not for users.
+const FOR_DEVELOPERS: &[&str] = &["CONTRIBUTING.md", "architecture.md", "mutants.md"];
 
 /// Returns the root of the source tree.
 pub(super) fn root() -> &'static Path {
@@ -10,7 +13,7 @@ pub(super) fn root() -> &'static Path {
 /// A code block, code span or table.
 #[derive(Debug, PartialEq)]
 pub(super) struct Excerpt {
-    /// The file name without `.md`.
+    /// The path without `.md`. For a guide, only its file name.
     pub(super) page: String,
     /// The number of the first line, counted from 1. For a span, the first line of its paragraph.
     pub(super) line: usize,
@@ -39,17 +42,21 @@ pub(super) struct Manual {
 }
 
 impl Manual {
-    /// Reads the README, the tutorial and all guides.
+    /// Reads the README and all pages for users.
     pub(super) fn read() -> Self {
-        let guides = std::fs::read_dir(root().join("docs/guides")).unwrap();
-        let mut paths: Vec<_> = guides.map(|entry| entry.unwrap().path()).collect();
+        let mut paths = vec![root().join("README.md"), root().join("docs/reference/api.md")];
+        for dir in ["docs", "docs/guides", "docs/quick-start"] {
+            let entries = std::fs::read_dir(root().join(dir)).unwrap();
+            paths.extend(entries.map(|entry| entry.unwrap().path()));
+        }
         paths.retain(|path| path.extension().is_some_and(|kind| kind == "md"));
-        paths.extend(["README.md", "docs/getting-started.md"].map(|page| root().join(page)));
+        paths.retain(|path| !FOR_DEVELOPERS.iter().any(|page| path.ends_with(page)));
         paths.sort();
         let mut manual = Self::default();
         for path in paths {
-            let page = path.file_stem().unwrap().to_str().unwrap();
-            manual.add(page, &std::fs::read_to_string(&path).unwrap());
+            let name = path.strip_prefix(root()).unwrap().with_extension("");
+            let name = name.strip_prefix("docs/guides").unwrap_or(&name);
+            manual.add(name.to_str().unwrap(), &std::fs::read_to_string(&path).unwrap());
         }
         manual
     }

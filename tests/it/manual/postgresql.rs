@@ -1,4 +1,5 @@
-//! Runs the guide to PostgreSQL on two hosts, each with systemd and Debian's PostgreSQL.
+//! Runs the quick start for a database and the guide to PostgreSQL on two hosts, each with systemd
+//! and Debian's PostgreSQL.
 
 use rustix::process::getuid;
 
@@ -20,7 +21,7 @@ const HOSTS: &[Step] = &[
 ];
 
 const SET_UP: &[Step] = &[
-    Page("postgresql"),
+    Page("docs/quick-start/database"),
     InputOf("CREATE ROLE", "on east"),
     Do("on east 'cat /etc/biplane/orders.password' | put west /etc/biplane/orders.password"),
     InputOf("start.conf", "on_both"),
@@ -55,6 +56,7 @@ const REJOIN: &[Step] = &[
     Do("ip link set west up"),
     Until("biplane status | grep 'forked, with [1-9]'"),
     Do("on west 'grep -r --include=records.txt COMMIT /var/lib/biplane-agent'"),
+    Page("postgresql"),
     InputOf("cp -a", "on west"),
     Do("on west 'runuser -u postgres -- psql -p 5433 -Atc \"TABLE t\"' | grep -x 3"),
     // The command asks for confirmation only at a terminal.

@@ -20,6 +20,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("certbot", "[[listen]]", "gateway"),
     ("chats", "token =", "node"),
     ("database-hooks", "controllers =", "agent"),
+    ("docs/quick-start/database", "controllers =", "agent"),
     ("drivers", "[targets.", "driver"),
     ("drivers-cloud", "[targets.", "driver"),
     ("drivers-dns", "[targets.", "driver"),
@@ -44,7 +45,6 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("mirroring", "[upstreams.", "gateway"),
     ("monitoring", "[log]", "node"),
     ("mysql", "controllers =", "agent"),
-    ("postgresql", "controllers =", "agent"),
     ("pull-interfaces", "[pull]", "node"),
     ("readiness", "kind =", "cluster/services/web/checks/added"),
     ("recipes", "program = [", "node"),
@@ -217,7 +217,7 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
 fn snippets(block: &Excerpt) -> Option<Vec<(&'static str, Table)>> {
     // This block quotes the output of `biplane init`, and the test that runs the tutorial compares
     // the two.
-    if block.is("getting-started", "[services.web]") {
+    if block.is("docs/quick-start/web-servers", "[services.web]") {
         return None;
     }
     let parts = block.text.split_at(block.text.find("# node.toml").unwrap_or(0));

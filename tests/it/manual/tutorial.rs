@@ -1,4 +1,4 @@
-//! Runs `docs/getting-started.md` as written. The test adds only waits and checks.
+//! Runs the quick start for web servers as written. The test adds only waits and checks.
 
 use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
@@ -6,7 +6,7 @@ use super::tour::Step::{self, Await, Do, OutputOf, Page, Run, Until};
 use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[&[
-    Page("getting-started"),
+    Page("docs/quick-start/web-servers"),
     Run("mkdir -p try"),
     Until("curl -f 127.0.0.11:7490 && curl -f 127.0.0.12:7490"),
     Run("biplane init prod\n"),

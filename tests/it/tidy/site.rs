@@ -109,7 +109,7 @@ fn site_has_every_page_working_links_and_a_search_index() {
     assert!(built.status.success() && warnings.is_empty(), "{warnings}");
 
     let read = |page: String| {
-        let path = page.replace("README.md", "index.md").replace(".md", ".html");
+        let path = page.replace(".md", ".html");
         let html = std::fs::read_to_string(dir.path().join(&path));
         (path, html.unwrap_or_else(|error| panic!("{page} is not in the site: {error}")))
     };
