@@ -20,9 +20,7 @@ const PACKAGE: &str = "run by tests/package/run";
 
 /// The blocks that no tour runs: the page, a part of the block's text, and the reason.
 const LISTED: &[(&str, &str, &str)] = &[
-    ("README", "cargo install", BY_HAND),
     ("README", "tests/run", BY_HAND),
-    ("README", "──▶", NOTATION),
     ("access-control", "NAME ROLE SHA256", NOTATION),
     ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("alerting", "site east is unreachable", "caused by src/kernel/controller/tests/sites.rs"),

@@ -5,16 +5,16 @@ use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, OutputOf, Page, Replace, Run};
 use super::tour::run_tour;
 
-pub(super) const TOUR: &[&[Step]] = &[README, TIMERS, BACKTEST, CHECKS];
+pub(super) const TOUR: &[&[Step]] = &[DEMOS, TIMERS, BACKTEST, CHECKS];
 
-const README: &[Step] = &[
+const DEMOS: &[Step] = &[
     Page("README"),
     // Retry, because a loaded machine can miss the demo's own time limits. `tests/it/demo.rs`
     // allows only one attempt.
-    Await("biplane demo"),
+    Replace("cargo run --release --", "biplane"),
+    Await("cargo run"),
     Page("docs/quick-start/database"),
     Await("biplane demo"),
-    Do("biplane config check prod/cluster.toml"),
 ];
 
 const TIMERS: &[Step] = &[
@@ -41,6 +41,7 @@ const WAIT: &str = r#"formula=$(sed -e 's/×/*/' -e 's/−/-/' -e 's/\(.*[^ ]\) 
     biplane config check cluster.toml | tee /dev/stderr | grep -F "$wait""#;
 
 const CHECKS: &[Step] = &[
+    Do("biplane init prod --members a,b,c"),
     Do(EXCLUSIVE),
     Page("fencing"),
     InputOf("W = length", WAIT),

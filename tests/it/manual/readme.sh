@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the commands under "Install" and "Test" in the README, in a fresh clone of the last commit.
+# Runs the code blocks of the README and of the manual's first page, in a fresh clone of the last commit.
 # Run it by hand: it makes a release build and runs all tests, so no test can run it.
 set -euo pipefail
 work=$(mktemp -d)
@@ -9,13 +9,13 @@ cd "$work/tree"
 unset CARGO_TARGET_DIR
 export CARGO_INSTALL_ROOT=$work/installed
 
-# run_section HEADING
-run_section() {
+# run_blocks PAGE
+run_blocks() {
     local commands
-    commands=$(sed -n "/^## $1\$/,/^## / s/^    //p" README.md)
-    bash -exc "${commands:?the README has no commands under $1}"
+    commands=$(sed -n '/^```sh$/,/^```$/ { /^```/!p }' "$1")
+    bash -exc "${commands:?$1 has no commands}" < /dev/null | cat
 }
 
-run_section Install
+run_blocks docs/index.md
 "$CARGO_INSTALL_ROOT/bin/biplane" --version
-run_section Test
+run_blocks README.md
