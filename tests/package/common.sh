@@ -77,9 +77,7 @@ finish() {
 
 # The code blocks of a guide, each ended by a NUL.
 blocks() {
-    awk '/^    / && (open || blank) { open = 1; print substr($0, 5); next }
-         { if (open) printf "%c", 0; open = 0; blank = $0 == "" }
-         END { if (open) printf "%c", 0 }' "$tree/docs/guides/$1.md"
+    awk '/^```/ { if (open) printf "%c", 0; open = !open; next } open' "$tree/docs/guides/$1.md"
 }
 
 # block PAGE PART: the one code block of the guide that contains PART.

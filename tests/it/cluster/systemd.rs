@@ -93,11 +93,10 @@ fn of_tree(path: &str) -> PathBuf {
 fn guide(name: &str) -> String {
     let text = std::fs::read_to_string(of_tree(&format!("docs/guides/{name}.md"))).unwrap();
     let (_, section) = text.split_once("### Under systemd").expect("the guide has the section");
-    let (section, _) = section.split_once("\n#").expect("and others after it");
-    let commands: Vec<&str> =
-        section.lines().filter_map(|line| line.strip_prefix("    ")).collect();
-    assert!(commands.len() > 5, "{commands:?}");
-    commands.join("\n")
+    let (_, block) = section.split_once("```sh\n").expect("the section has commands");
+    let (commands, _) = block.split_once("\n```").expect("the block ends");
+    assert!(commands.lines().count() > 5, "{commands}");
+    commands.to_owned()
 }
 
 /// Fails the test unless this machine can boot systemd in namespaces.

@@ -118,11 +118,11 @@ fn parser_accepts_every_command_in_the_manual() {
 #[test]
 fn invalid_command_in_page_is_detected() {
     for page in [
-        "    biplane swich shop",
-        "    biplane switch",
-        "    ann$ biplane freeze shop \\\n        --for soon",
-        "    for m in a b; do biplane node $m --fast 2> log & done",
-        "    ssh host biplane node",
+        "```sh\nbiplane swich shop\n```",
+        "```sh\nbiplane switch\n```",
+        "```sh\nann$ biplane freeze shop \\\n    --for soon\n```",
+        "```sh\nfor m in a b; do biplane node $m --fast 2> log & done\n```",
+        "```sh\nssh host biplane node\n```",
         "Run `biplane\nswitch shop --force`.",
         "Run `biplane token create ann`.",
         "See `biplane drill begin`.",

@@ -158,7 +158,7 @@ fn every_block_is_checked_or_listed() {
 
 #[test]
 fn unchecked_block_is_detected() {
-    for page in ["    biplane status", "    [goals]\n    drill = 90d"] {
-        assert_eq!(coverage(&Manual::of("page", page).blocks[0], &[]), None, "{page}");
+    for page in ["biplane status", "[goals]\ndrill = 90d"] {
+        assert_eq!(coverage(&Manual::of_block("page", page).blocks[0], &[]), None, "{page}");
     }
 }

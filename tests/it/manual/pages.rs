@@ -68,6 +68,11 @@ impl Manual {
         manual
     }
 
+    /// Builds a manual whose only page is one code block.
+    pub(super) fn of_block(page: &str, code: &str) -> Self {
+        Self::of(page, &format!("```text\n{code}\n```"))
+    }
+
     /// Returns the block on `page` that contains `part`. Panics unless there is exactly one.
     pub(super) fn block(&self, page: &str, part: &str) -> &Excerpt {
         let found: Vec<_> = self.blocks.iter().filter(|block| block.is(page, part)).collect();
@@ -75,30 +80,22 @@ impl Manual {
         found[0]
     }
 
+    /// Reads only fenced blocks: `tidy` fails for any other.
     fn add(&mut self, page: &str, text: &str) {
         let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
-        // The margin is the indentation of the text in the current list item.
-        let (mut at, mut margin) = (0, 0);
+        let mut at = 0;
         while let Some(first) = lines.get(at) {
             let (rest, line) = (&lines[at..], at + 1);
+            let excerpt = |text| Excerpt { page: page.to_owned(), line, text };
             if first.is_empty() {
                 at += 1;
-                continue;
-            }
-            let excerpt = |text| Excerpt { page: page.to_owned(), line, text };
-            margin = margin.min(indent(first));
-            if is_fence(first) {
+            } else if is_fence(first) {
                 let code = before(&rest[1..], is_fence);
                 self.blocks.push(excerpt(unindented(code)));
                 at += code.len() + 2;
-            } else if indent(first) >= margin + 4 {
-                let code = before(rest, |line| !line.is_empty() && indent(line) < margin + 4);
-                self.blocks.push(excerpt(unindented(code)));
-                at += code.len();
             } else {
                 let ends = |line: &str| first.starts_with('#') || line.is_empty() || is_fence(line);
                 let prose = &rest[..=before(&rest[1..], ends).len()];
-                margin = prose.iter().rev().find_map(|line| list_margin(line)).unwrap_or(margin);
                 self.spans.extend(spans(&prose.join(" ")).into_iter().map(excerpt));
                 if first.trim_start().starts_with('|') {
                     self.tables.push(excerpt(unindented(prose)));
@@ -127,12 +124,6 @@ fn indent(line: &str) -> usize {
     line.len() - line.trim_start().len()
 }
 
-fn list_margin(line: &str) -> Option<usize> {
-    let (marker, _) = line.trim_start().split_once(' ')?;
-    let numbered = marker.strip_suffix('.').is_some_and(|number| number.parse::<u8>().is_ok());
-    (marker == "-" || numbered).then(|| indent(line) + marker.len() + 1)
-}
-
 fn unindented(lines: &[&str]) -> String {
     let filled = lines.iter().filter(|line| !line.is_empty());
     let margin = filled.map(|line| indent(line)).min().unwrap_or(0);
@@ -141,10 +132,11 @@ fn unindented(lines: &[&str]) -> String {
 }
 
 #[test]
-fn blocks_are_found_after_headings_in_lists_and_in_fences() {
-    let text = "# A\n    a\n\n      b\n\n1. `c\nd`\n\n       e\n\n    prose\n```sh\nf\n```\n";
+fn blocks_are_found_after_headings_in_lists_and_after_prose() {
+    let text =
+        "# A\n```sh\na\n\n  b\n```\n1. `c\nd`\n\n   ```sh\n   e\n   ```\nprose\n```sh\nf\n```\n";
     let manual = Manual::of("page", text);
     let blocks: Vec<_> = manual.blocks.iter().map(|block| (block.line, &*block.text)).collect();
-    assert_eq!(blocks, [(2, "a\n\n  b\n"), (9, "e\n"), (12, "f\n")]);
+    assert_eq!(blocks, [(2, "a\n\n  b\n"), (10, "e\n"), (14, "f\n")]);
     assert_eq!(manual.spans[0].text, "c d");
 }

@@ -334,8 +334,8 @@ fn config_reader_accepts_every_inline_setting() {
 #[test]
 fn invalid_setting_in_page_is_detected() {
     for page in [
-        "    [groups.shop]\n    cooldown = '1m'",
-        "    [groups.shop]\n    home = 'north'",
+        "```toml\n[groups.shop]\ncooldown = '1m'\n```",
+        "```toml\n[groups.shop]\nhome = 'north'\n```",
         "```toml\n[log]\nformat = 'xml'\n```",
         "| key | meaning |\n|---|---|\n| `level`, `data_dir` | a key of another table |",
         "| key | meaning |\n|---|---|\n| `colour` | a table that is not listed |",

@@ -135,15 +135,12 @@ fn tour_fails_on_failed_command_or_wrong_output() {
     in_own_namespaces(|| {
         let mut shell = Shell::start();
         for (page, fault) in [
-            ("    biplane config check absent.toml\n    true", "exits with 1"),
-            ("    biplane config check absent.toml | cat", "exits with 1"),
-            (
-                "    $ biplane config check \"$TREE/config/client.toml\"\n    …: fine",
-                "does not print",
-            ),
+            ("biplane config check absent.toml\ntrue", "exits with 1"),
+            ("biplane config check absent.toml | cat", "exits with 1"),
+            ("$ biplane config check \"$TREE/config/client.toml\"\n…: fine", "does not print"),
         ] {
             let tour = [Step::Page("page"), Step::Run("biplane")];
-            let found = follow(&mut shell, &Manual::of("page", page), &[&tour]).unwrap_err();
+            let found = follow(&mut shell, &Manual::of_block("page", page), &[&tour]).unwrap_err();
             assert!(found.starts_with("page.md:1: ") && found.contains(fault), "{found}");
         }
     });

@@ -1,6 +1,7 @@
 //! Lints the source tree and the manual, including the layering rules of `docs/architecture.md`.
 
 mod bounds;
+mod fences;
 mod floors;
 mod guarantees;
 mod links;
@@ -108,6 +109,12 @@ fn manual_names_only_sources_that_exist() {
 #[test]
 fn manual_has_no_broken_links_or_anchors() {
     assert_no_faults(links::faults(&manual(), |path| root().join(path).exists()));
+}
+
+#[test]
+fn code_blocks_are_fenced_and_name_their_language() {
+    let pages = manual().into_iter().filter(|(page, _)| !page.starts_with("simulations/"));
+    assert_no_faults(pages.flat_map(|(page, text)| fences::faults(&page, &text)).collect());
 }
 
 #[test]

@@ -20,9 +20,8 @@ const GUIDE: &str =
 fn commands(from: &str, to: &str) -> String {
     let (_, rest) = GUIDE.split_once(from).expect("the guide has it");
     let (part, _) = rest.split_once(to).expect("the guide has it");
-    part.lines()
-        .filter_map(|line| line.strip_prefix("    "))
-        .fold(String::new(), |all, line| all + line + "\n")
+    let blocks = part.split("```sh\n").skip(1);
+    blocks.map(|rest| rest.split_once("```").expect("the block ends").0).collect()
 }
 
 /// A temporary directory in which the example runs.
