@@ -59,37 +59,50 @@ const CHECK: &str = "cluster/services/web/checks/page";
 /// The manual's tables whose first column is "key": the page, one of the keys, and the places where
 /// the keys belong.
 const TABLES: &[(&str, &str, &[&str])] = &[
-    ("failover-policy", "mode", &["cluster/groups/shop"]),
-    ("failover-policy", "lasts", &["cluster/freezes/example"]),
-    ("failover-policy", "of", &["cluster/rules/example", "cluster/rules/limit"]),
-    ("agents", "name", &["agent", "agent/groups/db"]),
-    ("alerting", "webhook", &["cluster/notify/example"]),
-    ("alerting", "secret", &["node/notify/example"]),
-    ("dns", "cname", &["cluster/zones/gslb.example.com/records/a.gslb.example.com"]),
-    ("dns", "name_servers", &["cluster/zones/gslb.example.com"]),
-    ("exclusive-groups", "length", &["cluster/groups/db/lease"]),
-    ("failover-drills", "losses", &["cluster/groups/shop/abort"]),
-    ("failover-drills", "at", &["cluster/groups/shop/drill"]),
-    ("fencing", "nft", &["agent/kernel_gate", "gateway/kernel_gate/passes[]"]),
-    ("fencing", "hosts", &["cluster/devices/example"]),
-    ("gateways", "name", &["gateway"]),
     ("gateways", "proxies", &["gateway/listen[]", "cluster/routes/web"]),
-    ("health-checks", "require", &["cluster/services/web"]),
-    ("health-checks", "interval", &[CHECK]),
-    ("health-checks", "basic_auth", &[CHECK]),
-    ("http-mode", "retry", &["gateway/upstreams/web"]),
-    ("http-mode", "protocol", &["gateway/upstreams/web"]),
-    ("incident-replay", "journal_mib", &["node"]),
-    ("mirroring", "paths", &["gateway/upstreams/web/mirror"]),
-    ("monitoring", "level", &["node/log"]),
     ("mysql", "mysqlbinlog", &["agent/databases/mysql"]),
     ("partial-outages", "max_errors", &["cluster/groups/shop"]),
-    ("patroni", "api", &["agent/databases/patroni"]),
     ("postgresql", "unit", &["agent/databases/postgresql"]),
-    ("pull-interfaces", "agent_check", &["node/pull"]),
-    ("zone-transfers", "notify", &["node/secondaries/example"]),
-    ("switchover-hooks", "before", &["cluster/groups/db/hooks"]),
-    ("switchover-hooks", "max_lag", &["cluster/groups/db/replication"]),
+];
+
+/// Further places for the settings that the prose names.
+const PLACES: &[&str] = &[
+    "agent",
+    "agent/databases/patroni",
+    "agent/databases/postgresql/login",
+    "agent/groups/db",
+    "agent/kernel_gate",
+    "cluster/comparison/prometheus",
+    "cluster/databases/orders",
+    "cluster/devices/example",
+    "cluster/freezes/example",
+    "cluster/groups/db/hooks",
+    "cluster/groups/db/lease",
+    "cluster/groups/db/replication",
+    "cluster/groups/orders/lease",
+    "cluster/groups/shop",
+    "cluster/groups/shop/abort",
+    "cluster/groups/shop/drill",
+    "cluster/members/c",
+    "cluster/notify/example",
+    "cluster/rules/example",
+    "cluster/rules/limit",
+    "cluster/services/web",
+    "cluster/services/web/checks/certificate",
+    "cluster/zones/gslb.example.com",
+    "cluster/zones/gslb.example.com/records/a.gslb.example.com",
+    "driver/targets/dns",
+    "gateway",
+    "gateway/kernel_gate/passes[]",
+    "gateway/upstreams/web",
+    "gateway/upstreams/web/mirror",
+    "node",
+    "node/log",
+    "node/notify/example",
+    "node/oidc",
+    "node/pull",
+    "node/secondaries/example",
+    CHECK,
 ];
 
 /// Tables to add to the base file, because the reader accepts `days` only in a `tls` check, and
@@ -287,17 +300,7 @@ fn table_faults(manual: &Manual) -> Vec<String> {
 
 /// Checks that each setting in the prose, such as `mode = "ask"`, is valid in some table.
 fn span_faults(manual: &Manual) -> Vec<String> {
-    let mut places: Vec<&str> = TABLES.iter().flat_map(|row| row.2).copied().collect();
-    places.extend([
-        "agent/databases/postgresql/login",
-        "cluster/databases/orders",
-        "cluster/groups/orders/lease",
-        "cluster/members/c",
-        "cluster/services/web/checks/certificate",
-        "cluster/comparison/prometheus",
-        "driver/targets/dns",
-        "node/oidc",
-    ]);
+    let places: Vec<&str> = TABLES.iter().flat_map(|row| row.2).chain(PLACES).copied().collect();
     let mut seen = BTreeSet::new();
     let mut faults = Vec::new();
     for span in &manual.spans {
@@ -336,12 +339,12 @@ fn invalid_setting_in_page_is_detected() {
     for page in [
         "```toml\n[groups.shop]\ncooldown = '1m'\n```",
         "```toml\n[groups.shop]\nhome = 'north'\n```",
-        "```toml\n[log]\nformat = 'xml'\n```",
-        "| key | meaning |\n|---|---|\n| `level`, `data_dir` | a key of another table |",
+        "```toml\n[goals]\ndrill = 'often'\n```",
+        "| key | meaning |\n|---|---|\n| `unit`, `interval` | a key of another table |",
         "| key | meaning |\n|---|---|\n| `colour` | a table that is not listed |",
         "Set `mode = 'manual'`.",
     ] {
-        let manual = Manual::of("monitoring", page);
+        let manual = Manual::of("postgresql", page);
         let faults =
             [snippet_faults(&manual), table_faults(&manual), span_faults(&manual)].concat();
         assert_eq!(faults.len(), 1, "{page}: {faults:?}");
