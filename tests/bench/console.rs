@@ -25,11 +25,13 @@ const SMALL: Size = Size {
 };
 
 /// A script that records when the page first shows its groups, and each time all of them are drawn
-/// on another plane. A frame counts as drawn when the next one begins.
+/// on another plane, in the table and in the picture. A frame counts as drawn when the next one
+/// begins.
 const OBSERVER: &str = "window.seen = {};
     new MutationObserver(() => {
         const tags = [...document.querySelectorAll('.groups .tag')].map(tag => tag.parentNode.dataset.label);
         if (tags.length === 0 || tags.some(plane => plane !== tags[0]) || tags[0] === window.plane) return;
+        if (document.querySelector('.picture .route.used')?.dataset.plane !== tags[0]) return;
         const plane = (window.plane = tags[0]);
         requestAnimationFrame(() => setTimeout(() => (seen = { plane, wall: Date.now(), ms: Math.ceil(performance.now()) })));
     }).observe(document, { childList: true, subtree: true });";

@@ -35,7 +35,7 @@ const STEPS: [&str; 14] = [
 
 /// Takes the lock that serializes the demos. Two at once on two cores would distort each other's
 /// timings.
-fn alone() -> MutexGuard<'static, ()> {
+pub(crate) fn alone() -> MutexGuard<'static, ()> {
     static TURN: Mutex<()> = Mutex::new(());
     TURN.lock().unwrap_or_else(PoisonError::into_inner)
 }

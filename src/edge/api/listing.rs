@@ -63,12 +63,16 @@ fn parse<T: DeserializeOwned>(words: &[&str]) -> Result<T, String> {
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Newest {
     group: Option<GroupName>,
+    search: String,
     limit: Option<usize>,
 }
 
 impl Parameters for Newest {
-    const ALL: &[Parameter] =
-        &[("group", NAME, "Only those of this group"), ("limit", COUNT, "At most so many")];
+    const ALL: &[Parameter] = &[
+        ("group", NAME, "Only those of this group"),
+        ("search", r#"{"type": "string"}"#, "Only those of groups whose name contains this text"),
+        ("limit", COUNT, "At most so many"),
+    ];
 }
 
 impl Newest {
@@ -78,7 +82,11 @@ impl Newest {
         all: impl IntoIterator<Item = T>,
         group_of: impl Fn(&T) -> &GroupName,
     ) -> impl Iterator<Item = T> {
-        let wanted = move |it: &T| self.group.as_ref().is_none_or(|group| group == group_of(it));
+        let search = self.search.trim().to_lowercase();
+        let wanted = move |it: &T| {
+            let name = group_of(it);
+            self.group.as_ref().is_none_or(|group| group == name) && name.as_str().contains(&search)
+        };
         all.into_iter().filter(wanted).take(self.limit.unwrap_or(usize::MAX))
     }
 }

@@ -5,6 +5,7 @@ mod comparison;
 mod logout;
 mod outages;
 pub(crate) mod page;
+mod picture;
 mod server;
 mod views;
 

@@ -54,7 +54,7 @@ fn views() -> [(String, String); 9] {
         ("switchover/last", format!("was started by admin ({MARKUP})")),
         ("audit", format!("cart frozen, by admin: {MARKUP}")),
         ("cluster", "2 (active)".to_owned()),
-        ("wall", "3 of 3 groups healthy".to_owned()),
+        ("wall", "1 frozen".to_owned()),
     ]
     .map(|(address, text)| (address.to_owned(), text))
 }

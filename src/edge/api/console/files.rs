@@ -22,6 +22,7 @@ const FILES: &[(&str, &str)] = files!(
     "icon.svg" "live.js" "login.js" "main.js" "now.js" "outage.js" "parts.js"
     "picture.css" "picture.js"
     "practice.js" "ready.js" "settings.js" "sso.js" "style.css" "switchover.js" "wall.js"
+    "headline.js" "icons.js" "site.js" "states.js"
 );
 
 /// One ETag for all files, so that browsers reload all of them after an upgrade.

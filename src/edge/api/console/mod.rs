@@ -6,6 +6,7 @@ pub(super) mod files;
 pub(super) mod links;
 pub(super) mod login;
 pub(super) mod overview;
+mod topology;
 
 use std::sync::Arc;
 

@@ -9,13 +9,15 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use biplane_kernel::controller::{Action, GroupPage, Response as Reply, View};
+use biplane_kernel::controller::{Action, GroupPage, Overview, Response as Reply, View};
 use bytes::Bytes;
 use futures_util::stream;
+use serde::Serialize;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::topology::Topology;
 use crate::api::limits::{OVERVIEW_PAUSE, OVERVIEW_PAUSE_EACH, OVERVIEW_TICK};
 use crate::api::listing::{COUNT, Listing, Parameter, Parameters};
 use crate::api::problem::{Problem, ProblemKind};
@@ -37,12 +39,29 @@ impl Parameters for GroupPage {
     ];
 }
 
+/// The state of the cluster on one screen.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Overview"))]
+pub(in crate::api) struct OverviewBody {
+    #[serde(flatten)]
+    overview: Overview,
+    /// Where the routes lead, and what is broken on the way.
+    topology: Topology,
+}
+
+impl OverviewBody {
+    fn of(view: &View, page: &GroupPage) -> Self {
+        let overview = view.overview(view.made, page);
+        Self { topology: Topology::of(view, &overview.groups), overview }
+    }
+}
+
 /// `GET /v1/overview`.
 pub(in crate::api) async fn read(
     Listing(page, seen): Listing<GroupPage>,
 ) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
-    seen.answer(move |_, _| Ok(view.overview(view.made, &page))).await
+    seen.answer(move |_, _| Ok(OverviewBody::of(&view, &page))).await
 }
 
 /// The server-sent events that viewers receive.
@@ -125,7 +144,7 @@ impl Renderer {
         let cut_off = (!view.in_quorum).then(|| view.made.since(view.cut_off_since).as_millis());
         let tick =
             serde_json::json!({ "now": view.wall, "applied": view.applied, "cut_off_ms": cut_off });
-        let json = move || serde_json::to_string(&view.overview(view.made, &GroupPage::default()));
+        let json = move || serde_json::to_string(&OverviewBody::of(&view, &GroupPage::default()));
         let Ok(Ok(json)) = tokio::task::spawn_blocking(json).await else {
             return tracing::error!("the overview could not be rendered: this is a bug");
         };

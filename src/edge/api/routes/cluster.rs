@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::controller::{
     AlarmStatus, CarrierChecks, CarrierReport, Explanation, GatewayStatus, MemberChanges,
-    MemberStatus, Overview, ReceiverStatus, RouteTable, UpgradeStatus,
+    MemberStatus, ReceiverStatus, RouteTable, UpgradeStatus,
 };
 use biplane_kernel::domain::PrincipalName;
 use biplane_kernel::ledger::{AuditHead, AuditPage};
@@ -87,7 +87,7 @@ pub(super) fn process() -> Vec<Route> {
             .gives::<Whoami>(200, "Who it is."),
         get("/v1/overview", READ, overview::read)
             .about("A summary of the cluster, and one page of the groups. Its size does not grow with the cluster")
-            .gives::<Overview>(200, "The overview."),
+            .gives::<overview::OverviewBody>(200, "The overview."),
         get("/v1/overview/watch", READ, overview::watch)
             .about("The overview as server-sent events, also without a quorum: `overview` at first and after each change, and `tick` with the controller's clock (`now`), `applied` and `cut_off_ms` every second")
             .answers(200, "The stream."),

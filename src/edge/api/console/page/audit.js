@@ -21,9 +21,10 @@ function events() {
   const { by, group, kind, date } = filter;
   const name = group.trim().toLowerCase();
   if (!/^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$/.test(name)) return { data: { events: [] } };
-  const from = Math.max(0, Date.parse(date)) || 0;
+  // A date with a time of day and without a zone is parsed as local time.
+  const [from, until] = ["00:00", "23:59:59.999"].map(time => Math.max(0, Date.parse(`${date}T${time}`)) || 0);
   return read(query("/v1/events", {
-    by: by.trim(), group: name, kind: kind !== "people" && kind, people: kind === "people", from, until: from && from + 86399999,
+    by: by.trim(), group: name, kind: kind !== "people" && kind, people: kind === "people", from, until,
     before: pages.at(-1), limit: 50,
   }));
 }
@@ -64,8 +65,8 @@ export function auditView() {
     heading("Audit", "The newest 2,000 events. The audit log keeps every command: export it for older ones."),
     h("div.filters", { role: "search" },
       input("by", "Who", { type: "search" }), input("group", "Group", { type: "search" }), input("kind", "Kind", { options: KINDS }),
-      input("date", "Day", { type: "date", hint: "(UTC)" })),
-    loaded(events(), list),
+      input("date", "Day", { type: "date", hint: "(local time)" })),
+    h("div.stack.panel", loaded(events(), list)),
     section("Hash chain", loaded(read("/v1/audit/head"), chain)),
   ];
 }

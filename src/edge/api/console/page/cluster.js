@@ -1,14 +1,15 @@
-// The cluster itself: controllers, gateways, planes and certificates. `settings.js` adds the configuration and the tokens.
+// The cluster itself: sites, controllers, gateways and certificates. `settings.js` adds the configuration and the tokens.
 
-import { abortEvacuation, drain, evacuate, freeze, removeGateway, thaw, undrain } from "./actions.js";
+import { freeze, removeGateway, thaw } from "./actions.js";
 import { buttons } from "./confirm.js";
 import { h } from "./dom.js";
-import { count, day, span } from "./format.js";
+import { count, localDay, span } from "./format.js";
 import { live, now, read } from "./live.js";
-import { following, roleOf } from "./now.js";
-import { bad, heading, loaded, moving, prose, section, table, when } from "./parts.js";
+import { bad, good, heading, loaded, marked, moving, prose, section, siteLink, table } from "./parts.js";
 import { configuration, tokens } from "./settings.js";
+import { siteCard } from "./site.js";
 import { followWithPass, isPerson, sso } from "./sso.js";
+import { brokenLinks, memberState, pathWords, sites } from "./states.js";
 
 /** A link to the current view on another controller. */
 export function consoleLink({ name, api }, words) {
@@ -22,7 +23,7 @@ function controllers() {
     table(["Name", "Site", "Role", "Console", "Clock", "Log"], live.overview.members, it => it.id, member => {
       const { clock_ms: ahead, lag } = (member.role !== "lost" && measured.find(it => it.id === member.id)) || {};
       return [
-        member.name, member.site, roleOf(member),
+        member.name, siteLink(member.site), marked(...memberState(member)),
         member.name === live.overview.node ? "this page" : member.api && consoleLink(member),
         ahead != null && (ahead ? `${span(Math.abs(ahead))} ${ahead > 0 ? "ahead" : "behind"}` : "in step"),
         lag != null && (lag ? `${count(lag, "entry", "entries")} behind` : "up to date"),
@@ -30,24 +31,17 @@ function controllers() {
     }));
 }
 
-function gateways() {
-  const { gateways: rows, counts } = live.overview;
-  return section("Gateways",
-    table(["Name", "Routes"], rows, it => it.name, it => [it.name, [following(it), it.silent && buttons(removeGateway(it.name))]],
-      "No gateway has reported."),
-    counts.gateways > rows.length && h("p.soft", `${counts.gateways - rows.length} more: `, h("code", "biplane status")));
+function following({ silent, behind }) {
+  return silent ? bad("silent") : behind ? moving(`behind for ${count(behind, "group")}`) : good("in sync");
 }
 
-function planes() {
-  const running = read("/v1/evacuations").data?.find(it => !it.ended);
-  const plane = ({ name, site, drained, drained_by: by }) => h("div.card", { key: name },
-    h("div.head", h("h3", name), h("p.small.soft", `site ${site}`)),
-    h("p", drained == null ? "It is allowed as a target." : bad(`Excluded as a target${by ? ` by ${by.by}` : ""}`,
-      by?.until && ` until ${when(by.until)}`, drained && `: ${drained}`)),
-    running?.plane === name && h("p", moving(`Evacuating: ${count(running.moved?.length ?? 0, "group")} moved so far.`)),
-    buttons(drained == null ? drain(name) : undrain(name), running?.plane === name ? abortEvacuation() : evacuate(name)));
-  return section("Planes", h("div.halves", live.overview.planes.map(plane)),
-    buttons(freeze(), live.overview.counts.frozen > 0 && thaw()));
+function gateways() {
+  const { gateways: rows, counts } = live.overview;
+  const broken = ({ name }) => brokenLinks("gateway", "driver").filter(it => it.from === name).map(it => h("p", bad(pathWords(it))));
+  return section("Gateways",
+    table(["Name", "State"], rows, it => it.name,
+      it => [it.name, [following(it), broken(it), it.silent && buttons(removeGateway(it.name))]], "No gateway has reported."),
+    counts.gateways > rows.length && h("p.soft", `${counts.gateways - rows.length} more: `, h("code", "biplane status")));
 }
 
 /** A certificate or token is highlighted if it expires within this many milliseconds. */
@@ -55,8 +49,8 @@ const SOON = 30 * 86400000;
 
 export function expiry(at) {
   if (at == null) return h("span.soft", "not known");
-  if (at <= now()) return bad(`expired on ${day(at)}`);
-  return at - now() < SOON ? bad(`${day(at)}, in ${span(at - now())}`) : day(at);
+  if (at <= now()) return bad(`expired on ${localDay(at)}`);
+  return at - now() < SOON ? bad(`${localDay(at)}, in ${span(at - now())}`) : localDay(at);
 }
 
 const credential = name => (isPerson(name) ? "single sign-on" : "token");
@@ -79,7 +73,9 @@ export function clusterView() {
   const voters = members.filter(it => it.kind !== "observer");
   return [
     heading(`Cluster ${cluster}`, `${count(voters.length, "controller")}, configuration ${version}.`),
-    controllers(), gateways(), planes(),
+    h("section.stack", h("h2", "Sites"), h("div.cards", sites().map(siteCard)),
+      buttons(live.overview.counts.frozen < live.overview.counts.groups && freeze(), live.overview.counts.frozen > 0 && thaw())),
+    controllers(), gateways(),
     section("Certificates", loaded(read("/v1/certificates", { every: 30000, fixed: true }), certificates)),
     configuration(), tokens(expiry),
   ];

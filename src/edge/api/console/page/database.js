@@ -6,7 +6,7 @@ import { count, span, stop } from "./format.js";
 const limit = loss => (loss === "none" ? "no acknowledged write" : `at most the writes of the last ${span(loss.at_most_ms)}`);
 const transactions = number => (number == null ? "an unknown number of transactions" : count(number, "transaction"));
 
-function serverWords({ role, streaming, synchronous, fork }, lag) {
+export function serverWords({ role, streaming, synchronous, fork }, lag) {
   if (role === "primary") return synchronous ? "primary, synchronous" : "primary";
   if (role === "forked") return `forked, with ${transactions(fork?.transactions)} that the primary lacks`;
   if (role !== "standby") return role;

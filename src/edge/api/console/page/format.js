@@ -1,15 +1,37 @@
-// Numbers, times and commands as text. All times are UTC, as on the command line.
+// Numbers, times and commands as text. People see times in their browser's time zone, which is always named.
+
+import { h } from "./dom.js";
 
 const iso = ms => new Date(ms).toISOString();
 
-/** `2026-03-01`. */
+/** `2026-03-01`, in UTC. */
 export const day = ms => iso(ms).slice(0, 10);
-/** `03:14:07`. */
+/** `03:14:07`, in UTC. */
 export const clock = ms => iso(ms).slice(11, 19);
-/** `03:14:07.215`. */
+/** `03:14:07.215`, in UTC. */
 export const exact = ms => iso(ms).slice(11, 23);
-/** `2026-03-01 03:14:07 UTC`. */
-export const moment = ms => `${day(ms)} ${clock(ms)} UTC`;
+
+/** Shifts a time so that the functions for UTC give the local date and time of day. */
+const shifted = ms => ms - new Date(ms).getTimezoneOffset() * 60000;
+const ZONES = new Intl.DateTimeFormat(undefined, { timeZoneName: "short" });
+
+/** The name of the local time zone at that time: `CET`, `GMT+1`. */
+export const zone = ms => ZONES.formatToParts(ms).find(it => it.type === "timeZoneName").value;
+/** `2026-03-01`, in the local time zone. */
+export const localDay = ms => day(shifted(ms));
+
+/** A local time, with UTC on hover. It is an element, and becomes its plain text inside a string. */
+function local(ms, text) {
+  const words = `${text} ${zone(ms)}`;
+  return Object.assign(h("time", { datetime: iso(ms), title: `${day(ms)} ${exact(ms)} UTC` }, words), { toString: () => words });
+}
+
+/** `04:14:07 CET`. */
+export const localClock = ms => local(ms, clock(shifted(ms)));
+/** `04:14:07.215 CET`. */
+export const localExact = ms => local(ms, exact(shifted(ms)));
+/** `2026-03-01 04:14:07 CET`. */
+export const moment = ms => local(ms, `${localDay(ms)} ${clock(shifted(ms))}`);
 
 /** A duration in its largest units: `215 ms`, `3.4 s`, `13 min 37 s`, `9 days`. */
 export function span(ms) {

@@ -39,7 +39,7 @@ function months(all) {
   ], "No outages yet.");
 }
 
-const filter = { group: "", limit: 50 };
+const filter = { search: "", limit: 50 };
 
 export function historyView() {
   const { detect_ms: detect, locate_ms: locate, recover_ms: recover } = live.overview.goals;
@@ -47,19 +47,19 @@ export function historyView() {
     Object.assign(filter, values);
     redraw();
   };
-  const named = /^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$/.test(filter.group);
-  const list = (title, path, draw) => section(title, loaded(named ? read(query(path, filter)) : { data: [] }, records => [
-    draw(records),
+  const list = (title, path, draw) => section(title, loaded(read(query(path, filter)), records => [
+    records.length === 0 && filter.search ? h("p.soft", "None of a group with such a name.") : draw(records),
     records.length === filter.limit && h("div.actions",
       h("button", { type: "button", onclick: () => change({ limit: filter.limit * 2 }) }, "Show older ones")),
   ]));
   return [
     heading("History",
       `Goals: detect a failure within ${span(detect)}, locate it within ${span(locate)}, recover within ${span(recover)}.`),
-    section("Outages by month", loaded(read("/v1/months"), months)),
-    h("div.filters", field({ name: "group", label: "Group", hint: "(its whole name)", type: "search", value: filter.group },
-      group => change({ group: group.trim().toLowerCase(), limit: 50 }))),
-    list("Switchovers", "/v1/switchovers", switchoverTable),
+    h("div.filters", { role: "search" },
+      field({ name: "search", label: "Find a group", hint: "(any part of its name)", type: "search", value: filter.search },
+        search => change({ search: search.trim(), limit: 50 }))),
     list("Outages", "/v1/outages", outageTable),
+    list("Switchovers", "/v1/switchovers", switchoverTable),
+    section("Outages of all groups, by month", loaded(read("/v1/months"), months)),
   ];
 }

@@ -3,6 +3,7 @@
 import { get, send } from "./api.js";
 import { tell } from "./confirm.js";
 import { h } from "./dom.js";
+import { icon } from "./icons.js";
 import { endsLogin, leave, live, loggedIn, loggedOut, redraw } from "./live.js";
 import { prose } from "./parts.js";
 import {
@@ -109,6 +110,7 @@ export function loginView() {
   };
   const { provider } = sso;
   return h("main.login", h("form.card", { onsubmit: submit },
+    h("p.brand", icon("logo")),
     h("h1", { tabindex: "-1" }, "Log in to Biplane"),
     live.refusal && h("p.notice", { role: "alert" }, prose(live.refusal)),
     provider && [

@@ -4,16 +4,18 @@ import { auditView } from "./audit.js";
 import { clusterView, consoleLink } from "./cluster.js";
 import { overlay, showDialog } from "./confirm.js";
 import { h, render } from "./dom.js";
-import { clock, seconds } from "./format.js";
+import { localClock, seconds } from "./format.js";
 import { groupView } from "./group.js";
 import { historyView } from "./history.js";
+import { icon } from "./icons.js";
 import { isCurrent, isLive, live, onRedraw, redraw, silence } from "./live.js";
 import { logOut, loginView, renew, start } from "./login.js";
 import { groupsView, nowView } from "./now.js";
 import { outageView } from "./outage.js";
-import { bad, heading, prose } from "./parts.js";
+import { bad, good, heading, prose } from "./parts.js";
 import { practiceView } from "./practice.js";
 import { forgetSettings } from "./settings.js";
+import { siteView } from "./site.js";
 import { switchoverView } from "./switchover.js";
 import { wallView } from "./wall.js";
 
@@ -28,22 +30,32 @@ const VIEWS = new Map([
   ["outage", [outageView, "History"]],
   ["audit", [auditView, "Audit"]],
   ["cluster", [clusterView, "Cluster"]],
+  ["site", [siteView, "Cluster"]],
   ["wall", [wallView, "Wall"]],
 ]);
 const TABS = ["", "groups", "practice", "history", "audit", "cluster"];
 const lost = () => heading("There is no such page", h("a", { href: "#/" }, "Go to the current state"));
 
-function top(tab) {
+function navigation(tab) {
+  const link = word => {
+    const [, name] = VIEWS.get(word);
+    const waiting = word === "" && live.overview.counts.asks;
+    return h("li", h("a", { href: `#/${word}`, "aria-current": name === tab && "page", "data-waiting": waiting > 0 && waiting },
+      icon(word || "now"), name));
+  };
+  return h("nav", { "aria-label": "Views" }, h("p.brand", icon("logo"), "Biplane"), h("ul", TABS.map(link)),
+    h("a.to-wall", { href: "#/wall" }, icon("wall"), "Wall view"));
+}
+
+function top() {
   const { cluster, members, quorum } = live.overview;
   const voters = members.filter(it => it.kind !== "observer");
   const reached = voters.filter(it => it.role === "leader" || it.role === "follower").length;
-  const link = word => h("li", h("a", { href: `#/${word}`, "aria-current": VIEWS.get(word)[1] === tab && "page" }, VIEWS.get(word)[1]));
   const skip = event => (event.preventDefault(), document.querySelector("h1").focus());
   return h("header.top", h("div",
     h("a.skip", { href: "#/", onclick: skip }, "Skip to the content"),
     h("b.name", cluster || "Biplane"),
-    h("nav", { "aria-label": "Views" }, h("ul", TABS.map(link))),
-    h("p.fresh.small", isLive() ? (quorum ? h("b", "Live") : bad("No quorum")) : bad("Not live"), ` ${clock(live.tick.now)} UTC`,
+    h("p.fresh.small", isLive() ? (quorum ? good("Live") : bad("No quorum")) : bad("Not live"), " ", localClock(live.tick.now),
       h("span.soft", isLive() && `${reached} of ${voters.length} controllers · `, live.who.name))));
 }
 
@@ -58,24 +70,23 @@ function outage() {
       live.refusal || "The other controllers may still be working."}`];
   return h("section.card.urgent.outage",
     h("h2", { role: "alert" }, bad(title)), h("p", text),
-    isLive() && warnings.slice(0, 1).map(warning => h("p.small", prose(warning))),
+    isLive() && warnings.slice(0, 1).filter(warning => !warning.startsWith("no quorum")).map(warning => h("p.small", prose(warning))),
     h("p.links", members.filter(it => it.api && it.name !== node).map(it => consoleLink(it, `Open controller ${it.name}`))));
 }
 
 function frame(word, name) {
   const [view, tab] = VIEWS.get(word) ?? [lost];
   const { counts, cluster } = live.overview;
-  document.title = [!isCurrent() ? "Not current" : counts.asks && `(${counts.asks}) Approval needed`, tab, cluster, "Biplane"]
-    .filter(Boolean).join(" · ");
+  const attention = !isCurrent() ? "Not current" : counts.asks && `(${counts.asks}) Approval needed`;
+  document.title = [attention, tab, cluster !== "biplane" && cluster, "Biplane"].filter(Boolean).join(" · ");
   if (view === wallView) return view();
-  return [
-    top(tab),
+  return h("div.frame",
+    top(), navigation(tab),
     h("main.stack.wide", !isCurrent() && outage(), h("div.stack.wide", { key: location.hash, class: !isCurrent() && "old" }, view(name))),
     h("footer.small", h("span.soft", `Logged in as ${live.who.name}, with the role ${live.who.role}`),
-      h("a", { href: "#/wall" }, "Wall view"),
+      h("a.narrow", { href: "#/wall" }, "Wall view"),
       !live.who.certificate && h("button", { type: "button", onclick: () => logOut(false) }, "Log out"),
-      live.who.sso && h("button", { type: "button", onclick: () => logOut(true) }, "Log out everywhere")),
-  ];
+      live.who.sso && h("button", { type: "button", onclick: () => logOut(true) }, "Log out everywhere")));
 }
 
 function page() {

@@ -1,23 +1,13 @@
-// Pieces that several views share. Orange means unhealthy and blue means under way; each state also has a shape and a word.
+// Pieces that several views share. Each state has a shape and a word as well as a colour.
 
 import { databaseRole } from "./database.js";
 import { h } from "./dom.js";
-import { clock, count, day, exact, moment, seconds, stop } from "./format.js";
+import { count, localClock, localDay, localExact, moment, seconds, stop } from "./format.js";
+import { sign } from "./icons.js";
 import { live, now } from "./live.js";
 
-const SHAPES = {
-  up: "M8 3a5 5 0 1 0 0 10A5 5 0 1 0 8 3",
-  down: "M3 3l10 10M13 3L3 13",
-  warn: "M8 2l6.5 12h-13zM8 7v2.5",
-  unknown: "M3 8h10",
-  done: "M2.5 8.5l3.5 4L13.5 4",
-  wait: "M8 2a6 6 0 1 1-6 6",
-  right: "M1 8h14M10 3l5 5-5 5",
-  left: "M15 8H1M6 3L1 8l5 5",
-};
-
-export const sign = shape => h("svg.sign", { viewBox: "0 0 16 16", "aria-hidden": "true" }, h("path", { d: SHAPES[shape] }));
-export const marked = (tone, shape, ...words) => h("span.state", { class: tone }, sign(shape), words);
+export { sign };
+export const marked = (tone, shape, ...words) => h("span.state", { class: tone }, sign(shape), h("span", words));
 export const good = (...words) => marked("fine", "done", words);
 export const bad = (...words) => marked("wrong", "down", words);
 export const moving = (...words) => marked("moving", "wait", words);
@@ -25,14 +15,14 @@ export const moving = (...words) => marked("moving", "wait", words);
 const VERDICTS = {
   up: ["fine", "up", "up"],
   down: ["wrong", "down", "down"],
-  degraded: ["wrong", "warn", "degraded"],
-  slow: ["wrong", "warn", "slow"],
-  partial: ["wrong", "warn", "disputed"],
-  asleep: ["fine", "unknown", "asleep"],
+  degraded: ["warn", "warn", "degraded"],
+  slow: ["warn", "warn", "slow"],
+  partial: ["warn", "warn", "disputed"],
+  asleep: ["soft", "idle", "asleep"],
   waking: ["moving", "wait", "waking"],
 };
 
-export const verdict = word => marked(...(VERDICTS[word] ?? ["wrong", "unknown", "unknown"]));
+export const verdict = word => marked(...(VERDICTS[word] ?? ["soft", "unknown", "unknown"]));
 
 /** The state of a group on a plane: its verdict, unless gateways see users fail behind green checks. */
 export function planeState({ verdict: word, users_fail, sleep }) {
@@ -55,16 +45,17 @@ export function condition(row) {
 }
 
 /** The time of day, with the date if it is not today. */
-export const when = ms => (day(ms) === day(now()) ? `${clock(ms)} UTC` : moment(ms));
+export const when = ms => (localDay(ms) === localDay(now()) ? localClock(ms) : moment(ms));
 export const ago = ms => `${seconds(Math.max(0, now() - ms))} ago`;
 
 export const groupLink = name => h("a", { href: `#/group/${name}` }, name);
+export const siteLink = (name, words = name) => h("a", { href: `#/site/${name}` }, words);
 export const switchoverLink = (id, words = id) => h("a", { href: `#/switchover/${id}` }, words);
 
 /** Renders a message from the API, with text between backticks as code. */
 export const prose = text => text.split(/`([^`]+)`/).map((piece, place) => (place % 2 ? h("code", piece) : piece));
 
-export const section = (title, ...children) => h("section.stack", h("h2", title), children);
+export const section = (title, ...children) => h("section.stack.panel", h("h2", title), children);
 export const heading = (title, ...below) => h("header.say", h("h1", { tabindex: "-1" }, title), below.map(it => it && h("p.soft", it)));
 
 /** Draws the result of `read`, or says why there is no data. */
@@ -104,7 +95,7 @@ export function planes(row, to) {
     const health = row.health[name];
     return h("div.plane", { class: (name === row.plane || isSplit(row)) && "active" },
       h("p.head", h("b", name), usersTag(row, name)),
-      h("p", planeState(health), health.since && !health.users_fail && h("span.small", ` since ${when(health.since)}`)),
+      h("p", planeState(health), health.since && !health.users_fail && h("span.small", " since ", when(health.since))),
       h("p.small", evidence(health)),
       health.users_fail && h("p.small.wrong", stop(health.users_fail)),
       row.database && h("p", databaseRole(row, name)),
@@ -137,6 +128,6 @@ export function timeline(all, precise) {
   const events = all.filter(event => !isEcho(event));
   if (events.length === 0) return h("p.soft", "No events.");
   return h("ol.timeline.small", events.map(event => h("li", { key: event.id, "data-tone": tone(event) },
-    h("time.soft", precise ? `${exact(event.at)} UTC` : when(event.at)),
+    h("span.soft.at", precise ? localExact(event.at) : when(event.at)),
     prose(eventWords(event)))));
 }

@@ -7,8 +7,8 @@ import { bad, good, loaded, marked, prose, section } from "./parts.js";
 
 const RESULTS = {
   no: () => bad("no"),
-  unproven: () => marked("wrong", "warn", "unproven"),
-  note: () => marked("soft", "unknown", "note"),
+  unproven: () => marked("warn", "unknown", "unproven"),
+  note: () => marked("soft", "idle", "note"),
   ok: () => good("ok"),
 };
 

@@ -70,7 +70,7 @@ function editor() {
   };
   const [readonly, active] = [live.who.role !== "admin", live.overview.config_version];
   return h("div.stack", { key: draft.id },
-    h("label", h("span", "cluster.toml", draft.kept && h("span.hint", ` (version ${draft.kept})`)),
+    h("label.editor", h("span", "cluster.toml", draft.kept && h("span.hint", ` (version ${draft.kept})`)),
       h("textarea", { value: draft.text, oninput: typed, rows: 20, spellcheck: "false", autocapitalize: "none", readonly })),
     active !== draft.base && h("p.notice", `Version ${active} became active while this was open. Applying this text undoes its changes.`),
     h("div.actions",
