@@ -9,8 +9,8 @@ import { icon, sign } from "./icons.js";
 import { isCurrent, live } from "./live.js";
 import { groupLink, marked, planeState, siteLink } from "./parts.js";
 import {
-  UNKNOWN, brokenLinks, brokenPaths, dnsState, failoverState, gatewaysState, groupsOn, memberState, pathWords, percentOn, planeTotal,
-  planesWithTotals, sites,
+  UNKNOWN, brokenLinks, brokenPaths, dnsState, failingOn, failoverState, gatewaysState, groupsOn, mayNotRun, memberState, pathWords,
+  percentOn, planeTotal, planesWithTotals, sites,
 } from "./states.js";
 
 /** The most groups that the picture lists. `picture.css` has a row for each. */
@@ -35,7 +35,7 @@ function routeWords(plane, other) {
 /** The arrow from DNS and gateways to a plane. */
 function route(plane, other, brief) {
   const broken = brokenPaths(plane.name);
-  const failing = isCurrent() && plane.routed_failing;
+  const failing = failingOn(plane);
   const named = broken.slice(0, brief ? 1 : PATHS);
   const tone = broken.length || failing ? "broken" : isCurrent() && plane.routed > 0 && "intact";
   return h("div.route", { class: [plane.routed > 0 && "used", tone].filter(Boolean).join(" "), "data-plane": plane.name },
@@ -57,10 +57,8 @@ function server({ database, health }, plane) {
 }
 
 function groupState(row, plane) {
-  const health = row.health[plane];
-  const isExplained = health.verdict !== "up" || health.users_fail || row.share;
   if (!isCurrent()) return marked(...UNKNOWN);
-  return row.unhealthy && row.plane === plane && !isExplained ? marked("wrong", "warn", "may not run") : planeState(health);
+  return mayNotRun(row, plane) ? marked("wrong", "warn", "may not run") : planeState(row.health[plane]);
 }
 
 function groupCell(row, plane, brief) {

@@ -21,13 +21,14 @@ export function sites() {
 }
 
 /** The state of a plane over all groups. `brief` leaves out their number. */
-export function planeTotal({ up, down, impaired, unknown, asleep }, brief) {
+export function planeTotal({ name, up, down, impaired, unknown, asleep }, brief) {
   const all = up + down + impaired + unknown + asleep;
   const total = brief ? "" : ` of ${all.toLocaleString("en")}`;
   const part = (number, word) => (number === all ? word : `${number.toLocaleString("en")}${total} ${word}`);
   if (!isCurrent() || all === 0) return UNKNOWN;
   if (down) return ["wrong", down === all ? "down" : "warn", part(down, "down")];
   if (impaired) return ["warn", "warn", part(impaired, "impaired")];
+  if (notRunning(name)) return ["warn", "warn", part(notRunning(name), "may not run")];
   if (unknown) return ["soft", "unknown", part(unknown, "unknown")];
   return up ? ["fine", "up", "up"] : ["soft", "idle", "asleep"];
 }
@@ -35,7 +36,22 @@ export function planeTotal({ up, down, impaired, unknown, asleep }, brief) {
 export const isAllDown = plane => planeTotal(plane)[1] === "down";
 
 /** The broken links of the given kinds. Without a quorum they are out of date, so there are none. */
-export const brokenLinks = (...kinds) => (isCurrent() ? live.overview.topology.broken_links.filter(it => kinds.includes(it.kind)) : []);
+export function brokenLinks(...kinds) {
+  const { topology, groups } = live.overview;
+  // The switchover of an exclusive group stops it on the old plane, so a gateway's failed check there says nothing about the path.
+  const isExpected = ({ kind, to }) => kind === "gateway" && groups.some(row => row.exclusive && row.switchover && row.plane === to);
+  return isCurrent() ? topology.broken_links.filter(it => kinds.includes(it.kind) && !isExpected(it)) : [];
+}
+
+/** Whether a group passes its checks on its active plane, although no agent is known to run it there. */
+export function mayNotRun({ plane, share, unhealthy, health }, on) {
+  return isCurrent() && unhealthy && plane === on && !share && health[on].verdict === "up" && !health[on].users_fail;
+}
+
+const notRunning = plane => live.overview.groups.filter(row => mayNotRun(row, plane)).length;
+
+/** The number of groups whose users are sent to a plane that is known not to serve them well. */
+export const failingOn = plane => (isCurrent() ? plane.routed_failing + notRunning(plane.name) : 0);
 
 /** The broken links on the users' way to a plane. */
 export const brokenPaths = plane => brokenLinks("gateway", "driver", "address").filter(it => it.to === plane);
