@@ -14,6 +14,7 @@ use biplane_kernel::controller::{
     DataPlaneHint, GatewayReport, MirrorReport, PathCheck, PathResult, RouteEntry, RouteTable,
 };
 use biplane_kernel::domain::{GroupName, Moment, PlaneName, ServiceName};
+use biplane_kernel::shift::Traffic;
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
@@ -31,6 +32,7 @@ use super::pipes::Pipes;
 use super::settings::{GatewayError, GatewaySettings, Listen};
 use super::shared::{GatewayState, RoutesFrom, Upstreams};
 use super::sockets::{Bind, Sockets, bind};
+use super::traffic::Counts;
 use super::{admin, limits, path_check};
 
 /// A running gateway. Dropping it cuts every connection.
@@ -273,6 +275,17 @@ impl Gateway {
     /// that new connections follow it, and that old ones have been told to end if the route
     /// requires it.
     pub fn report(&self) -> GatewayReport {
+        self.report_with(Counts::all)
+    }
+
+    /// Like [`Self::report`], for the task that sends the reports. The first one after a route has
+    /// changed has the final counts of the old route, so that charts include the last requests
+    /// before a switchover.
+    pub fn next_report(&self) -> GatewayReport {
+        self.report_with(Counts::take_with_closed)
+    }
+
+    fn report_with(&self, traffic: fn(&Counts) -> BTreeMap<GroupName, Traffic>) -> GatewayReport {
         let carried = self.shared.carried.lock().unwrap_or_else(PoisonError::into_inner);
         let settings = self.shared.settings.load();
         GatewayReport {
@@ -281,7 +294,7 @@ impl Gateway {
             groups: carried.clone(),
             connections_failed: self.shared.failed.load(Ordering::Relaxed),
             lost: self.shared.lost.lock().unwrap_or_else(PoisonError::into_inner).clone(),
-            traffic: self.shared.counts.all(),
+            traffic: traffic(&self.shared.counts),
             users: self.shared.experiments.observe(),
         }
     }

@@ -18,6 +18,8 @@ struct Counted {
     traffic: Traffic,
     /// Whether a shift or a drill depends on the counts.
     needed: bool,
+    /// The final counts of an earlier epoch, until they have been reported.
+    closed: Option<Traffic>,
 }
 
 /// The counts of all groups.
@@ -30,10 +32,14 @@ impl Counts {
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let fresh = || Traffic { epoch: entry.epoch, planes: BTreeMap::new() };
         let counted = groups.entry(entry.group.clone());
-        let counted = counted.or_insert_with(|| Counted { traffic: fresh(), needed: false });
+        let counted =
+            counted.or_insert_with(|| Counted { traffic: fresh(), needed: false, closed: None });
         counted.needed = entry.counts();
         if counted.traffic.epoch < entry.epoch {
-            counted.traffic = fresh();
+            let ended = std::mem::replace(&mut counted.traffic, fresh());
+            if !ended.planes.is_empty() {
+                counted.closed = Some(ended);
+            }
         }
     }
 
@@ -45,6 +51,20 @@ impl Counts {
         let busy = groups.iter().filter(|(_, it)| !it.needed && !it.traffic.planes.is_empty());
         let reported = needed.chain(busy.take(limits::COUNTED_GROUPS));
         reported.map(|(group, it)| (group.clone(), it.traffic.clone())).collect()
+    }
+
+    /// Like [`Self::all`], but a group whose epoch has risen since the last call has the final
+    /// counts of its earlier epoch.
+    pub(super) fn take_with_closed(&self) -> BTreeMap<GroupName, Traffic> {
+        let mut all = self.all();
+        for (group, counted) in self.0.lock().unwrap_or_else(PoisonError::into_inner).iter_mut() {
+            if let Some(closed) = counted.closed.take()
+                && (all.len() < limits::COUNTED_GROUPS || all.contains_key(group))
+            {
+                all.insert(group.clone(), closed);
+            }
+        }
+        all
     }
 
     /// Counts an HTTP request to a plane, with its response time or `None` for a failure.

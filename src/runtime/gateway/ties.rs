@@ -101,7 +101,7 @@ pub(crate) async fn report(gateway: Arc<Gateway>, client: Arc<ApiClient>, path: 
         changes.mark_unchanged();
         let age = gateway.source().age().unwrap_or_default();
         metrics::gauge!(GATEWAY_ROUTES_AGE).set(age.as_secs_f64());
-        let sent = client.put_json(&path, &gateway.report()).await;
+        let sent = client.put_json(&path, &gateway.next_report()).await;
         if sent.is_ok() != reached {
             reached = sent.is_ok();
             match sent {
