@@ -4,6 +4,7 @@ pub mod audit_thread;
 pub mod backend;
 pub(crate) mod backups;
 pub(crate) mod boot;
+pub mod charts;
 pub mod check_authorities;
 pub(crate) mod cluster_file;
 pub mod console_certificate;

@@ -13,6 +13,7 @@ use biplane_kernel::ledger::AuditPage;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 
+use super::chart::{Period, Recorded};
 use super::parties::{Party, Visit};
 use super::receivers::ReceiverTest;
 
@@ -93,6 +94,11 @@ pub trait Backend: Send + Sync + 'static {
     /// configuration has no such receiver.
     fn test_receiver(&self, _name: NotifyName) -> Option<BoxFuture<'static, ReceiverTest>> {
         None
+    }
+
+    /// Returns what this node has recorded for the charts of a group. It may block briefly.
+    fn recorded(&self, _group: &GroupName, period: Period) -> Recorded {
+        Recorded { since: period.until, ..Recorded::default() }
     }
 
     /// Returns the metrics in the Prometheus text format.

@@ -90,6 +90,12 @@ pub const HEADER_COUNT: usize = 64;
 pub const BODY_BYTES: usize = 64 * 1024;
 /// Maximum size of a gateway's report, in bytes. A report names every group, and 10,000 groups fit.
 pub const REPORT_BYTES: usize = 1024 * 1024;
+/// The milliseconds that a chart covers if the request names no start.
+pub(super) const CHART_DEFAULT_MS: u64 = 3_600_000;
+/// Maximum number of switchovers and drills in a chart. The newest are shown.
+pub(super) const CHART_MARKS: usize = 200;
+/// Maximum length of each list in the addresses of a group.
+pub(super) const ADDRESSES_LISTED: usize = 50;
 /// Longest time for which a group may be frozen or a plane excluded, in milliseconds: one year.
 pub const SPAN_MAX_MS: u64 = 365 * 24 * 3600 * 1000;
 /// Maximum size of a configuration in a request, in bytes of JSON. A log entry can hold this size.

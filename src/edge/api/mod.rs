@@ -7,11 +7,13 @@
 //! - `/healthz`, `/readyz`, `/metrics`, and the console's files and login need no token; everything
 //!   else does.
 
+mod addresses;
 mod admit;
 mod alarm;
 mod audit;
 mod backend;
 mod caller;
+mod chart;
 pub mod client;
 mod command;
 mod comparison;
@@ -65,6 +67,10 @@ use tokio_util::sync::CancellationToken;
 
 pub use alarm::ReasonBody;
 pub use backend::{Backend, ReadModel, Records};
+pub use chart::{
+    Chart, ChartHealth, ChartMark, ChartSeries, ChartValues, HealthPeriod, MarkKind, Period,
+    Recorded,
+};
 pub use command::{AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody};
 pub use config::{ConfigBody, ConfigOrigin, ConfigWish, ConfiguredBody, ReadConfig};
 pub use console::{LoginLink, Whoami};

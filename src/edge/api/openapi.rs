@@ -5,6 +5,7 @@ use biplane_kernel::controller::GroupPage;
 use schemars::generate::{SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
 
+use super::chart::ChartQuery;
 use super::events::EventFilter;
 use super::listing::{Newest, Parameters as _};
 use super::problem::Problem;
@@ -213,6 +214,7 @@ fn parameters(row: &Route) -> Vec<Value> {
         ("GET", "/v1/events/watch") => &EventFilter::ALL[..1],
         ("GET", "/v1/switchovers" | "/v1/outages" | "/v1/drills" | "/v1/shifts") => Newest::ALL,
         ("GET", "/v1/overview") => GroupPage::ALL,
+        ("GET", "/v1/groups/{name}/chart") => ChartQuery::ALL,
         _ => &[],
     };
     parameters.extend(selecting.iter().map(|(name, schema, what)| {

@@ -7,20 +7,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use biplane_edge::api::{Backend, Party, ReceiverTest, Visit};
+use biplane_edge::api::{Backend, Party, Period, ReceiverTest, Recorded, Visit};
 use biplane_edge::audit::page;
 use biplane_edge::telemetry::Metrics;
 use biplane_kernel::controller::{
     Action, CarrierReport, ClientRequest, DataPlaneHint, GatewayReport, NameTable, Offer, Refusal,
     RefusalKind, Response, View,
 };
-use biplane_kernel::domain::{Lineage, Moment, NotifyName, WallTime, whole_ms};
+use biplane_kernel::domain::{GroupName, Lineage, Moment, NotifyName, WallTime, whole_ms};
 use biplane_kernel::ledger::AuditPage;
 use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use tokio::sync::{Semaphore, watch};
 
 use crate::clock::Clock;
 use crate::limits::AUDIT_READS;
+use crate::node::charts::Charts;
 use crate::node::effects::Tools;
 use crate::node::following::ZonePublisher;
 use crate::node::inbox::Inbox;
@@ -74,6 +75,8 @@ pub struct NodeBackend {
     /// Identifies the history of the cluster that this controller's store belongs to. A restore
     /// begins a new one.
     pub lineage: Lineage,
+    /// The history behind the charts.
+    pub charts: Charts,
 }
 
 /// Whether this process has caught up with the cluster at least once, and the read that is finding
@@ -215,6 +218,10 @@ impl Backend for NodeBackend {
         }))
     }
 
+    fn recorded(&self, group: &GroupName, period: Period) -> Recorded {
+        self.charts.recorded(group, period)
+    }
+
     fn metrics(&self) -> String {
         self.metrics.as_ref().map(Metrics::render).unwrap_or_default()
     }
@@ -270,6 +277,7 @@ mod tests {
             parties: None,
             tools: None,
             lineage: Lineage::default(),
+            charts: Charts::default(),
             data_dir: None,
             audit_reads: audit_reads(),
             metrics: None,

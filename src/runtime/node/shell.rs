@@ -24,6 +24,7 @@ use crate::clock::Clock;
 use crate::limits::{HAND_OVER, PROBES_GATHERED, PROBES_IN_TURN, WALL_CLOCK_EVERY};
 use crate::node::audit_thread::AuditThread;
 use crate::node::backend::{NodeBackend, audit_reads};
+use crate::node::charts::Charts;
 use crate::node::effects::{Effects, Tools};
 use crate::node::events::Events;
 use crate::node::gauges::Gauges;
@@ -101,6 +102,7 @@ pub struct Shell {
     journal: Option<JournalThread>,
     audit: Option<AuditThread>,
     data_dir: Option<PathBuf>,
+    charts: Charts,
     stop: DropGuard,
     tasks: TaskTracker,
 }
@@ -143,6 +145,8 @@ impl Shell {
             audit: audit_queue,
             events: Events::start()?,
         };
+        let charts = Charts::default();
+        let controller = charts.record(controller, view.clone(), clock)?;
         let kernel = KernelThread::start(inbox.clone(), clock, controller, hands, scribe)?;
 
         let stop = CancellationToken::new();
@@ -174,6 +178,7 @@ impl Shell {
             journal,
             audit,
             data_dir,
+            charts,
             stop: stop.drop_guard(),
             tasks,
         })
@@ -195,6 +200,7 @@ impl Shell {
             parties: None,
             tools: None,
             lineage: self.transport().lineage(),
+            charts: self.charts.clone(),
         }
     }
 

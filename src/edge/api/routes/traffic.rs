@@ -11,7 +11,9 @@ use biplane_kernel::ledger::{Evacuation, Months, Outage};
 use biplane_kernel::shift::Shift;
 
 use super::{COMMAND, FOLLOW, OPERATE, PROPOSE, READ, REPORT};
+use crate::api::addresses::{self, GroupAddresses};
 use crate::api::alarm::{self, ReasonBody};
+use crate::api::chart::{self, Chart};
 use crate::api::command::{
     self, AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody,
 };
@@ -158,6 +160,12 @@ pub(super) fn switchovers() -> Vec<Route> {
         get("/v1/comparison/{name}", READ, comparison::one)
             .about("How the planes of one group compare, its likely culprits and its capacity")
             .gives::<GroupComparison>(200, "The comparison."),
+        get("/v1/groups/{name}/chart", READ, chart::one)
+            .about("Requests, errors, response times and health of a group over time, as this controller has recorded them")
+            .gives::<Chart>(200, "The data of the charts."),
+        get("/v1/groups/{name}/addresses", READ, addresses::one)
+            .about("The DNS names, routes, gateways and checked URLs of a group")
+            .gives::<GroupAddresses>(200, "The addresses."),
         get("/v1/switchovers", READ, read::switchovers)
             .about("The switchovers that are kept, newest first")
             .gives::<Vec<SwitchoverRecord>>(200, "The records."),
