@@ -1,6 +1,7 @@
 //! `biplane report`: writes an incident report for a switchover or an outage, with the user impact
 //! and the recovery times against the goals.
 
+pub(crate) mod chart;
 mod data;
 mod incident;
 mod months;
@@ -128,10 +129,19 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
     match format {
         Format::Text => print(&(Trouble::of_cluster(&reach)? + &write::text(&incident))),
         Format::Md => print(&write::markdown(&incident)),
-        Format::Html => print(&write::html(&incident)),
+        Format::Html => print(&write::html(&incident, &chart_of(&reach, &incident))),
         Format::Json => print_json(&incident)?,
     }
     reach.shown()
+}
+
+/// Returns the chart from an incident's first stage to its last.
+fn chart_of(reach: &Reach, incident: &Incident) -> String {
+    let (Some(first), Some(last)) = (incident.stages.first(), incident.stages.last()) else {
+        return String::new();
+    };
+    let goes_on = incident.outage_id.is_some() && last.stage != "recovered";
+    chart::around(reach, &incident.group, first.at, (!goes_on).then_some(last.at))
 }
 
 /// The record from which a report is made.

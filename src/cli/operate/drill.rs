@@ -172,7 +172,10 @@ pub(crate) fn run(command: DrillCommand, context: &Context) -> Result<Exit, Fail
             let report = block_on(one(&reach, &which))??;
             if html {
                 let all: Vec<Drill> = block_on(reach.show("/v1/drills"))??;
-                print(&page::write(&report, &all))
+                let Drill { group, began, ended, .. } = &report.drill;
+                let ended = ended.map(|ended| ended.wall);
+                let chart = crate::report::chart::around(&reach, group.as_str(), began.wall, ended);
+                print(&page::write(&report, &all, &chart))
             } else if json {
                 print_json(&report)?
             } else {

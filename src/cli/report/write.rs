@@ -111,8 +111,8 @@ pub(super) fn markdown(incident: &Incident) -> String {
     text
 }
 
-/// Renders the report as a self-contained HTML page.
-pub(super) fn html(incident: &Incident) -> String {
+/// Renders the report as a self-contained HTML page. `chart` is markup.
+pub(super) fn html(incident: &Incident, chart: &str) -> String {
     let title = title(incident);
     let mut body = now_as_html(&incident.now);
     let _ = write!(body, "<h1>{}</h1>\n<p>", page::text(&title));
@@ -120,6 +120,7 @@ pub(super) fn html(incident: &Incident) -> String {
         let _ = writeln!(body, "{}", page::text(sentence));
     }
     body.push_str("</p>\n");
+    body.push_str(chart);
     if !incident.stages.is_empty() {
         body.push_str("<table>\n<tr><th>stage</th><th class=\"number\">after</th><th>at</th><th>goal</th></tr>\n");
         for stage in &incident.stages {
@@ -299,7 +300,8 @@ mod tests {
         let cause =
             serde_json::json!({ "kind": "forced", "cause": "<script>alert(1)</script> *now* | x" });
         let incident = Incident::of(&record(4, &cause), &GOALS);
-        assert!(!html(&incident).contains("<script") && html(&incident).contains("&lt;script"));
+        let page = html(&incident, "");
+        assert!(!page.contains("<script") && page.contains("&lt;script"));
         assert!(markdown(&incident).contains("\\*now\\*") && !markdown(&incident).contains(" | x"));
     }
 }

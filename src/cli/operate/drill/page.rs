@@ -16,8 +16,8 @@ const HIGH: f64 = 160.0;
 /// Maximum number of drills in the chart of a drill report: a year of weekly drills.
 const EARLIER: usize = 53;
 
-/// Renders the page. `all` holds the stored drills, newest first.
-pub(super) fn write(report: &DrillReport, all: &[Drill]) -> String {
+/// Renders the page. `all` holds the stored drills, newest first. `chart` is markup.
+pub(super) fn write(report: &DrillReport, all: &[Drill], chart: &str) -> String {
     let drill = &report.drill;
     let word = style(drill);
     let shown = drill.result();
@@ -32,6 +32,7 @@ pub(super) fn write(report: &DrillReport, all: &[Drill]) -> String {
     if let Some(there) = &report.there {
         page.push_str(&recovery(drill, there));
     }
+    page.push_str(chart);
     page.push_str(&timeline(report));
     page.push_str(&history(drill, all));
     whole(&title, &page)
@@ -292,14 +293,14 @@ mod tests {
     fn controller_drill_has_a_timeline_without_a_switchover() {
         let mut drill = drill("d9-0", 700, "succeeded");
         drill.kind = DrillKind::Controllers;
-        let page = write(&DrillReport { drill, there: None, ..report() }, &[]);
+        let page = write(&DrillReport { drill, there: None, ..report() }, &[], "");
         assert!(page.contains("another controller led") && page.contains("+700 ms"), "{page}");
     }
 
     #[test]
     fn page_escapes_user_text_and_loads_no_external_resources() {
         let all = [drill("d9-0", 900, "succeeded"), drill("d5-0", 1_200, "failed")];
-        let page = write(&report(), &all);
+        let page = write(&report(), &all, "");
         assert!(page.contains("&lt;script&gt;alert(1)") && !page.contains("<script"), "{page}");
         assert!(!page.contains("http://") && !page.contains("src="));
         assert!(page.contains("+1.5 s") && page.contains("class=\"failed\""), "{page}");
@@ -314,6 +315,6 @@ mod tests {
         // A refused drill has no chart.
         let refused = Drill { took_ms: None, ..drill("d9-0", 0, "refused") };
         let report = DrillReport { drill: refused, there: None, ..report() };
-        assert!(write(&report, &[]).contains("No group was switched"));
+        assert!(write(&report, &[], "").contains("No group was switched"));
     }
 }
