@@ -17,7 +17,8 @@ macro_rules! files {
 const PAGE: &str = include_str!("page/index.html");
 const FILES: &[(&str, &str)] = files!(
     "actions.js" "api.js" "audit.js" "cluster.js"
-    "chart.css" "chart.js"
+    "chart.css" "chart.js" "chart-data.js" "chart-plot.js"
+    "uplot.css" "uplot.js" "uplot-license.txt"
     "compare.js" "confirm.js" "database.js" "dom.js" "format.js" "group.js" "history.js"
     "icon.svg" "live.js" "login.js" "main.js" "now.js" "outage.js" "parts.js"
     "picture.css" "picture.js"
@@ -47,6 +48,7 @@ pub(in crate::api) async fn file(
     let kind = match name.rsplit('.').next() {
         Some("css") => "text/css; charset=utf-8",
         Some("svg") => "image/svg+xml",
+        Some("txt") => "text/plain; charset=utf-8",
         _ => "text/javascript; charset=utf-8",
     };
     Ok(answer(&headers, kind, text))
@@ -77,7 +79,9 @@ mod tests {
 
     #[test]
     fn scripts_have_short_lines_and_use_no_html_apis() {
-        for line in FILES.iter().flat_map(|(_, text)| text.lines()) {
+        // uPlot is a library, and is kept as its authors have published it.
+        let own = FILES.iter().filter(|(name, _)| !name.starts_with("uplot"));
+        for line in own.flat_map(|(_, text)| text.lines()) {
             assert!(line.chars().count() <= 140, "too long: {line}");
             assert!(!line.contains("HTML"), "text must stay text: {line}");
         }

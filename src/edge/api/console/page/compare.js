@@ -1,8 +1,10 @@
 // The comparison of the planes: which one does worse than usual, the likely culprit, and whether to switch.
 
+import { switchTo } from "./actions.js";
+import { buttons } from "./confirm.js";
 import { h } from "./dom.js";
 import { stop } from "./format.js";
-import { groupLink, marked, prose, section, table, when } from "./parts.js";
+import { marked, prose, section, table, when } from "./parts.js";
 
 /** "shop is worse than usual on east", for a row of the overview that has a comparison. */
 export const unusual = ({ name, comparison: { plane } }) => `${name} is worse than usual on ${plane ?? "both planes"}`;
@@ -16,7 +18,7 @@ export const advised = ({ advice, capacity_warning: warning }) => [
 function finding(compared) {
   const { finding: text, since, culprits = [] } = compared;
   return [
-    text && h("p", marked("wrong", "warn", "Unusual"), ` since ${when(since)}: ${text}.`),
+    text && h("p", marked("wrong", "warn", "Unusual"), " since ", when(since), `: ${text}.`),
     culprits.length > 0 && h("p", `Likely culprit${culprits.length > 1 ? "s" : ""}: `, h("b", culprits.join(", then ")), "."),
   ];
 }
@@ -24,7 +26,8 @@ function finding(compared) {
 /** Renders a group's comparison as a card for the Now view. */
 export const findingCard = row => h("section.card", { key: `compare/${row.name}` },
   h("h2", unusual(row)), finding(row.comparison), advised(row.comparison),
-  h("p.links.small", "All measurements of ", groupLink(row.name)));
+  row.comparison.advice?.helps && !row.switchover && !row.shift && buttons(switchTo(row)),
+  h("p.links.small", h("a", { href: `#/group/${row.name}` }, `Charts and measurements of ${row.name}`)));
 
 function cell(seen) {
   if (!seen) return h("span.soft", "no data");

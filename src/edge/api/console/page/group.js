@@ -1,7 +1,8 @@
 // The view of one group: why it is on its plane, what each observer sees, and what would move it.
 
-import { certify, freeze, otherPlane, shiftToSplit, switchTo, thaw } from "./actions.js";
+import { certify, freeze, otherPlane, shiftToSplit, startDrill, switchTo, thaw } from "./actions.js";
 import { query } from "./api.js";
+import { groupCharts } from "./chart.js";
 import { comparisonSection, unusual } from "./compare.js";
 import { buttons } from "./confirm.js";
 import { databaseRole, guaranteeWords } from "./database.js";
@@ -21,8 +22,8 @@ const GUARDS = {
   trial: "Last trial",
 };
 const MODES = {
-  auto: "It fails over automatically.",
-  ask: "A failover needs approval.",
+  auto: "If its plane fails, Biplane moves it automatically.",
+  ask: "If its plane fails, Biplane asks before it moves it.",
   observe: "It is only observed, and never fails over by itself.",
 };
 
@@ -42,7 +43,7 @@ function services({ group, observers }) {
     table(["Service", ...names], sorted.slice(0, 50), it => it.name, ({ name, critical, planes: on }) => [
       [name, !critical && h("span.small.soft", " (not critical)")],
       ...names.map(plane => [
-        verdict(on[plane].sleep ?? on[plane].verdict), on[plane].since && h("span.small.soft", ` since ${when(on[plane].since)}`),
+        verdict(on[plane].sleep ?? on[plane].verdict), on[plane].since && h("span.small.soft", " since ", when(on[plane].since)),
         h("ul", Object.entries(observers).map(([observer, seen]) => sighting(observer, seen, name, plane))),
       ]),
     ]),
@@ -72,20 +73,60 @@ function databaseSection(group) {
       ([plane, { note }]) => [plane, databaseRole(group, plane), note ?? ""]));
 }
 
+function addresses({ names, routes, gateways, checks, more }) {
+  const row = (title, kind, on) => ({ title, kind, on });
+  const rows = [
+    ...names.map(it => row(it.name, "DNS name", it.planes)),
+    ...routes.map(it => row(it.name, it.front_door ? `route, public at ${it.front_door}` : "route", it.planes)),
+    ...checks.map(it => row(it.service, `health check “${it.check}”`, it.planes)),
+  ];
+  const planeNames = live.overview.planes.map(plane => plane.name);
+  const gateway = name => (live.overview.gateways.some(it => it.name === name && it.silent) ? bad(`${name} (silent)`) : h("b", name));
+  return [
+    table(["What", ...planeNames], rows, it => `${it.kind}/${it.title}`, ({ title, kind, on }) => [
+      [title, h("span.small.soft", kind)], ...planeNames.map(plane => [on[plane] ?? []].flat().map(address => h("code", address))),
+    ]),
+    gateways.length > 0 ? h("p", "Gateways and drivers: ", gateways.map((name, place) => [place > 0 && ", ", gateway(name)]))
+      : routes.length > 0 && h("p.soft", "No gateway or driver has reported that it follows this group."),
+    more > 0 && h("p.soft", `${more} more: `, h("code", "biplane config show")),
+  ];
+}
+
+/** The actions for a group. A switch is the main one only if its target is healthy, and nothing else is under way. */
+function actions(row, { asked, closed }) {
+  const { name, plane, health, split, shift } = row;
+  const target = otherPlane(plane);
+  const excluded = live.overview.planes.find(it => it.name === target).drained != null;
+  const fit = !excluded && (health[target].sleep || (health[target].verdict === "up" && !health[target].users_fail));
+  const idle = !asked && !row.switchover && !row.drill && !shift;
+  const advisable = fit && idle && (row.unhealthy || (row.readiness?.ready !== false && row.comparison?.advice?.helps !== false));
+  const offSplit = split && Object.entries(split.configured).some(([on, share]) => split.current[on] !== share);
+  return buttons(
+    { ...switchTo(row, target), main: Boolean(advisable) },
+    (closed || isSplit(row)) && { ...switchTo(row, plane), main: Boolean(closed) },
+    offSplit && !shift && shiftToSplit(name),
+    advisable && !row.unhealthy && !closed && !split && {
+      ...startDrill({ group: name, kind: "switch", stay: "1m", goal: "" }), label: "Start a drill", main: false,
+    },
+    row.frozen == null ? freeze(name) : thaw(name));
+}
+
 function details(explained, name) {
   const { group, guards, would_switch_if: conditions } = explained;
   return [
     group.database && databaseSection(group),
     group.lease && lease(group),
-    explained.comparison && comparisonSection(explained.comparison, live.overview.planes.map(plane => plane.name)),
-    services(explained),
-    section("What a failover needs",
-      conditions.length > 0 && [h("p", "It fails over when all of this is true:"),
-        h("ol.numbered", conditions.map(it => h("li", prose(it))))],
-      table(["Condition", "Met", "Now"], guards, it => it.guard, ({ guard, open, value }) => [
-        GUARDS[guard] ?? guard, open ? good("yes") : guard === "source" ? "no" : bad("no"), prose(value)])),
+    h("div.side-by-side",
+      explained.comparison && comparisonSection(explained.comparison, live.overview.planes.map(plane => plane.name)),
+      services(explained)),
     section("Last switchovers", loaded(read(query("/v1/switchovers", { group: name, limit: 5 })), switchoverTable)),
-    section("Events", loaded(read(query("/v1/events", { group: name, limit: 15 })), ({ events }) => timeline([...events].reverse()))),
+    h("div.side-by-side",
+      section("What a failover needs",
+        conditions.length > 0 && [h("p", "It fails over when all of this is true:"),
+          h("ol.numbered", conditions.map(it => h("li", prose(it))))],
+        table(["Condition", "Met", "Now"], guards, it => it.guard, ({ guard, open, value }) => [
+          GUARDS[guard] ?? guard, open ? good("yes") : guard === "source" ? "no" : bad("no"), prose(value)])),
+      section("Events", loaded(read(query("/v1/events", { group: name, limit: 15 })), ({ events }) => timeline([...events].reverse())))),
   ];
 }
 
@@ -100,19 +141,18 @@ export function groupView(name) {
   const running = switchovers.filter(it => it.group === name && !hasEnded(it));
   // After an aborted switchover an exclusive group may run nowhere. A switch to its own plane starts it again.
   const closed = explained.data?.group.lease && !explained.data.group.lease.plane && running.length === 0;
-  const split = row.split && Object.entries(row.split.configured).some(([plane, share]) => row.split.current[plane] !== share);
   return [
     heading(row.comparison && !row.unhealthy ? unusual(row) : condition(row), [
-      `Epoch ${row.epoch}. ${MODES[row.mode] ?? ""} `, row.frozen != null && `${stop(frozenWords(row))} `,
+      `${MODES[row.mode] ?? ""} Its route has epoch ${row.epoch}. `, row.frozen != null && `${stop(frozenWords(row))} `,
       row.unhealthy || row.decision !== "stay" ? ["Why it has not moved: ", prose(stop(row.because))]
         : row.split && ["Split: ", prose(stop(row.because))],
     ]),
     ask ? askCard(ask) : planes(row),
-    buttons({ ...switchTo(row, otherPlane(row.plane)), main: !ask }, (closed || isSplit(row)) && switchTo(row, row.plane),
-      split && !row.shift && shiftToSplit(name),
-      row.frozen == null ? freeze(name) : thaw(name)),
+    h("div.group-actions", actions(row, { asked: Boolean(ask), closed })),
     running.map(card),
-    readinessSection(name),
+    groupCharts(name),
+    h("div.side-by-side", readinessSection(name),
+      h("div.addresses", section("Addresses", loaded(read(`/v1/groups/${name}/addresses`), addresses)))),
     loaded(explained, data => details(data, name)),
   ];
 }

@@ -1,11 +1,16 @@
-// Drills and gradual shifts: those that are running, a form for the next one, and a calendar.
+// Drills and gradual shifts: those that are running, a form for the next one, a calendar, and the report of one drill.
 
 import { abortDrill, startDrill, startShift, steering } from "./actions.js";
+import { query } from "./api.js";
+import { eventCharts } from "./chart.js";
 import { buttons, field, open, whyNot } from "./confirm.js";
 import { h } from "./dom.js";
 import { clock, day, moment, span, stop } from "./format.js";
 import { live, now, read, redraw } from "./live.js";
-import { ago, bad, good, groupLink, heading, loaded, marked, moving, prose, section, switchoverLink, table } from "./parts.js";
+import {
+  ago, bad, good, groupLink, heading, loaded, marked, moving, prose, section, switchoverLink, table, timeline,
+} from "./parts.js";
+import { againstGoal } from "./switchover.js";
 
 const KINDS = {
   switch: "Drill: switch and come back",
@@ -18,6 +23,8 @@ const KINDS = {
   trial: "Gradual shift as a trial, then come back",
 };
 
+const drillLink = (id, words) => h("a", { href: `#/practice/${id}` }, words);
+
 function drillCard(listed) {
   const drill = read(`/v1/drills/${listed.id}`, { every: 5000 }).data ?? listed;
   const { id, group, state, home, to, left_ms: left, waits_for: waits, took_ms: took, by } = drill;
@@ -27,7 +34,7 @@ function drillCard(listed) {
   const doing = { leaving, away: `is on ${to}`, returning: `is returning to ${home}` }[state] ?? "has ended";
   const arrived = drill.verification?.result === "verified" ? "Every path was verified" : "The route changed, not verified,";
   return h("section.card.running", { key: id },
-    h("div.head", h("h2", moving(`Drill: ${group} ${doing}`)), h("p.small.soft", `${id}, by ${by}`)),
+    h("div.head", h("h2", moving(`Drill: ${group} ${doing}`)), h("p.small.soft", drillLink(id, id), `, by ${by}`)),
     h("p", took != null && `${arrived} after ${span(took)}. `, left != null && `It stays for ${span(drill.stay_ms)} in all. `,
       waits && ["It waits: ", prose(stop(waits))]),
     buttons(abortDrill(drill)));
@@ -75,10 +82,11 @@ function form(rows) {
     h("div.actions", h("button.main", { type: "submit", disabled: !!why, title: why }, "Show the plan…"), why && h("p.why.small", why)));
 }
 
-function outcome({ verdict, verification, reasons }) {
+/** Renders the result of a drill or a shift, after the words `lead`. */
+function outcome({ verdict, verification, reasons }, lead = "") {
   const unverified = verification?.result === "unverified" || reasons?.why?.kind === "route_not_verified";
-  if (verdict === "succeeded" && unverified) return marked("wrong", "warn", "not verified");
-  return (!verdict ? moving : verdict === "succeeded" ? good : bad)(verdict ?? "running");
+  if (verdict === "succeeded" && unverified) return marked("wrong", "warn", `${lead}not verified`);
+  return (!verdict ? moving : verdict === "succeeded" ? good : bad)(`${lead}${verdict ?? "running"}`);
 }
 
 /** The month that the calendar shows, relative to the current month. */
@@ -125,11 +133,45 @@ function readiness(rows) {
 function results(runs) {
   return section("Results", table(["When", "Group", "What", "Result", "Details"], runs.slice(0, 20), it => it.id, it => [
     moment(it.began.wall), groupLink(it.group), `${it.kind ? `${it.kind} drill` : it.trial ? "trial shift" : "shift"}, by ${it.by}`,
-    outcome(it), [prose(it.why ?? ""), (it.away ?? it.switchover) && [" ", switchoverLink(it.away ?? it.switchover, "Timeline")]],
+    outcome(it),
+    [prose(it.why ?? ""), " ", it.kind ? drillLink(it.id, "Report") : it.switchover && switchoverLink(it.switchover, "Timeline")],
   ], "No drills or shifts yet."));
 }
 
-export function practiceView() {
+function drillFacts(drill) {
+  const { kind, home, to, by, reason, began, ended, took_ms: took, goal_ms: goal, trouble, away, back } = drill;
+  const facts = [
+    ["What", KINDS[kind]?.replace("Drill: ", "") ?? kind],
+    ["Started by", reason ? `${by}: ${reason}` : by],
+    ["Recovery time", took != null && againstGoal({ ms: took, goal })],
+    ["Lasted", ended && span(ended.at - began.at)],
+    ["Switchovers", away && [switchoverLink(away, `${home} to ${to}`), back && [", and ", switchoverLink(back, `back to ${home}`)]]],
+    ["Problem", trouble && prose(stop(trouble))],
+  ];
+  return h("dl.drill-facts", facts.filter(([, value]) => value).map(([name, value]) => h("div", h("dt.small.soft", name), h("dd", value))));
+}
+
+function drillReport(drill) {
+  const { id, group, kind, began, ended, why } = drill;
+  const events = read(query("/v1/events", { group, from: began.wall, until: ended && ended.wall + 1000, limit: 100 }));
+  return [
+    heading(outcome(drill, `Drill of ${group}: `), ["Drill ", id, " of ", groupLink(group), ", ", moment(began.wall)]),
+    !ended && drillCard(drill),
+    h("section.card", { "aria-label": "Summary" }, why && h("p", h("b", "Result: "), prose(stop(why))), drillFacts(drill)),
+    kind !== "dry-run" && eventCharts(group, began.wall, ended?.wall),
+    section("Timeline", loaded(events, data => timeline(data.events, true))),
+    h("p.command.small", h("span.soft", "As a report: "), h("code", `biplane drill report ${id} --html`)),
+  ];
+}
+
+function drillView(id) {
+  const found = read(`/v1/drills/${encodeURIComponent(id)}`);
+  return found.data ? drillReport(found.data) : [heading(`Drill ${id}`), loaded(found)];
+}
+
+/** Renders all practice, or the drill with this id. */
+export function practiceView(id) {
+  if (id) return drillView(id);
   const [due, drills, shifts] = ["/v1/overview?order=drill", "/v1/drills?limit=300", "/v1/shifts?limit=100"].map(path => read(path));
   const running = list => (list.data ?? []).filter(it => it.state !== "ended");
   const runs = [...(drills.data ?? []), ...(shifts.data ?? [])].sort((one, other) => other.began.at - one.began.at);

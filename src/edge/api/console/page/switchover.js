@@ -2,13 +2,14 @@
 
 import { certify, interventions, switchTo } from "./actions.js";
 import { query } from "./api.js";
+import { eventCharts } from "./chart.js";
 import { buttons, tell } from "./confirm.js";
 import { lossWords } from "./database.js";
 import { h } from "./dom.js";
 import { count, exact, moment, seconds, span, stop } from "./format.js";
 import { isCurrent, live, now, read } from "./live.js";
 import {
-  ago, bad, eventWords, good, groupLink, heading, isEcho, loaded, moving, prose, section, switchoverLink, table, timeline,
+  ago, bad, eventWords, good, groupLink, heading, isEcho, loaded, moving, prose, section, switchoverLink, table, timeline, when,
 } from "./parts.js";
 import { arrival, isBroken, isUnverified } from "./ready.js";
 
@@ -75,7 +76,7 @@ function strip(record) {
   const waits = waking ? "Waking the target" : WAITS[record.stuck_in ?? record.state];
   return h("ol.strip",
     taken.map((it, place) => h("li", h("b", STRIP[it.step]),
-      h("span.small.soft", place ? `+${span(it.at - taken[place - 1].at)}` : `${exact(it.wall)} UTC`))),
+      h("span.small.soft", place ? `+${span(it.at - taken[place - 1].at)}` : when(it.wall)))),
     waits && h("li.current", h("b", { class: record.stuck_in ? "wrong" : "moving" }, waits),
       isCurrent() && h("span.small.soft", `${record.stuck_in ? "stuck " : ""}for ${seconds(now() - last.wall)}`)));
 }
@@ -177,15 +178,18 @@ function incident(record) {
     `${location.origin}/#/switchover/${record.id}`,
   ].join("\n\n");
   return [
-    heading(title(record), ["Switchover ", record.id, " of ", groupLink(record.group), `, ${moment(record.steps[0].wall)}`]),
+    heading(title(record), ["Switchover ", record.id, " of ", groupLink(record.group), ", ", moment(record.steps[0].wall),
+      record.drill && [". It is a part of ", h("a", { href: `#/practice/${record.drill}` }, `drill ${record.drill}`), "."]]),
     h("section.card", { "aria-label": "Summary" }, progress(record),
       h("div.actions", h("button", { type: "button", disabled: !own.data, onclick: () => share(text()) }, "Share this incident"))),
+    eventCharts(record.group, record.steps[0].wall, hasEnded(record) && record.steps.at(-1).wall),
     failedChecks(record),
-    section(isOutage(record) ? "Time since the failure, at most" : "Time since the start",
-      table(["Stage", "At", "After"], stages(record), it => it.name, it => [it.name, `${exact(it.wall)} UTC`, againstGoal(it)])),
     record.hooks && section("Hooks", table(["Hook", "Result"], record.hooks, it => it.hook, it => [
       it.hook, (it.passed ? good : bad)(it.text || (it.passed ? "passed" : "failed"))])),
-    section("Timeline", loaded(own, () => timeline(events, true))),
+    h("div.side-by-side",
+      section(isOutage(record) ? "Time since the failure, at most" : "Time since the start",
+        table(["Stage", "At", "After"], stages(record), it => it.name, it => [it.name, when(it.wall), againstGoal(it)])),
+      section("Timeline", loaded(own, () => timeline(events, true)))),
     h("p.command.small", h("span.soft", "As a report: "), h("code", `biplane report ${record.id} --format md`)),
   ];
 }
