@@ -1,6 +1,7 @@
 //! Tests the web console in a real browser against a real cluster.
 
 mod actions;
+mod charts;
 mod comparison;
 mod logout;
 mod outages;
