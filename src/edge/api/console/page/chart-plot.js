@@ -88,13 +88,14 @@ export function dropOldPlots() {
 /** Brings the plot in `host` up to date. `selected` is the time whose values get a dot, or null. */
 export function drawPlot(host, panel, { planes, shown, selected, hasTimes }) {
   const lines = linesOf(panel, planes);
-  const look = [dark.matches, devicePixelRatio, host.clientWidth, host.clientHeight].join();
+  const look = [dark.matches, devicePixelRatio].join();
   if (plots.get(host)?.look !== look) {
     plots.get(host)?.plot.destroy();
     plots.set(host, { look, plot: new uPlot(options(host, panel, lines, hasTimes), [[], ...lines.map(() => [])], host) });
   }
   const drawn = plots.get(host);
   const { plot } = drawn;
+  if (plot.width !== host.clientWidth) plot.setSize({ width: host.clientWidth, height: host.clientHeight });
   if (drawn.series !== panel.series || drawn.until !== shown.until) {
     Object.assign(drawn, { series: panel.series, until: shown.until });
     plot.batch(() => {
