@@ -31,7 +31,7 @@ function emergency() {
   if (counts.asks) return counts.asks > 1 ? `${count(counts.asks, "decision")} are waiting for an answer` : question(asks[0]);
   if (stuck) return `${stuck.group} is waiting for an operator`;
   if (planes.length > 0 && planes.every(isAllDown)) return "Both planes are down";
-  if (path) return `${pathWords(path)}, which has users`;
+  if (path) return `${pathWords(path)}, where users are sent`;
   if (cutOff) return `Not all users of ${cutOff.group} reach its active plane`;
   if (sick && Object.values(sick.health).every(it => it.verdict === "down") && counts.unhealthy === 1) {
     return `${sick.name} is down on both planes`;

@@ -64,8 +64,9 @@ function outage() {
   const { node, members, warnings } = live.overview;
   const missing = members.filter(it => it.kind !== "observer" && (it.role === "lost" || it.role === "apart")).map(it => it.name);
   const [title, text] = isLive()
-    ? ["No quorum: nothing can be switched", `Controller ${node} has been cut off for ${seconds(live.tick.cut_off_ms ?? 0)}. ${
-      missing.length ? `It is missing: ${missing.join(", ")}.` : ""} DNS and gateways keep the routes that they have.`]
+    ? ["No quorum: nothing can be switched from here",
+      `Controller ${node} has been cut off for ${seconds(live.tick.cut_off_ms ?? 0)}. ${
+      missing.length ? `It cannot reach ${missing.join(", ")}.` : ""} Unless the others have a quorum, all routes stay as they are.`]
     : [`Not live: controller ${node} does not answer`, `The last update came ${seconds(silence())} ago. The page keeps trying. ${
       live.refusal || "The other controllers may still be working."}`];
   return h("section.card.urgent.outage",

@@ -58,7 +58,7 @@ function server({ database, health }, plane) {
 
 function groupState(row, plane) {
   if (!isCurrent()) return marked(...UNKNOWN);
-  return mayNotRun(row, plane) ? marked("wrong", "warn", "may not run") : planeState(row.health[plane]);
+  return mayNotRun(row, plane) ? marked("wrong", "warn", "not allowed to run") : planeState(row.health[plane]);
 }
 
 function groupCell(row, plane, brief) {

@@ -28,7 +28,7 @@ export function planeTotal({ name, up, down, impaired, unknown, asleep }, brief)
   if (!isCurrent() || all === 0) return UNKNOWN;
   if (down) return ["wrong", down === all ? "down" : "warn", part(down, "down")];
   if (impaired) return ["warn", "warn", part(impaired, "impaired")];
-  if (notRunning(name)) return ["warn", "warn", part(notRunning(name), "may not run")];
+  if (notRunning(name)) return ["warn", "warn", part(notRunning(name), "not allowed to run")];
   if (unknown) return ["soft", "unknown", part(unknown, "unknown")];
   return up ? ["fine", "up", "up"] : ["soft", "idle", "asleep"];
 }

@@ -10,7 +10,7 @@ import { picture } from "./picture.js";
 const ROWS = 4;
 
 export function wallView() {
-  const trouble = isLive() ? "No quorum: nothing can be switched" : "Not live: the controller does not answer";
+  const trouble = isLive() ? "No quorum: nothing can be switched from here" : "Not live: the controller does not answer";
   const [tone, , words] = isCurrent() ? headline() : ["wrong", "down", trouble];
   return h("main.wall",
     h("h1", { "data-tone": tone, tabindex: "-1", "aria-live": "polite" }, words),
