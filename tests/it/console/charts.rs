@@ -155,8 +155,12 @@ fn quiet_group_has_charts_and_addresses(page: &mut Page, world: &World) {
     run(world, &["thaw", "shop"]);
     page.shows("Freeze shop…");
     assert_eq!(page.0.value(&format!("canvas.isConnected && {time}")), selected);
-    page.0.key("ArrowRight", 39);
-    page.wait_until(&format!("{time} > {selected}"));
+    // A new cluster may not have a second step yet.
+    until(LIMIT, || {
+        page.0.key("ArrowRight", 39);
+        let moved = page.0.value(&format!("{time} > {selected}")) == true;
+        moved.then_some(()).ok_or_else(|| "the arrow key selects no later time".to_owned())
+    });
     page.tab_to("Show as a table");
     has(page, ".charts tbody th", ":");
     page.is_accessible("the table of a chart");
@@ -182,10 +186,14 @@ fn drill_and_failover_have_marks(page: &mut Page, world: &mut World) {
     page.0.value("[...document.querySelectorAll('.chart-mark')].at(-1).click()");
     page.shows("shop failed over from east to west");
     has(page, ".chart-mark", "Failover to west");
-    let centre = page.0.value(
-        "(it => (it.scrollIntoView({ block: 'center' }), it.getBoundingClientRect().toJSON()))(document.querySelector('.u-over'))",
+    let newest = page.0.value(
+        "(plot => {
+            plot.scrollIntoView({ block: 'center' });
+            const { right, y } = plot.getBoundingClientRect();
+            return [right - 3, y + 9];
+        })(document.querySelector('.u-over'))",
     );
-    page.0.point((centre["right"].as_f64().unwrap() - 3.0, centre["y"].as_f64().unwrap() + 9.0));
+    page.0.point(serde_json::from_value(newest).unwrap());
     has(page, ".chart-tip", "Health");
     page.is_accessible("a failover in the dark");
 }
