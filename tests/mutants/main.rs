@@ -48,8 +48,9 @@ const SEEDS: u64 = 5_000;
 /// Four out of five faults must be detected within this many seeds.
 const SOON: u64 = 200;
 /// Faults whose trigger is too rare in random runs, each with a scenario that sets it up.
-const BY_SCENARIO: [(Mutant, &str); 24] = [
+const BY_SCENARIO: [(Mutant, &str); 25] = [
     (Mutant::M25FencesForgotten, "exclusive-old-controllers-return-from-copies"),
+    (Mutant::M48StopsTooLate, "exclusive-clocks-at-their-bound"),
     (Mutant::M89RemovedLeaderStays, "replace-the-leader-that-cannot-hand-over"),
     (Mutant::M90ChangeBelowSnapshot, "replace-and-a-snapshot-overtakes-the-change"),
     (Mutant::M91UnknownNotHeard, "replace-while-one-misses-all"),
