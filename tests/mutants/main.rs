@@ -48,9 +48,13 @@ const SEEDS: u64 = 5_000;
 /// Four out of five faults must be detected within this many seeds.
 const SOON: u64 = 200;
 /// Faults whose trigger is too rare in random runs, each with a scenario that sets it up.
-const BY_SCENARIO: [(Mutant, &str); 25] = [
+const BY_SCENARIO: [(Mutant, &str); 29] = [
+    (Mutant::M11LeaseReads, "old-leader-is-asked-after-a-pause"),
     (Mutant::M25FencesForgotten, "exclusive-old-controllers-return-from-copies"),
+    (Mutant::M40ReadContextOfBefore, "answer-to-a-read-arrives-after-a-restart"),
+    (Mutant::M43AnyReturnCounts, "exclusive-echo-of-a-return"),
     (Mutant::M48StopsTooLate, "exclusive-clocks-at-their-bound"),
+    (Mutant::M55AnyAnswerOfDevice, "exclusive-device-answers-the-fence-before"),
     (Mutant::M89RemovedLeaderStays, "replace-the-leader-that-cannot-hand-over"),
     (Mutant::M90ChangeBelowSnapshot, "replace-and-a-snapshot-overtakes-the-change"),
     (Mutant::M91UnknownNotHeard, "replace-while-one-misses-all"),
