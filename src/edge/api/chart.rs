@@ -31,7 +31,7 @@ pub struct Chart {
     /// The requested time.
     #[serde(flatten)]
     pub period: Period,
-    /// What the controller has recorded in that time.
+    /// The controller's measurements of that time.
     #[serde(flatten)]
     pub recorded: Recorded,
     /// The group's switchovers and drills in that time, oldest first.
@@ -48,7 +48,7 @@ pub struct Period {
     pub until: WallTime,
 }
 
-/// What one controller has recorded about a group. It has this in memory only.
+/// One controller's measurements of a group. It keeps them in memory only.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Recorded {
@@ -139,7 +139,7 @@ pub enum ChartHealth {
 pub struct ChartMark {
     /// The id of the switchover or the drill.
     pub id: String,
-    /// What happened.
+    /// The kind of event.
     pub kind: MarkKind,
     /// When the route changed, or when the drill began.
     pub at: WallTime,
@@ -150,7 +150,7 @@ pub struct ChartMark {
     pub to: PlaneName,
 }
 
-/// The kind of event that a mark stands for.
+/// The kind of event that a mark shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]

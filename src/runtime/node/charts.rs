@@ -102,7 +102,7 @@ impl Recorder {
     fn follow(&mut self, view: &View) {
         let mut history = self.charts.history();
         history.advance(cluster_time(&self.views, self.clock), view.in_quorum);
-        // A witness has no API, so nobody could read its history.
+        // A witness has no API, so it needs no history.
         let has_api = |config: &&Arc<Cluster>| {
             config.members.get(&view.member).is_some_and(|me| me.api_address.is_some())
         };

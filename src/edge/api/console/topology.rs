@@ -62,7 +62,7 @@ struct BrokenLink {
     text: String,
 }
 
-/// What a health check of a group saw on a plane.
+/// The result of a group's health check on a plane.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 struct CheckError {

@@ -39,7 +39,7 @@ pub(super) fn is_relayed_report(frame: &[u8]) -> bool {
     frame.starts_with(&SENDER_FRAME) || frame.starts_with(&COUNTS_FRAME)
 }
 
-/// What a report adds to the traffic of one group.
+/// The traffic of one group that is new in a report.
 #[derive(Debug)]
 pub(super) struct Increase {
     pub(super) gateway: GatewayName,
@@ -108,8 +108,8 @@ impl Gateways {
         }
     }
 
-    /// Forgets the counts of silent processes. When one reports again, nobody knows when its
-    /// requests came, so the chart has a gap.
+    /// Forgets the counts of silent processes. When one reports again, the times of its
+    /// requests are unknown, so the chart has a gap.
     pub(super) fn forget_silent(&mut self, now: Moment) {
         self.all.retain(|_, gateway| {
             gateway.processes.retain(|_, counter| now.since(counter.heard) <= GATEWAY_LOST);
