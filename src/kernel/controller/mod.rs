@@ -93,6 +93,7 @@ pub use paths::report::{
     SecondaryChecked, UserCounts,
 };
 pub use paths::wiring::Wiring;
+pub use peer::RelayedReportPart;
 pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};
 pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};

@@ -122,6 +122,37 @@ impl From<RelayedGatewayReport> for GatewayReport {
     }
 }
 
+/// A part of a gateway's report that another member has relayed. The sender comes first, and then
+/// the counts, if there are any.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RelayedReportPart {
+    /// The process that made the report.
+    Sender { gateway: GatewayName, incarnation: Incarnation },
+    /// Its traffic counters, by group.
+    Counts { gateway: GatewayName, counts: BTreeMap<GroupName, Traffic> },
+}
+
+impl RelayedReportPart {
+    /// The positions of `Gateway` and `Traffic` among the variants of `PeerMessage`.
+    const VARIANTS: [u8; 2] = [4, 15];
+
+    /// Returns whether `frame` holds such a part, without the cost of decoding it.
+    pub fn is_in(frame: &[u8]) -> bool {
+        matches!(frame, [FORMAT, variant, ..] if Self::VARIANTS.contains(variant))
+    }
+
+    /// Decodes a frame. Returns `None` if it is malformed or of another kind.
+    pub fn decode(frame: &Bytes) -> Option<Self> {
+        match PeerMessage::decode(frame)? {
+            PeerMessage::Gateway(RelayedGatewayReport { gateway, incarnation, .. }) => {
+                Some(Self::Sender { gateway, incarnation })
+            }
+            PeerMessage::Traffic(gateway, counts) => Some(Self::Counts { gateway, counts }),
+            _ => None,
+        }
+    }
+}
+
 /// The heartbeat of a standalone observer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ObserverHeartbeat {
@@ -301,6 +332,18 @@ mod tests {
             ("holders", PeerMessage::Holders(vec![Holder { name: holder, run: Run(7) }])),
             ("losses", losses),
         ]
+    }
+
+    #[test]
+    fn parts_of_relayed_reports_are_recognised_without_decoding() {
+        let gateway = GatewayName::new("edge-1").expect("a good name");
+        let traffic = ("traffic", PeerMessage::Traffic(gateway, BTreeMap::new()));
+        for (name, message) in messages().into_iter().chain([traffic]) {
+            let frame = message.encode();
+            let is_part = matches!(name, "gateway" | "traffic");
+            assert_eq!(RelayedReportPart::is_in(&frame), is_part, "{name}");
+            assert_eq!(RelayedReportPart::decode(&frame).is_some(), is_part, "{name}");
+        }
     }
 
     /// Members of different versions exchange these frames during an upgrade.

@@ -7,36 +7,20 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_gateway::limits::COUNTED_GROUPS;
+use biplane_kernel::controller::RelayedReportPart;
 use biplane_kernel::controller::limits::{GATEWAY_LOST, GATEWAY_TWINS, GATEWAYS};
 use biplane_kernel::domain::{GatewayName, GroupName, Incarnation, MemberId, Moment, PlaneName};
 use biplane_kernel::shift::{Tally, Traffic};
-use serde::Deserialize;
-
-/// The first bytes of the frames `Gateway` and `Traffic` of the kernel's `PeerMessage`: the format
-/// and the variant. They cannot change, because different versions exchange these frames.
-const SENDER_FRAME: [u8; 2] = [1, 4];
-const COUNTS_FRAME: [u8; 2] = [1, 15];
+use bytes::Bytes;
 
 /// A gateway's counts since the route of each group last changed.
 pub(super) type GroupCounts = BTreeMap<GroupName, Traffic>;
 
-/// One process of a gateway. The frame `Gateway` begins with these fields.
-#[derive(Clone, Debug, Deserialize)]
+/// One process of a gateway.
+#[derive(Clone, Debug)]
 pub(super) struct Process {
     pub(super) gateway: GatewayName,
     pub(super) incarnation: Incarnation,
-}
-
-/// The fields of the frame `Traffic`.
-#[derive(Deserialize)]
-struct RelayedCounts {
-    gateway: GatewayName,
-    counts: GroupCounts,
-}
-
-/// Returns whether a frame from another controller is a part of a gateway's report.
-pub(super) fn is_relayed_report(frame: &[u8]) -> bool {
-    frame.starts_with(&SENDER_FRAME) || frame.starts_with(&COUNTS_FRAME)
 }
 
 /// The traffic of one group that is new in a report.
@@ -89,17 +73,20 @@ impl Gateways {
     }
 
     /// Handles a frame from controller `from`. A malformed one is ignored.
-    pub(super) fn on_relayed(&mut self, at: Moment, from: MemberId, frame: &[u8]) -> Vec<Increase> {
-        if let Some(fields) = frame.strip_prefix(&SENDER_FRAME)
-            && let Ok(process) = postcard::from_bytes::<Process>(fields)
-        {
-            let increases = self.on_heard(at, &process);
-            self.relayed.insert(from, process);
-            return increases;
-        }
-        let counts = frame.strip_prefix(&COUNTS_FRAME).map(postcard::from_bytes::<RelayedCounts>);
-        match (counts, self.relayed.remove(&from)) {
-            (Some(Ok(RelayedCounts { gateway, counts })), Some(process))
+    pub(super) fn on_relayed(
+        &mut self,
+        at: Moment,
+        from: MemberId,
+        frame: &Bytes,
+    ) -> Vec<Increase> {
+        match (RelayedReportPart::decode(frame), self.relayed.remove(&from)) {
+            (Some(RelayedReportPart::Sender { gateway, incarnation }), _) => {
+                let process = Process { gateway, incarnation };
+                let increases = self.on_heard(at, &process);
+                self.relayed.insert(from, process);
+                increases
+            }
+            (Some(RelayedReportPart::Counts { gateway, counts }), Some(process))
                 if process.gateway == gateway =>
             {
                 self.on_counts(&process, counts)

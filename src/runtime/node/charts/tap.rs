@@ -7,12 +7,12 @@ use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use biplane_kernel::controller::{Controller, Input, Output};
+use biplane_kernel::controller::{Controller, Input, Output, RelayedReportPart};
 use biplane_kernel::domain::{MemberId, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult};
 use bytes::Bytes;
 
 use super::checks::{ChartedChecks, CheckedPlane};
-use super::gateways::{GroupCounts, Process, is_relayed_report};
+use super::gateways::{GroupCounts, Process};
 use super::limits::PROBES_AWAITED;
 use crate::node::kernel_thread::Machine;
 
@@ -78,7 +78,7 @@ impl<M: Machine> Machine for Tap<M> {
                     Process { gateway: report.gateway.clone(), incarnation: report.incarnation };
                 self.send(Sample::Report { at: now, process, counts: report.traffic.clone() });
             }
-            Input::Peer { from, frame } if is_relayed_report(frame) => {
+            Input::Peer { from, frame } if RelayedReportPart::is_in(frame) => {
                 self.send(Sample::Relayed { at: now, from: *from, frame: frame.clone() });
             }
             Input::Probed(result) => self.on_result(result),
