@@ -43,9 +43,9 @@ services:
         cluster = "trial"
         planes.east.site = "east"
         planes.west.site = "west"
-        members.a = { id = 1, site = "east", member = "a:7410", api = "a:7400", dns = "a:5353" }
-        members.b = { id = 2, site = "west", member = "b:7410", api = "b:7400", dns = "b:5353" }
-        members.c = { id = 3, site = "third", member = "c:7410", api = "c:7400", dns = "c:5353" }
+        controllers.a = { id = 1, site = "east", peer = "a:7410", api = "a:7400", dns = "a:5353" }
+        controllers.b = { id = 2, site = "west", peer = "b:7410", api = "b:7400", dns = "b:5353" }
+        controllers.c = { id = 3, site = "third", peer = "c:7410", api = "c:7400", dns = "c:5353" }
 
         [services.web]
         endpoints = { east = "east:8080", west = "west:8080" }
@@ -63,14 +63,14 @@ services:
         mv new trial
   a:
     <<: *process
-    command: [node, trial/a/node.toml]
+    command: [controller, trial/a/node.toml]
     ports: ["127.0.0.1:7400:7400"]
   b:
     <<: *process
-    command: [node, trial/b/node.toml]
+    command: [controller, trial/b/node.toml]
   c:
     <<: *process
-    command: [node, trial/c/node.toml]
+    command: [controller, trial/c/node.toml]
   gateway:
     <<: *process
     command: [gateway, trial/gateway.toml]

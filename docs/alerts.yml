@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: '{{ $labels.service }} is not up on {{ $labels.plane }}.'
           description: 'The state is {{ $value }}: 0 no-data, 1 down, 2 partial, 3 degraded. The group may be unable to fail over to that plane.'
-          action: 'Run `biplane explain GROUP`; it shows the result of each observer: docs/guides/troubleshooting.md.'
+          action: 'Run `biplane explain GROUP --details`; it shows the result of each observer: docs/guides/troubleshooting.md.'
       - alert: BiplaneQuestionStaysOpen
         expr: max by (cluster) (biplane_open_questions) > 0
         for: 15m
@@ -240,7 +240,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'A drill is overdue or has failed, or it left a group on the other plane.'
-          description: 'A group with `license` needs a recent drill. Without one, a person must approve each failover.'
+          description: 'A group with `drill_requirement` needs a recent drill. Without one, a person must approve each failover.'
           action: 'Run `biplane alarms`; it names the group and the next command: docs/guides/failover-drills.md.'
       - alert: BiplaneStandby
         expr: max by (cluster, kind) (biplane_alarms{kind="standby"} and on (instance, job) biplane_quorum == 1) > 0

@@ -11,7 +11,7 @@ examplePlanes: false
 
 # The processes of this site, each under its name. Each takes the keys of `defaults`, and those shown here.
 controllers: {}
-#  a:                       # its name under [members] of the cluster file
+#  a:                       # its name under [controllers] of the cluster file
 #    settings: |            # more lines for node.toml
 #      [notify.pager]
 #      secret = "/etc/biplane/mounts/pager/key"

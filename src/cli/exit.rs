@@ -73,7 +73,7 @@ impl From<Exit> for ExitCode {
 
 /// Advice that names the commands which list groups, planes and switchovers.
 const SHOWN_BY: &str =
-    "`biplane status` lists groups and planes; `biplane explain last` shows the last switchover";
+    "`biplane status` lists groups and planes; `biplane switchover list` lists switchovers";
 
 /// The API collections for which the advice in `SHOWN_BY` applies.
 const NAMED: [&str; 3] = ["/v1/groups", "/v1/planes", "/v1/switchovers"];

@@ -17,6 +17,7 @@ mod console;
 mod database;
 pub mod demo;
 pub mod exit;
+mod help;
 pub mod inspect;
 mod login;
 mod man_pages;
@@ -44,6 +45,7 @@ use biplane_kernel::domain::legible;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use exit::{Exit, Failure};
 use futures_util::future::{FutureExt as _, LocalBoxFuture};
+use output::terminal::Terminal;
 use serde::Serialize;
 
 /// The whole command line.
@@ -77,59 +79,61 @@ pub struct GlobalOptions {
 pub enum Command {
     /// Run a demo cluster on this machine and fail one plane
     Demo(demo::DemoArgs),
-    /// Create the files for a new cluster: configuration, certificates, keys and the first token
+    /// Create the configuration, keys and first token of a new cluster
     Init(setup::new_cluster::InitArgs),
-    /// Run a controller
+    /// Run a controller. Or list, replace and move controllers
+    #[command(name = "controller", alias = "node")]
     Node(serve::node::NodeArgs),
-    /// Run a standalone observer: it checks the planes and votes on their health
+    /// Run a standalone observer, which checks planes and votes
     Observer(serve::observer::ObserverArgs),
-    /// Run a gateway: a TCP or HTTP proxy to the active plane. Or remove one that is gone
+    /// Run a proxy to the active plane. Or remove one that is gone
     Gateway(serve::gateway::GatewayArgs),
-    /// Run an agent: it starts and stops the service of an exclusive group
+    /// Run the agent of an exclusive group. Or remove one that is gone
     Agent(serve::agent::AgentArgs),
-    /// Run a driver: it writes routes to your own DNS servers, proxies and routers
+    /// Run a driver: it updates your DNS servers, proxies and routers
     Driver(serve::driver::DriverArgs),
-    /// Check configuration files; show, compare and change a cluster's configuration
+    /// Check configuration files; show and change the active one
     #[command(subcommand)]
     Config(setup::config::ConfigCommand),
-    /// Show the cluster: groups, planes, health, controllers and gateways
+    /// Show groups, planes, health, controllers and gateways
     Status(inspect::status::StatusArgs),
-    /// Log in at your company's identity provider. Later commands use this login instead of a token
+    /// Log in at your identity provider, instead of using a token
     Login,
     /// Remove the login that `biplane login` stored
     Logout(login::LogoutArgs),
-    /// Print a link that opens the web console, logged in with your token. It works once
+    /// Print a link that logs you in to the web console, once
     Console,
-    /// Serve an AI assistant over the Model Context Protocol, on standard input and output
+    /// Serve an AI assistant over MCP, on standard input and output
     Mcp,
-    /// Switch a group to the other plane, and follow the switchover until it ends
+    /// Switch a group to the other plane, and wait for the result
+    #[command(alias = "failover")]
     Switch(operate::switch::SwitchArgs),
-    /// Retry, skip, abort, pause or resume a switchover
+    /// List switchovers, or retry, skip, abort, pause or resume one
     #[command(subcommand)]
     Switchover(operate::switchover::SwitchoverCommand),
-    /// Manage the agents of exclusive groups
-    #[command(subcommand)]
+    /// Manage the agents of exclusive groups, like `biplane agent`
+    #[command(subcommand, hide = true)]
     Holder(operate::holder::HolderCommand),
-    /// Check a database before its agent runs it, or let a former primary rejoin
+    /// Check a database for its agent, or let a former primary rejoin
     #[command(subcommand)]
     Database(database::DatabaseCommand),
-    /// Run a failover drill: switch to the other plane and back, and report the result
+    /// Run a failover drill to the other plane and back
     #[command(subcommand)]
     Drill(operate::drill::DrillCommand),
-    /// Shift traffic to the other plane in steps, and roll back if that plane does worse
+    /// Shift traffic in steps; roll back if the other plane does worse
     #[command(subcommand)]
     Shift(operate::shift::ShiftCommand),
-    /// List, replace and move controllers
-    #[command(subcommand)]
+    /// List, replace and move controllers, like `biplane controller`
+    #[command(subcommand, hide = true)]
     Member(member::MemberCommand),
     /// Create, list and revoke API tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
-    /// Issue a certificate for a client or an observer. Or list and renew certificates, and replace the CA
+    /// Issue, list and renew certificates, or replace the CA
     Certificate(certificate::CertificateArgs),
     /// List pending approval requests
     Pending(operate::approvals::PendingArgs),
-    /// Approve a pending request. A failover then starts if fresh health checks still support it
+    /// Approve a request; a failover starts if health checks still agree
     Approve(operate::approvals::ApproveArgs),
     /// Deny a pending request: the group stays where it is
     Deny(operate::approvals::DenyArgs),
@@ -143,20 +147,23 @@ pub enum Command {
     /// Suspend automatic switchovers of a group; manual ones still work
     Freeze(operate::freeze::FreezeArgs),
     /// Resume automatic switchovers of a group
+    #[command(alias = "unfreeze")]
     Thaw(operate::freeze::ThawArgs),
     /// Exclude a plane as a switchover target; groups on it stay
+    #[command(name = "exclude", alias = "drain")]
     Drain(operate::freeze::DrainArgs),
     /// Allow a plane as a switchover target again
+    #[command(name = "include", alias = "undrain")]
     Undrain(operate::freeze::UndrainArgs),
     /// Switch every group away from a plane, and exclude it as a target
     Evacuate(operate::evacuate::EvacuateArgs),
-    /// Show whether groups could fail over right now, and what to do if not
+    /// Show whether groups could fail over now, and what to do if not
     Ready(inspect::ready::ReadyArgs),
-    /// Explain why a group switched or did not, or show one switchover with its votes and steps
+    /// Explain why a group switched or did not
     Explain(inspect::explain::ExplainArgs),
-    /// Compare the planes: which is slower or fails more than usual, the likely culprit, and capacity
+    /// Show which plane is slower or fails more than usual, and why
     Compare(inspect::compare::CompareArgs),
-    /// Write an incident report for a switchover or an outage: user impact, and recovery times against your goals
+    /// Write an incident report, with user impact and recovery times
     Report(report::ReportArgs),
     /// Show cluster events, or follow them
     Events(inspect::events::EventsArgs),
@@ -165,18 +172,18 @@ pub enum Command {
     Audit(audit::AuditCommand),
     /// Save the state of the cluster to a file, or check such a file
     Backup(backup::BackupArgs),
-    /// Create the files of a new cluster from a backup, without moving traffic
+    /// Create a new cluster from a backup, without moving traffic
     Restore(restore::RestoreArgs),
-    /// Create the files of a new cluster from the controllers that are left, when a majority has lost its data
+    /// Create a new cluster from what is left after a majority is lost
     Recover(restore::RecoverArgs),
-    /// Check a cluster before each step of an upgrade, and finish the upgrade
+    /// Check a cluster before each step of an upgrade, and finish it
     #[command(subcommand)]
     Upgrade(upgrade::UpgradeCommand),
     /// Run failure scenarios in the simulator
     Simulate(simulate::SimulateArgs),
-    /// Replay a controller's journal to check its outputs or to try another policy
+    /// Replay a controller's journal, or try another policy on it
     Replay(replay::ReplayArgs),
-    /// Run the detection over your own history, from a file or Prometheus: unusual values, plane comparison and culprits
+    /// Run the detection over your history, from a file or Prometheus
     Backtest(Box<backtest::BacktestArgs>),
     /// Generate shell completions
     Completions(man_pages::CompletionsArgs),
@@ -218,7 +225,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(act)) {
         Ok(Ok(exit)) => report_stdout_error(exit, json).into(),
         Ok(Err(failure)) => {
-            say(&failure.render(json));
+            say_failure(&failure, json);
             failure.exit.into()
         }
         Err(_) => {
@@ -237,9 +244,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 /// omits it. (`init` and `man` have their own directory argument.)
 const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["demo"],
-    &["node"],
     &["observer"],
-    &["agent"],
     &["driver"],
     &["config", "check"],
     &["database", "check"],
@@ -255,7 +260,7 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
 
 /// Returns the clap definition, used for parsing and for the generated documentation.
 pub fn command_line() -> clap::Command {
-    without_dir(Cli::command(), &[])
+    help::with_sections(without_dir(Cli::command(), &[]))
 }
 
 /// Hides `--dir` in the help of every subcommand below `path` that does not use it.
@@ -279,17 +284,17 @@ fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
         let args = certificate::with_name_last(&args);
         args.and_then(|args| command().try_get_matches_from(args).ok()).ok_or(error)
     });
-    Cli::from_arg_matches(&matches?)
+    Cli::from_arg_matches(&matches.map_err(|error| help::with_tip(error, &args))?)
 }
 
 fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
     match command {
         Command::Demo(args) => demo::run(args, context),
         Command::Init(args) => setup::new_cluster::run(args, context),
-        Command::Node(args) => serve::node::run(&args),
+        Command::Node(args) => serve::node::run(args, context),
         Command::Observer(args) => serve::observer::run(&args),
         Command::Gateway(args) => serve::gateway::run(&args, context),
-        Command::Agent(args) => serve::agent::run(&args),
+        Command::Agent(args) => serve::agent::run(args, context),
         Command::Driver(args) => serve::driver::run(&args, context),
         Command::Config(command) => setup::config::run(command, context),
         Command::Status(args) => inspect::status::run(&args, context),
@@ -371,34 +376,52 @@ fn run_to_end(future: LocalBoxFuture<'_, ()>) -> Result<(), Failure> {
 /// The first error in writing to standard output, if any.
 static STDOUT_ERROR: std::sync::OnceLock<String> = std::sync::OnceLock::new();
 
-/// Prints to standard output, with control characters escaped: text from files and controllers must
-/// not control the terminal. A closed pipe is ignored. Any other error is reported on exit, so that
-/// the command does not stop half way.
+/// Prints text for people to standard output, with control characters escaped: text from files and
+/// controllers must not control the terminal. A closed pipe is ignored. Any other error is reported
+/// on exit, so that the command does not stop half way.
 fn print(text: &str) {
-    try_print(text);
+    try_print(text, Terminal::of_stdout());
+}
+
+/// Like `print`, for JSON, Markdown and HTML, which a line break would change.
+fn print_unwrapped(text: &str) {
+    try_print(text, None);
 }
 
 /// Prints a line to standard error, with control characters escaped.
 fn say(text: &str) {
+    write_err(text, Terminal::of_stderr());
+}
+
+fn say_failure(failure: &Failure, json: bool) {
+    write_err(&failure.render(json), Terminal::of_stderr().filter(|_| !json));
+}
+
+fn write_err(text: &str, terminal: Option<Terminal>) {
     if output::capture::collect(|printed| printed.err.extend([text, "\n"])) {
         return;
     }
     // A closed standard error is ignored.
-    let _ = writeln!(std::io::stderr(), "{}", legible::lines(text));
+    let _ = writeln!(std::io::stderr(), "{}", displayed(text, terminal));
 }
 
 /// Prints `text` unchanged, except on a terminal, where control characters are escaped.
 fn print_exactly(text: &str) {
     if std::io::stdout().is_terminal() {
-        return print(text);
+        return print_unwrapped(text);
     }
     write_out(text);
 }
 
 /// Like `print`, but returns `false` after a closed pipe or a write error, so that streaming output
 /// can stop.
-fn try_print(text: &str) -> bool {
-    write_out(&legible::lines(text))
+fn try_print(text: &str, terminal: Option<Terminal>) -> bool {
+    write_out(&displayed(text, terminal))
+}
+
+fn displayed(text: &str, terminal: Option<Terminal>) -> String {
+    let text = legible::lines(text);
+    terminal.map_or_else(|| text.to_string(), |terminal| terminal.format(&text))
 }
 
 fn write_out(text: &str) -> bool {
@@ -422,7 +445,7 @@ fn report_stdout_error(exit: Exit, json: bool) -> Exit {
         "the command ran, but its output is incomplete. If it changes something, check `biplane status` before you \
          run it again",
     );
-    say(&failure.render(json));
+    say_failure(&failure, json);
     if exit == Exit::Done { failure.exit } else { exit }
 }
 
@@ -440,7 +463,7 @@ fn print_json<T: Serialize>(value: &T) -> Result<(), Failure> {
     let mut text = serde_json::to_string_pretty(value)
         .map_err(|error| Failure { exit: Exit::Bug, ..Failure::failed(error.to_string(), "") })?;
     text.push('\n');
-    print(&text);
+    print_unwrapped(&text);
     Ok(())
 }
 
@@ -465,7 +488,7 @@ mod tests {
         for path in [&["status"][..], &["config", "apply"], &["audit", "export"], &["switch"]] {
             assert!(help(path).contains("--dir"), "{path:?}");
         }
-        for args in [["--dir", "d", "node", "f"], ["node", "--dir", "d", "f"]] {
+        for args in [["--dir", "d", "driver", "f"], ["driver", "--dir", "d", "f"]] {
             let cli = parse(std::iter::once("biplane").chain(args).map(OsString::from)).unwrap();
             assert_eq!(cli.shared.dir, Some(PathBuf::from("d")), "{args:?}");
         }

@@ -12,7 +12,8 @@ use biplane_twin::{Outcome, ReplayedEvent, Report, SegmentReport, replay};
 use serde_json::{Value, json};
 
 use crate::exit::{Exit, Failure};
-use crate::output::render::{Table, printable};
+use crate::output::render::printable;
+use crate::output::table::Table;
 use crate::{Context, print, print_json};
 
 /// Arguments.

@@ -115,8 +115,8 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
             let now = CurrentProblems { now };
             match format {
                 Format::Text => print(&trouble::text(&now.now)),
-                Format::Md => print(&write::now_as_markdown(&now.now)),
-                Format::Html => print(&write::now_as_page(&now.now)),
+                Format::Md => crate::print_unwrapped(&write::now_as_markdown(&now.now)),
+                Format::Html => crate::print_unwrapped(&write::now_as_page(&now.now)),
                 Format::Json => print_json(&now)?,
             }
             return reach.shown();
@@ -128,8 +128,10 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
     incident.summary.extend(group.ok().as_ref().and_then(data::exposure));
     match format {
         Format::Text => print(&(Trouble::of_cluster(&reach)? + &write::text(&incident))),
-        Format::Md => print(&write::markdown(&incident)),
-        Format::Html => print(&write::html(&incident, &chart_of(&reach, &incident))),
+        Format::Md => crate::print_unwrapped(&write::markdown(&incident)),
+        Format::Html => {
+            crate::print_unwrapped(&write::html(&incident, &chart_of(&reach, &incident)))
+        }
         Format::Json => print_json(&incident)?,
     }
     reach.shown()

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::output::render::Table;
+use crate::output::table::Table;
 use crate::{Context, block_on, output, print, print_json, say, typed};
 
 const DAY_MS: u64 = 86_400_000;

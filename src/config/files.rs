@@ -27,6 +27,7 @@ use super::oidc::read_oidc;
 use super::proxy::read_proxy;
 use super::pull::{PullSettings, read_pull};
 use super::reader::{Reader, Section};
+use super::renamed::{CONTROLLER, PEER_LISTEN};
 use super::secondaries::{SecondarySettings, read_secondaries};
 use super::taken::ListenAddresses;
 
@@ -176,8 +177,8 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
     let at = |section: &Section<'_>, key, write| path(file, section, key, write);
     Reader::read(&file.display().to_string(), text, |top| {
         let member = top.parsed(
-            "member",
-            "the controller's name under [members] in the cluster file",
+            top.key(CONTROLLER),
+            "the controller's name under [controllers] in the cluster file",
             MemberName::new,
         );
         let cluster = at(top, "cluster", "the path of cluster.toml");
@@ -187,12 +188,12 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
         let key = at(top, "key", "the path of the controller's key");
         let tokens = at(top, "tokens", "the path of the file with hashed tokens");
         let listen = |key| top.parsed_or_none(key, "ADDRESS:PORT", super::cluster::socket);
-        let member_listen = listen("member_listen");
+        let member_listen = listen(top.key(PEER_LISTEN));
         let api_listen = listen("api_listen");
         let dns_listen = listen("dns_listen");
         let mut taken = ListenAddresses::on_one_host();
         for (key, address) in [
-            ("member_listen", member_listen),
+            (top.key(PEER_LISTEN), member_listen),
             ("api_listen", api_listen),
             ("dns_listen", dns_listen),
         ] {

@@ -75,11 +75,11 @@ times! {
     TIMEOUT = "checks.timeout", Some(ms(500)), ms(10), ms(60_000);
     FAST_INTERVAL = "checks.fast_interval", None, ms(50), ms(3_600_000);
     SLOW = "checks.slow", None, ms(1), ms(60_000);
-    DWELL = "groups.dwell", Some(ms(60_000)), ms(0), ms(86_400_000);
+    DWELL = "groups.cooldown", Some(ms(60_000)), ms(0), ms(86_400_000);
     BUDGET_WINDOW = "groups.budget.window", Some(ms(3_600_000)), ms(1000), ms(604_800_000);
     FLAP_WINDOW = "groups.flap_limit.window", Some(ms(600_000)), ms(1000), ms(86_400_000);
     ASK_EXPIRES = "groups.ask_expires", Some(ms(900_000)), ms(1000), ms(604_800_000);
-    LICENSE = "groups.license", None, ms(3_600_000), ms(31_622_400_000);
+    LICENSE = "groups.drill_requirement", None, ms(3_600_000), ms(31_622_400_000);
     FAILBACK_AFTER = "groups.failback.after", Some(ms(600_000)), ms(1000), ms(604_800_000);
     LEASE = "groups.lease.length", Some(ms(5000)), ms(200), ms(3_600_000);
     LEASE_RENEW = "groups.lease.renew", Some(ms(500)), ms(10), ms(600_000);
@@ -131,7 +131,7 @@ times! {
 }
 
 numbers! {
-    MEMBERS = "members", None, 1, 9;
+    MEMBERS = "controllers", None, 1, 9;
     ID = "id", None, 1, u64::MAX >> 1;
     OBSERVERS = "observers", None, 0, 16;
     COMPARISON_LEARN = "comparison.learn", Some(ComparisonSettings::LEARN as u64), 10, 1000;

@@ -6,7 +6,9 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// Returns `text` with the `[members]` of `active`, the text of another cluster file. Returns
+use crate::renamed::CONTROLLERS;
+
+/// Returns `text` with the `[controllers]` of `active`, the text of another cluster file. Returns
 /// `None` if either has no members, or if either or the result is not valid TOML.
 pub fn with_members_of(text: &str, active: &str) -> Option<String> {
     let (file, active) = (Lines::of(text)?, Lines::of(active)?);
@@ -50,7 +52,8 @@ impl<'a> Lines<'a> {
     fn of(text: &'a str) -> Option<Self> {
         let text = text.trim_start_matches('\u{feff}');
         let top = DeTable::parse(text).ok()?;
-        let (key, value) = top.get_ref().iter().find(|(key, _)| key.get_ref() == "members")?;
+        let name = CONTROLLERS.in_use(|name| top.get_ref().contains_key(name));
+        let (key, value) = top.get_ref().iter().find(|(key, _)| key.get_ref() == name)?;
         let mut spans = vec![key.span()];
         collect_spans(value, &mut spans);
         let line_of = |offset: usize| text.bytes().take(offset).filter(|it| *it == b'\n').count();

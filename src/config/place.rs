@@ -2,18 +2,20 @@
 
 use toml::de::DeValue;
 
-use super::syntax;
+use super::{key_in_use, syntax};
 
 /// Returns the line, starting at 1, of the value at a key path. Returns `None` if there is no such
 /// value, or if the text is not TOML.
 pub fn line_of(text: &str, path: &[&str]) -> Option<usize> {
     let top = syntax::parse(text, |_| {})?;
-    let (last, tables) = path.split_last()?;
-    let mut table = top.get_ref();
-    for key in tables {
-        table = table.get(*key)?.get_ref().as_table()?;
+    let mut value = None;
+    let mut table = Some(top.get_ref());
+    for depth in 1..=path.len() {
+        let within = table?;
+        let found = within.get(key_in_use(&path[..depth], |key| within.contains_key(key)))?;
+        (value, table) = (Some(found), found.get_ref().as_table());
     }
-    let value = table.get(*last)?;
+    let value = value?;
     // A list may span many lines, so point to its first element.
     let first = match value.get_ref() {
         DeValue::Array(list) => list.iter().next().map(|first| first.span()),

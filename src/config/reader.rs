@@ -15,6 +15,7 @@ use toml::de::{DeTable, DeValue};
 use super::duration::duration;
 use super::fault::{Fault, Faults};
 use super::limits::{NumberLimit, TimeLimit, words};
+use super::renamed::RenamedKey;
 use super::syntax;
 
 /// Maximum number of errors stored for one configuration file. Further ones are only counted.
@@ -104,13 +105,14 @@ pub(super) struct Section<'a> {
     pub(super) place: Range<usize>,
     table: &'a DeTable<'a>,
     known: RefCell<BTreeSet<&'static str>>,
+    renamed: RefCell<Vec<RenamedKey>>,
     open: bool,
 }
 
 impl<'a> Section<'a> {
     fn new(reader: &'a Reader, path: String, place: Range<usize>, table: &'a DeTable<'a>) -> Self {
         let known = RefCell::new(BTreeSet::new());
-        Self { reader, path, place, table, known, open: false }
+        Self { reader, path, place, table, known, renamed: RefCell::default(), open: false }
     }
 
     /// Returns an empty table that this one implies. Its errors point at this one.
@@ -142,6 +144,12 @@ impl<'a> Section<'a> {
         if idle.len() < FAULTS {
             idle.push(Fault { place, path, what: what.to_owned(), write: write.to_owned() });
         }
+    }
+
+    /// Returns the name under which to read a renamed key in this table.
+    pub(super) fn key(&self, key: RenamedKey) -> &'static str {
+        self.renamed.borrow_mut().push(key);
+        key.in_use(|name| self.table.contains_key(name))
     }
 
     fn find(&self, key: &'static str) -> Option<&'a Spanned<DeValue<'a>>> {
@@ -456,6 +464,11 @@ impl<'a> Section<'a> {
         for key in self.table.keys() {
             let name = key.get_ref().as_ref();
             if known.contains(name) {
+                continue;
+            }
+            if let Some(renamed) = self.renamed.borrow().iter().find(|it| it.old == name) {
+                let what = format!("is the old name of `{}`, which is here too", renamed.name);
+                self.fault(&key.span(), name, what, &format!("write only `{}`", renamed.name));
                 continue;
             }
             let write = match nearest(name, known.iter().copied()) {

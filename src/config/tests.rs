@@ -56,9 +56,9 @@ fn all_errors_are_reported_at_once_in_file_order() {
     let faults = parse_cluster("c", &text).unwrap_err();
     let paths: Vec<&str> = faults.list().iter().map(|fault| fault.path.as_str()).collect();
     for path in [
-        "members.a.id",
-        "members.c.sight",
-        "members.c.site",
+        "controllers.a.id",
+        "controllers.c.sight",
+        "controllers.c.site",
         "services.web.checks.page.interval",
         "services.web.checks.page.fall",
         "groups.shop.mode",
@@ -72,7 +72,8 @@ fn all_errors_are_reported_at_once_in_file_order() {
 
 #[test]
 fn one_error_does_not_make_other_keys_unknown() {
-    let home = edited("home = \"east\"", "home = \"north\"\ntwo_persons = true");
+    let home =
+        edited("preferred_plane = \"east\"", "preferred_plane = \"north\"\ntwo_persons = true");
     let name = edited("\"shop-prod\"", "\"Shop\"") + "[goals]\ndetect = \"30s\"\n";
     for text in [home, name] {
         let faults = parse_cluster("c", &text).unwrap_err();
@@ -86,17 +87,21 @@ fn each_mistake_gets_a_specific_message() {
         ("cluster = \"shop-prod\"", "cluster = \"Shop\"", "is not a name"),
         ("cluster = \"shop-prod\"", "", "`cluster`: is missing"),
         ("[planes.west]\nsite = \"west\"", "", "and the file has 1"),
-        ("id = 2", "id = 1", "`members.b.id`: 1 is the id of member `a` too (line 18)"),
+        ("id = 2", "id = 1", "`controllers.b.id`: 1 is the id of controller `a` too (line 18)"),
         (
             "\"198.51.100.10:7410\"",
             "\"192.0.2.10:7410\"",
-            "is `member` of member `a` too (line 20)",
+            "is `peer` of controller `a` too (line 20)",
         ),
-        ("\"198.51.100.10:7410\"", "\"192.0.2.10:7400\"", "is `api` of member `a` too (line 21)"),
+        (
+            "\"198.51.100.10:7410\"",
+            "\"192.0.2.10:7400\"",
+            "is `api` of controller `a` too (line 21)",
+        ),
         (
             "\"192.0.2.10:7400\"",
             "\"192.0.2.10:7410\"",
-            "`members.a.api`: 192.0.2.10:7410 is `member` too (line 20)",
+            "`controllers.a.api`: 192.0.2.10:7410 is `peer` too (line 20)",
         ),
         ("\"192.0.2.10:7410\"", "\"192.0.2.10\"", "is not HOST:PORT"),
         ("critical = true ", "critical = \"yes\" ", "wrong type"),
@@ -111,7 +116,7 @@ fn each_mistake_gets_a_specific_message() {
         ("slow = \"400ms\"", "slow = \"600ms\"", "not shorter than timeout (500ms)"),
         ("services = [\"web\", \"search\"]", "services = [\"wob\"]", "there is no service `wob`"),
         ("services = [\"web\", \"search\"]", "services = [\"search\"]", "has no critical service"),
-        ("home = \"east\"", "home = \"north\"", "not one of the two planes"),
+        ("preferred_plane = \"east\"", "preferred_plane = \"north\"", "not one of the two planes"),
         (
             "out_when = \"any_critical\"",
             "out_when = { at_least = 2 }",
@@ -128,7 +133,11 @@ fn each_mistake_gets_a_specific_message() {
         ),
         ("service = \"web\"", "east = [\"192.0.2.20\"]\nwest = []", "the answer would be empty"),
         ("cut_off = \"serve-stale\"", "cut_off = { servfail = \"1ms\" }", "out of range"),
-        ("front_door = \"203.0.113.80:443\"", "front_door = \"203.0.113.80\"", "is not HOST:PORT"),
+        (
+            "public_endpoint = \"203.0.113.80:443\"",
+            "public_endpoint = \"203.0.113.80\"",
+            "is not HOST:PORT",
+        ),
         ("heartbeat = \"100ms\"", "heartbeat = \"120ms\"", "not a multiple of tick (50ms)"),
         ("election_min = \"500ms\"", "election_min = \"200ms\"", "shorter than three heartbeats"),
         (
@@ -182,7 +191,7 @@ fn question_window_defaults_to_the_shortest_valid_value() {
 fn with_witnesses(names: &[&str]) -> String {
     let mut text = EXAMPLE.to_owned();
     for name in names {
-        let (before, after) = text.split_once(&format!("[members.{name}]")).unwrap();
+        let (before, after) = text.split_once(&format!("[controllers.{name}]")).unwrap();
         let lines = after.lines();
         let mut left = 2;
         let kept = lines.filter(|line| {
@@ -191,7 +200,7 @@ fn with_witnesses(names: &[&str]) -> String {
             !served
         });
         let kept: Vec<&str> = kept.collect();
-        text = format!("{before}[members.{name}]\nrole = \"witness\"{}\n", kept.join("\n"));
+        text = format!("{before}[controllers.{name}]\nrole = \"witness\"{}\n", kept.join("\n"));
     }
     text
 }
@@ -213,7 +222,7 @@ fn witnesses_serve_nothing_and_cannot_be_the_only_members() {
         let line = format!("role = \"witness\"\n{key} = \"{address}\"\n");
         let shown = check(&with_witnesses(&["c"]).replacen("role = \"witness\"", &line, 1));
         let shown = shown.unwrap_err();
-        assert!(shown.contains(&format!("`members.c.{key}`: a witness votes")), "{shown}");
+        assert!(shown.contains(&format!("`controllers.c.{key}`: a witness votes")), "{shown}");
         assert!(shown.contains(&format!("remove {key}, or leave `role` out")), "{shown}");
     }
 }
@@ -280,7 +289,7 @@ fn standalone_observers_join_the_quorum_and_must_be_unique() {
     assert_eq!((cluster.voters().len(), cluster.needs_ruleset()), (3, 3));
     assert_eq!(cluster.sites().len(), 4);
     let faults = [
-        (one.replace("101", "2"), "2 is the id of member `b` too (line 24)"),
+        (one.replace("101", "2"), "2 is the id of controller `b` too (line 24)"),
         (format!("{one}{}", two.replace("102", "101")), "101 is the id of observer `probe-1` too"),
         (one.replace("probe-1", "a"), "`a` is the name of a controller"),
         (one.replace("site = \"fourth\"", ""), "`observers.probe-1.site`: is missing"),
@@ -363,19 +372,20 @@ fn probe_rate_is_accepted_up_to_its_limit() {
 #[test]
 fn routes_sharing_a_public_endpoint_cause_a_warning() {
     let more = "[routes.web2]\ngroup = \"shop\"\nservice = \"search\"\n\
-                front_door = \"203.0.113.80:443\"\n";
+                public_endpoint = \"203.0.113.80:443\"\n";
     let warnings = check(&format!("{EXAMPLE}\n{more}")).unwrap().warnings;
     assert_eq!(warnings.len(), 1, "{warnings:?}");
     assert!(
-        warnings[0].starts_with("routes.web.front_door and routes.web2.front_door are both"),
+        warnings[0]
+            .starts_with("routes.web.public_endpoint and routes.web2.public_endpoint are both"),
         "{warnings:?}"
     );
 }
 
 #[test]
 fn public_endpoint_equal_to_an_upstream_causes_a_warning() {
-    let upstream = "front_door = \"192.0.2.20:443\"";
-    let checked = check(&edited("front_door = \"203.0.113.80:443\"", upstream)).unwrap();
+    let upstream = "public_endpoint = \"192.0.2.20:443\"";
+    let checked = check(&edited("public_endpoint = \"203.0.113.80:443\"", upstream)).unwrap();
     let all = checked.warnings.join("\n");
     assert!(all.contains("is the upstream of plane east"), "{all}");
 }

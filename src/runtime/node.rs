@@ -95,7 +95,7 @@ use crate::service;
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
     /// The member is not in the cluster file.
-    #[error("the cluster file has no member `{0}`: check `member` in node.toml")]
+    #[error("the cluster file has no controller `{0}`: check `controller` in node.toml")]
     NoMember(MemberName),
     /// `node.toml` configures a server, but the cluster file makes this member a witness.
     #[error(

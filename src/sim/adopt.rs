@@ -89,7 +89,7 @@ fn give_names(cluster: &mut Cluster) {
 
 fn left_out(own: &Cluster) -> Vec<String> {
     let mut lines = vec![
-        "[members] addresses: all links between controllers have the same delay".to_owned(),
+        "[controllers] addresses: all links between controllers have the same delay".to_owned(),
         "[services] endpoints: each service answers by itself, also where endpoints are shared".to_owned(),
         "[services.*.checks] requests and expected answers: a check passes if its service is healthy, and is as slow as its service"
             .to_owned(),
@@ -101,7 +101,7 @@ fn left_out(own: &Cluster) -> Vec<String> {
     };
     add(
         own.members.values().any(|member| member.role == Role::Witness),
-        "[members] role = \"witness\": simulated witnesses also answer DNS",
+        "[controllers] role = \"witness\": simulated witnesses also answer DNS",
     );
     add(
         !own.references.is_empty(),
@@ -113,7 +113,7 @@ fn left_out(own: &Cluster) -> Vec<String> {
     );
     add(
         !own.routes.is_empty(),
-        "[routes] upstream and front_door: one gateway, or each of two, carries every group, and the public endpoint answers while the first gateway runs",
+        "[routes] upstream and public_endpoint: one gateway, or each of two, carries every group, and the public endpoint answers while the first gateway runs",
     );
     add(
         own.groups.values().any(|group| group.policy.license.is_some()),
@@ -125,7 +125,7 @@ fn left_out(own: &Cluster) -> Vec<String> {
     );
     add(
         own.groups.values().any(|group| !group.split.is_empty()),
-        "[groups] split: all users of each group start on its `home`",
+        "[groups] split: all users of each group start on its preferred plane",
     );
     add(!own.notify.is_empty(), "[notify]: no notifications are sent");
     add(!own.freezes.is_empty(), "[freezes]: only manual freezes are simulated");

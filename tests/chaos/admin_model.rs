@@ -145,7 +145,7 @@ pub(crate) fn check_group(
 }
 
 /// An operation on a plane's register. The register holds the reason for excluding the plane
-/// (`biplane drain`), or `None` if the plane is not excluded.
+/// (`biplane exclude`), or `None` if the plane is not excluded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum DrainOp {
     Read(Option<String>),

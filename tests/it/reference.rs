@@ -51,10 +51,10 @@ fn binary_generates_completions_and_man_pages() {
     };
     for shell in ["bash", "zsh", "fish"] {
         let text = run(&["completions", shell]);
-        assert!(text.contains("switch") && text.contains("undrain"), "{shell}: {text}");
+        assert!(text.contains("switch") && text.contains("exclude"), "{shell}: {text}");
     }
     run(&["man", dir.path().to_str().unwrap()]);
     let page = std::fs::read_to_string(dir.path().join("biplane-config-apply.1")).unwrap();
     assert!(page.contains("Groups stay on their planes"), "{page}");
-    assert!(dir.path().join("biplane-node.1").exists());
+    assert!(dir.path().join("biplane-controller.1").exists());
 }

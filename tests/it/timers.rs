@@ -59,7 +59,7 @@ fn failover_on_brief_failure_leads_to_advice_to_raise_fall() {
 #[test]
 fn flapping_group_leads_to_advice_to_raise_cooldown() {
     let what = "a fault that follows its traffic moves shop there and back";
-    is_bad("no-dwell", "flapping", what, "groups.shop.dwell");
+    is_bad("no-dwell", "flapping", what, "groups.shop.cooldown");
 }
 
 #[test]
@@ -102,12 +102,13 @@ fn invalid_cluster_file_is_refused_with_all_errors() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("cluster.toml");
     let good = include_str!("../../config/cluster.toml");
-    let bad = good.replace("fall = 3", "fall = 0").replace("dwell = \"60s\"", "dwell = \"soon\"");
+    let bad =
+        good.replace("fall = 3", "fall = 0").replace("cooldown = \"60s\"", "cooldown = \"soon\"");
     std::fs::write(&path, bad).unwrap();
     let ended = simulate(&["--search", "--cluster", path.to_str().unwrap(), "--seeds", "1"]);
     assert_eq!(ended.status.code(), Some(1), "{ended:?}");
     let told = String::from_utf8(ended.stderr).unwrap();
-    assert!(told.contains("fall") && told.contains("dwell"), "{told}");
+    assert!(told.contains("fall") && told.contains("cooldown"), "{told}");
     let story = simulate(&["--cluster", "config/cluster.toml", "--story"]);
     assert_eq!(story.status.code(), Some(2), "{story:?}");
 }

@@ -47,7 +47,7 @@ fingerprint() {
 # has_manual PREFIX
 has_manual() {
     local command
-    for command in biplane "${UNITS[@]}"; do
+    for command in biplane "${UNITS[@]/node/controller}"; do
         contains "$(on_host "zcat $1/share/man/man1/$command.1.gz")" ".TH $command 1"
     done
     equal "$(on_host "set +eu; . $1/share/bash-completion/completions/biplane

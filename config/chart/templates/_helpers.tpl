@@ -7,7 +7,10 @@
 {{- define "biplane.cluster" -}}
 {{- $cluster := include "biplane.clusterFile" . | fromToml -}}
 {{- if $cluster.Error }}{{ fail (printf "clusterFile must be the text of cluster.toml, as from --set-file: %s" $cluster.Error) }}{{ end -}}
-{{- if not (and $cluster.cluster $cluster.members) }}{{ fail "clusterFile lacks `cluster` or [members]: run `biplane config check` on it" }}{{ end -}}
+{{- /* Both names of a renamed key work. The templates use the old ones. */ -}}
+{{- with $cluster.controllers }}{{ $_ := set $cluster "members" . }}{{ end -}}
+{{- range $cluster.members }}{{ if .peer }}{{ $_ := set . "member" .peer }}{{ $_ := unset . "peer" }}{{ end }}{{ end -}}
+{{- if not (and $cluster.cluster $cluster.members) }}{{ fail "clusterFile lacks `cluster` or [controllers]: run `biplane config check` on it" }}{{ end -}}
 {{- toJson $cluster -}}
 {{- end }}
 
@@ -60,7 +63,7 @@ All processes of the release, as a JSON list. Each has its values merged over th
   {{- $it = merge $it (dict "kind" $kind "name" $name "fullname" $fullname "command" $command) -}}
   {{- if eq $kind "controller" -}}
     {{- $member := get $cluster.members $name -}}
-    {{- if not $member }}{{ fail (printf "%s is not under [members] of the cluster file, which has %s" $place (keys $cluster.members | sortAlpha | join ", ")) }}{{ end -}}
+    {{- if not $member }}{{ fail (printf "%s is not under [controllers] of the cluster file, which has %s" $place (keys $cluster.members | sortAlpha | join ", ")) }}{{ end -}}
     {{- $host := include "biplane.host" $member.member }}{{ $service := printf "%s.%s.svc" $fullname $.Release.Namespace -}}
     {{- if and $.Values.trial (hasSuffix ".svc" $host) (ne $host $service) -}}
       {{- fail (printf "the cluster file has controller %s at %s, but its Service would be %s: use the release name and namespace that `biplane init` printed" $name $host $service) -}}

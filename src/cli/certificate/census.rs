@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::output::render::Table;
+use crate::output::table::Table;
 use crate::{Context, block_on, print, print_json, say};
 
 /// The merged responses of the controllers.

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::authority_dir::{self, BUNDLE, PUBLIC, SECRET};
 use crate::exit::{Exit, Failure};
-use crate::output::render::Table;
+use crate::output::table::Table;
 use crate::setup::init::hosts_of;
 use crate::token::{day_of, in_days};
 use crate::{Context, print, print_json};

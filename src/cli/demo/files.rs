@@ -24,7 +24,7 @@ pub(super) const LOGS: &str = "log";
 /// The subdirectory that serves as the client directory (`BIPLANE_DIR`).
 pub(super) const CLIENT: &str = "cluster";
 
-/// The address that `init` gives the gateway for a route without a `front_door`.
+/// The address that `init` gives the gateway for a route without a `public_endpoint`.
 const GATEWAY_LISTEN: &str = "127.0.0.1:7480";
 
 /// The sites of the controllers, in order. The planes are at the first two.
@@ -121,8 +121,8 @@ pub(super) fn planes_and_members(block: &Block) -> String {
         let (member, api, dns) = (block.member(node), block.api(node), block.dns(node));
         let _ = write!(
             text,
-            "[members.{name}]\nid = {number}\nsite = \"{site}\"\n\
-             member = \"{member}\"\napi = \"{api}\"\ndns = \"{dns}\"\n"
+            "[controllers.{name}]\nid = {number}\nsite = \"{site}\"\n\
+             peer = \"{member}\"\napi = \"{api}\"\ndns = \"{dns}\"\n"
         );
     }
     text
@@ -156,9 +156,9 @@ fn cluster_file(block: &Block, profile: Profile) -> String {
         text,
         "\n[groups.{GROUP}]\nservices = [{services}]\nmode = \"auto\"\nmax_errors = 5\n\
          # The demo has three automatic failovers within a minute. These limits allow them, and little more.\n\
-         dwell = \"1s\"\n\
+         cooldown = \"1s\"\n\
          budget = {{ switches = 5, window = \"10m\" }}\nflap_limit = {{ downs = 4, window = \"1m\" }}\n\
-         \n[routes.{GROUP}]\ngroup = \"{GROUP}\"\nupstream = {upstream}\nfront_door = \"{front_door}\"\n\
+         \n[routes.{GROUP}]\ngroup = \"{GROUP}\"\nupstream = {upstream}\npublic_endpoint = \"{front_door}\"\n\
          \n[zones.\"biplane.test\"]\nttl = 1\nname_servers = {{ \"ns1.biplane.test\" = [\"127.0.0.1\"] }}\n\
          mname = \"ns1.biplane.test\"\nrname = \"hostmaster.biplane.test\"\n\
          [zones.\"biplane.test\".names.\"{NAME}\"]\ngroup = \"{GROUP}\"\n{} = [\"{east}\"]\n{} = [\"{west}\"]\n\

@@ -1,10 +1,11 @@
 //! Prints the demo's timeline: with a live status line on a terminal, and one line per event
 //! elsewhere.
 
-use std::io::{self, IsTerminal as _, Write};
+use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
 use crate::output::render::{printable, wrapped};
+use crate::output::terminal::Terminal;
 
 /// The writer of the timeline.
 pub(super) struct Timeline {
@@ -24,27 +25,19 @@ impl std::fmt::Debug for Timeline {
     }
 }
 
-/// Terminal width that the demo assumes if the terminal does not report one.
+/// The width that the demo assumes without a terminal.
 const WIDTH: usize = 80;
 
 impl Timeline {
     /// Starts a timeline on standard output, or on standard error if standard output is reserved
     /// for JSON.
     pub(super) fn start(json: bool) -> Self {
-        let (out, live): (Box<dyn Write + Send>, bool) = if json {
-            (Box::new(io::stderr()), io::stderr().is_terminal())
+        let (out, terminal): (Box<dyn Write + Send>, _) = if json {
+            (Box::new(io::stderr()), Terminal::of_stderr())
         } else {
-            (Box::new(io::stdout()), io::stdout().is_terminal())
+            (Box::new(io::stdout()), Terminal::of_stdout())
         };
-        let size = if json {
-            rustix::termios::tcgetwinsize(io::stderr())
-        } else {
-            rustix::termios::tcgetwinsize(io::stdout())
-        };
-        // Some terminals report a width of zero.
-        let told = size.ok().map(|size| usize::from(size.ws_col)).filter(|columns| *columns > 0);
-        let width = told.unwrap_or(WIDTH).max(20);
-        Self::with(out, live, width)
+        Self::with(out, terminal.is_some(), terminal.map_or(WIDTH, |it| it.columns).max(20))
     }
 
     fn with(out: Box<dyn Write + Send>, live: bool, width: usize) -> Self {
@@ -67,9 +60,7 @@ impl Timeline {
         let line = format!("{stamp} {}", printable(text));
         let indent = " ".repeat(stamp.len() + " ok  ".len());
         let line = if self.wraps { wrapped(&line, &indent) } else { line + "\n" };
-        self.wipe();
-        self.write(&line);
-        self.waiting.clear();
+        self.text(&line);
     }
 
     /// Shows the stage being waited for. On a terminal, this updates the last line in place.
@@ -87,10 +78,11 @@ impl Timeline {
         }
     }
 
-    /// Prints text verbatim.
+    /// Prints text without a timestamp.
     pub(super) fn text(&mut self, text: &str) {
         self.wipe();
-        self.write(text);
+        let columns = if self.live { self.width } else { usize::MAX };
+        self.write(&Terminal { columns, colour: false }.format(text));
         self.waiting.clear();
     }
 

@@ -10,7 +10,8 @@ use biplane_kernel::ledger::LoggedEvent;
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::render::printable;
-use crate::{Context, block_on, print, say, try_print};
+use crate::output::terminal::Terminal;
+use crate::{Context, block_on, say, try_print};
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]
@@ -33,7 +34,7 @@ pub(crate) fn run(args: &EventsArgs, context: &Context) -> Result<Exit, Failure>
             gap();
         }
         for event in &body.events {
-            print(&line(event, json)?);
+            try_print(&line(event, json)?, terminal(json));
         }
         if args.follow {
             follow(reach, body.newest, json).await?;
@@ -41,6 +42,10 @@ pub(crate) fn run(args: &EventsArgs, context: &Context) -> Result<Exit, Failure>
         }
         reach.shown()
     })?
+}
+
+fn terminal(json: bool) -> Option<Terminal> {
+    Terminal::of_stdout().filter(|_| !json)
 }
 
 /// Formats an event as one line of text, or of JSON.
@@ -71,7 +76,7 @@ async fn follow(reach: Reach, newest: EventId, json: bool) -> Result<(), Failure
     loop {
         match watch.next().await {
             EventUpdate::Event(event) => {
-                if !try_print(&line(&event, json)?) {
+                if !try_print(&line(&event, json)?, terminal(json)) {
                     return Ok(());
                 }
             }

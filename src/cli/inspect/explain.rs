@@ -16,8 +16,7 @@ use crate::{Context, block_on, print, print_json, typed};
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ExplainArgs {
-    /// A group, the id of a switchover, or `last` for the newest switchover. For a switchover, the output shows the
-    /// conditions at the time of the decision and the current state of its group
+    /// A group, the id of a switchover, or `last` for the newest switchover
     #[arg(value_name = "last|ID|GROUP")]
     subject: String,
     /// Read the argument as a group, even if it looks like `last` or an id
@@ -26,7 +25,10 @@ pub struct ExplainArgs {
     /// Let one controller answer from its own state, which may be old. This also happens when there is no quorum
     #[arg(long)]
     stale: bool,
-    /// List the last results of all health checks, including those that pass
+    /// Also show the steps and votes, every condition, and what each observer reports
+    #[arg(long, short)]
+    details: bool,
+    /// Like --details, with the last results of all health checks, including those that pass
     #[arg(long)]
     samples: bool,
 }
@@ -78,6 +80,7 @@ pub(crate) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
     let subject = args.subject()?;
     let reach = reach::Reach::open(&context.shared)?;
     let json = context.shared.json;
+    let details = args.details || args.samples;
     let refused = match subject {
         Subject::Switchover(id) => {
             let path = format!("/v1/switchovers/{id}");
@@ -96,9 +99,10 @@ pub(crate) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
                     print(&Trouble::of_cluster(&reach)?);
                 }
                 print(&current_problem(&reach, now.as_ref(), stale)?);
-                print(&(show::switchover(&record) + &failed_checks_text(&record)));
+                let text = if details { show::switchover } else { show::switchover_summary };
+                print(&(text(&record) + &failed_checks_text(&record)));
                 // Omit the switchover that was just printed.
-                if let Some(now) = now.map(|now| without(now, &record.id)) {
+                if let Some(now) = now.filter(|_| details).map(|now| without(now, &record.id)) {
                     print(&format!("\nThe group now:\n{}", show::explanation(&now, args.samples)));
                 }
             }
@@ -123,11 +127,18 @@ pub(crate) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
                 }
                 let stale = args.stale || refused.is_some();
                 print(&current_problem(&reach, Some(&explained), stale)?);
-                print(&show::explanation(&explained, args.samples))
+                print(&if details {
+                    show::explanation(&explained, args.samples)
+                } else {
+                    show::explanation_summary(&explained)
+                });
             }
             refused
         }
     };
+    if !json && !details {
+        print("\n--details shows the steps and votes, and all conditions\n");
+    }
     refused.map_or(Ok(Exit::Done), Err)
 }
 
@@ -174,7 +185,8 @@ mod tests {
     use super::*;
 
     fn subject(word: &str, group: bool) -> Result<Subject, Failure> {
-        ExplainArgs { subject: word.to_owned(), group, stale: false, samples: false }.subject()
+        let subject = word.to_owned();
+        ExplainArgs { subject, group, stale: false, details: false, samples: false }.subject()
     }
 
     #[test]

@@ -4,15 +4,19 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use biplane_kernel::controller::Status;
+use biplane_kernel::domain::{GroupName, nearest};
 
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::output::show;
-use crate::{Context, block_on, output, write_out};
+use crate::{Context, block_on, output, typed, write_out};
 
 /// Arguments.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct StatusArgs {
+    /// Show only this group
+    #[arg(value_parser = typed::name::<GroupName>)]
+    group: Option<GroupName>,
     /// Let one controller answer from its own state, which may be old. This also happens when there is no quorum
     #[arg(long)]
     stale: bool,
@@ -46,12 +50,33 @@ pub(crate) fn run(args: &StatusArgs, context: &Context) -> Result<Exit, Failure>
 
 fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = reach::Reach::open(&context.shared)?;
-    let (status, refused) = block_on(reach.read::<Status>("/v1/status", args.stale))??;
-    output(context.shared.json, &status, || show::status(&status))?;
+    let (mut status, refused) = block_on(reach.read::<Status>("/v1/status", args.stale))??;
+    if let Some(group) = &args.group {
+        keep_only(&mut status, group)?;
+    }
+    let text = if args.group.is_some() { show::status_of_groups } else { show::status };
+    output(context.shared.json, &status, || text(&status))?;
     if let Some(advice) = block_on(reach.outdated_addresses())? {
         crate::say(&format!("warning: {advice}"));
     }
     refused.map_or(Ok(Exit::Done), Err)
+}
+
+fn keep_only(status: &mut Status, group: &GroupName) -> Result<(), Failure> {
+    let names = || status.groups.iter().map(|it| it.name.as_str());
+    if !names().any(|name| name == group.as_str()) {
+        let next = nearest(group.as_str(), names()).map_or_else(
+            || "`biplane status` lists the groups".to_owned(),
+            |near| format!("did you mean `{near}`?"),
+        );
+        return Err(Failure::failed(format!("there is no group `{group}`"), next));
+    }
+    status.groups.retain(|it| it.name == *group);
+    status.gateways.retain_mut(|gateway| {
+        gateway.groups.retain(|name, _| name == group);
+        !gateway.groups.is_empty()
+    });
+    Ok(())
 }
 
 #[cfg(test)]

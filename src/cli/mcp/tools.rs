@@ -49,7 +49,7 @@ pub(super) const TOOLS: &[Tool] = &[
         title: "Explain a group or a switchover",
         about: "Explain why a group switched or did not, with its health checks and the conditions for a failover. Or show \
                 one switchover with its votes and steps.",
-        command: &["explain"],
+        command: &["explain", "--details"],
         parameters: &[
             Parameter::new(
                 "subject",

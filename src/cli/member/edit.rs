@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use biplane_config::key_in_use;
 use biplane_kernel::domain::Address;
 use biplane_kernel::ledger::{Member, key_as_written};
 use toml::de::DeTable;
@@ -13,15 +14,18 @@ use toml::de::DeTable;
 /// occurrence is changed.
 pub(crate) fn replace_member(text: &str, old: &Member, new: &Member) -> Option<String> {
     let top = DeTable::parse(text).ok()?.into_inner();
-    let members = top.get("members")?.get_ref().as_table()?;
+    let members =
+        top.get(key_in_use(&["controllers"], |key| top.contains_key(key)))?.get_ref().as_table()?;
     let (name, table) = members.iter().find(|(name, _)| name.get_ref() == old.name.as_str())?;
     let table = table.get_ref().as_table()?;
+    let peer =
+        key_in_use(&["controllers", old.name.as_str(), "peer"], |key| table.contains_key(key));
     let values = |member: &Member| {
         let quoted = |address: Option<&Address>| address.map(|address| format!("\"{address}\""));
         [
             ("id", Some(member.id.to_string())),
             ("site", Some(format!("\"{}\"", member.site))),
-            ("member", quoted(Some(&member.member_address))),
+            (peer, quoted(Some(&member.member_address))),
             ("api", quoted(member.api_address.as_ref())),
             ("dns", quoted(member.dns_address.as_ref())),
         ]

@@ -166,10 +166,11 @@ impl FileArgs {
     pub(super) fn write_new(
         &self,
         member: &Member,
+        cluster_text: &str,
         tokens: &str,
         lineage: Lineage,
     ) -> Result<(), Failure> {
-        let node = node_toml(&member.name, "cluster.toml");
+        let node = node_toml(&member.name, "cluster.toml", cluster_text);
         authority_dir::replace(
             &self.out,
             &[("node.toml", &node, PUBLIC), ("tokens", tokens, SECRET)],

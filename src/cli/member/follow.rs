@@ -50,7 +50,7 @@ fn unknown(why: &dyn std::fmt::Display) -> Failure {
     Failure {
         exit: Exit::Unknown,
         what: format!("{why}: the change may or may not go on"),
-        next: "`biplane member list` shows it".to_owned(),
+        next: "`biplane controller list` shows it".to_owned(),
     }
 }
 
@@ -73,7 +73,7 @@ pub(super) async fn until(
                     && it.step == ReplacementStep::Learner
                     && it.has_log
                 {
-                    let next = format!("to give it its vote: biplane member promote {name}");
+                    let next = format!("to give it its vote: biplane controller promote {name}");
                     break (
                         "learner",
                         format!(

@@ -1,11 +1,12 @@
-//! `biplane member list`: shows the controllers and any replacement in progress.
+//! `biplane controller list`: shows the controllers and any replacement in progress.
 
 use biplane_kernel::controller::{MemberChanges, MemberStatus};
 
 use super::follow::CHANGES;
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::output::render::{self, Table};
+use crate::output::render::{self};
+use crate::output::table::Table;
 use crate::{Context, block_on, output};
 
 pub(super) fn run(reach: Reach, context: &Context) -> Result<Exit, Failure> {

@@ -1,4 +1,4 @@
-//! `biplane member`: lists, replaces and moves controllers.
+//! `biplane controller`: lists, replaces and moves controllers.
 
 mod edit;
 mod files;
@@ -29,7 +29,7 @@ pub enum MemberCommand {
     Move(replace::MoveArgs),
 }
 
-/// Arguments of `member promote` and `member cancel`.
+/// Arguments of `controller promote` and `controller cancel`.
 #[derive(Debug, clap::Args)]
 pub struct StepArgs {
     /// The new controller [default: the one that is joining]
@@ -40,7 +40,7 @@ pub struct StepArgs {
     reason: String,
 }
 
-pub(super) fn run(command: MemberCommand, context: &Context) -> Result<Exit, Failure> {
+pub(crate) fn run(command: MemberCommand, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     match command {
         MemberCommand::List => list::run(reach, context),
@@ -61,7 +61,7 @@ async fn step(
     aim: follow::ReplacementGoal,
     context: &Context,
 ) -> Result<Exit, Failure> {
-    let next = "`biplane member list` shows the controllers";
+    let next = "`biplane controller list` shows the controllers";
     let joining = follow::changes(reach).await?.replacement;
     let joining =
         joining.ok_or_else(|| Failure::failed("no controller is being replaced", next))?;

@@ -1,4 +1,4 @@
-//! `biplane member replace` and `biplane member move`. Both edit the active cluster file, write the
+//! `biplane controller replace` and `biplane controller move`. Both edit the active cluster file, write the
 //! controller's files, and submit the change to the cluster.
 
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use crate::output::render::wrapped;
 use crate::setup::config::text_of;
 use crate::{Context, print, print_json};
 
-/// Arguments of `member replace`.
+/// Arguments of `controller replace`.
 #[derive(Debug, clap::Args)]
 pub struct ReplaceArgs {
     /// The controller to replace
@@ -39,13 +39,13 @@ pub struct ReplaceArgs {
     /// Accept that the new controller shares its site with another
     #[arg(long)]
     accept_site: bool,
-    /// Keep the new controller a learner until `biplane member promote`
+    /// Keep the new controller a learner until `biplane controller promote`
     #[arg(long)]
     hold: bool,
     /// Replace a controller that still answers. It stops by itself afterwards
     #[arg(long)]
     living: bool,
-    /// Return once the files are written; `biplane member list` shows the progress
+    /// Return once the files are written; `biplane controller list` shows the progress
     #[arg(long)]
     no_wait: bool,
     /// Reason, stored in the audit log
@@ -53,7 +53,7 @@ pub struct ReplaceArgs {
     reason: String,
 }
 
-/// Arguments of `member move`.
+/// Arguments of `controller move`.
 #[derive(Debug, clap::Args)]
 pub struct MoveArgs {
     /// The controller to move
@@ -167,7 +167,7 @@ impl ActiveConfig {
         let text = replace_member(&self.text, &self.member, new).ok_or_else(|| {
             Failure::failed(
                 format!("cannot change controller {name} in the text of the configuration"),
-                format!("write it as a table [members.{name}], and apply that with `biplane config apply`"),
+                format!("write it as a table [controllers.{name}], and apply that with `biplane config apply`"),
             )
         })?;
         parse_cluster("the new configuration", &text).map_err(|faults| {
@@ -256,13 +256,13 @@ pub(super) async fn replace(
     let tokens = tokens(args.tokens.as_deref(), &authority, &active.cluster, &new)?;
     files.write(&authority, &active.cluster, &new, &text)?;
     files.check_trusted(reach, &authority, &active.member.name).await?;
-    files.write_new(&new, &tokens, changes.lineage)?;
+    files.write_new(&new, &text, &tokens, changes.lineage)?;
     let described = active.described(&text, &new);
     let body = ReplaceBody { version: active.version, text, hold, living, accept_site, reason };
     request(reach, CHANGES, &body, &files).await?;
     if !context.shared.json {
         print(&format!(
-            "{described}wrote {out}. Copy it to {}, add your own settings to its\nnode.toml, and start it there:\n  biplane node {out}/node.toml\n\
+            "{described}wrote {out}. Copy it to {}, add your own settings to its\nnode.toml, and start it there:\n  biplane controller {out}/node.toml\n\
              The replacement then goes on by itself, with or without this command.\n",
             new.member_address.endpoint().host,
             out = files.out.display(),

@@ -1,6 +1,5 @@
 //! `biplane pending | approve | deny | alarms | ack`: approval requests and alarms.
 
-use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
 use biplane_kernel::controller::{AlarmStatus, AskStatus};
@@ -11,8 +10,9 @@ use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::operate::follow::{self, WaitOutcome, is_transient};
 use crate::operate::{shift, switch};
-use crate::output::render::{Table, millis, printable, wrapped};
+use crate::output::render::{millis, printable};
 use crate::output::show::comparison::{advice, labelled};
+use crate::output::table::Table;
 use crate::{Context, block_on, output, print, print_json};
 
 /// Interval at which the command line polls the state of an approval request.
@@ -287,33 +287,17 @@ fn print_decision(context: &Context, ask: &AskStatus, what: &str) -> Result<Exit
 pub(crate) fn alarms(_args: &AlarmsArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     let alarms: Vec<AlarmStatus> = block_on(reach.show("/v1/alarms"))??;
-    // Scripts rely on one line for each alarm, so wrap only for a person.
-    let format = if std::io::stdout().is_terminal() { wrapped_alarms } else { alarm_table };
-    output(context.shared.json, &alarms, || format(&alarms))?;
+    output(context.shared.json, &alarms, || alarm_table(&alarms))?;
     reach.shown()
 }
 
-/// Formats the alarms with each text wrapped below its row.
-fn wrapped_alarms(alarms: &[AlarmStatus]) -> String {
-    let table = alarm_columns(alarms, 4);
-    let texts = alarms.iter().map(|it| wrapped(&printable(&it.text), " "));
-    let below = std::iter::once(String::new()).chain(texts.map(|text| format!(" {text}")));
-    table.lines().zip(below).map(|(row, text)| format!("{row}\n{text}")).collect()
-}
-
 fn alarm_table(alarms: &[AlarmStatus]) -> String {
-    alarm_columns(alarms, 5)
-}
-
-/// Formats the first `columns` columns of the table of alarms.
-fn alarm_columns(alarms: &[AlarmStatus], columns: usize) -> String {
-    let mut table = Table::new(&["ALARM", "KIND", "SINCE", "ACKNOWLEDGED BY", "WHAT"][..columns]);
+    let mut table = Table::new(&["ALARM", "KIND", "SINCE", "ACKNOWLEDGED BY", "WHAT"]);
     for alarm in alarms {
         let by = alarm.acknowledged.as_ref().map(|done| done.by.clone()).unwrap_or_default();
         let id = alarm.id.to_string();
         let at = alarm.at.to_string();
-        let cells = [id, alarm.kind.as_str().to_owned(), at, by, alarm.text.clone()];
-        table.row(cells.into_iter().take(columns));
+        table.row([id, alarm.kind.as_str().to_owned(), at, by, alarm.text.clone()]);
     }
     table.render_or("no open alarms")
 }

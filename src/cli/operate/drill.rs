@@ -15,9 +15,10 @@ use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::operate::follow::{self, PollTarget};
 use crate::operate::freeze::{in_ms, span};
-use crate::output::render::{Table, millis, printable};
+use crate::output::render::{millis, printable};
 use crate::output::show;
 use crate::output::show::comparison::labelled;
+use crate::output::table::Table;
 use crate::{Context, block_on, output, print, print_json, typed};
 
 /// Interval at which the command line polls a running drill.

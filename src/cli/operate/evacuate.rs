@@ -173,7 +173,7 @@ fn words(it: &Evacuation) -> String {
         text.push_str(&format!("{group} stays: {}\n", printable(&why.to_string())));
     }
     text.push_str(&format!(
-        "the evacuation excluded {plane} as a target; to allow it again: biplane undrain {plane}\n"
+        "the evacuation excluded {plane} as a target; to allow it again: biplane include {plane}\n"
     ));
     text
 }

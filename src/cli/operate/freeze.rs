@@ -1,4 +1,4 @@
-//! `biplane freeze | thaw | drain | undrain`: limits for automatic switchovers.
+//! `biplane freeze | thaw | exclude | include`: limits for automatic switchovers.
 
 use std::time::Duration;
 
@@ -69,7 +69,7 @@ impl GroupSelection {
     }
 }
 
-/// Arguments of `drain`.
+/// Arguments of `exclude`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct DrainArgs {
     /// The plane
@@ -78,12 +78,12 @@ pub struct DrainArgs {
     /// Reason. `status` shows it
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
-    /// Duration, for example 30m or 8h [default: until `biplane undrain`]
+    /// Duration, for example 30m or 8h [default: until `biplane include`]
     #[arg(long = "for", value_name = "TIME", value_parser = span)]
     span: Option<Duration>,
 }
 
-/// Arguments of `undrain`.
+/// Arguments of `include`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct UndrainArgs {
     /// The plane
@@ -166,7 +166,7 @@ pub(crate) fn thaw(args: ThawArgs, context: &Context) -> Result<Exit, Failure> {
 
 pub(crate) fn drain(args: DrainArgs, context: &Context) -> Result<Exit, Failure> {
     let DrainArgs { plane, reason, span } = args;
-    let until = until(span, &format!("biplane undrain {plane}"));
+    let until = until(span, &format!("biplane include {plane}"));
     let told = format!(
         "{plane} is excluded as a switchover target {until}; only --forced overrides this\n"
     );
@@ -177,7 +177,7 @@ pub(crate) fn drain(args: DrainArgs, context: &Context) -> Result<Exit, Failure>
             print_json(&longer)?;
         } else {
             let until = longer.until.map_or_else(
-                || format!("until `biplane undrain {plane}`"),
+                || format!("until `biplane include {plane}`"),
                 |until| format!("until {until}"),
             );
             print(&format!(

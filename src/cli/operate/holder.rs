@@ -1,4 +1,4 @@
-//! `biplane holder remove`: removes an agent that is permanently gone.
+//! `biplane agent remove`: removes an agent that is permanently gone.
 
 use biplane_kernel::domain::HolderName;
 

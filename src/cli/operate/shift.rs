@@ -11,8 +11,9 @@ use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::operate::follow::{self, PollTarget};
 use crate::operate::freeze::{in_ms, span};
-use crate::output::render::{Table, micros, printable};
+use crate::output::render::{micros, printable};
 use crate::output::show::comparison::labelled;
+use crate::output::table::Table;
 use crate::{Context, block_on, output, print, print_json, typed};
 
 /// Interval at which the command line polls a running shift.

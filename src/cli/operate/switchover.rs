@@ -1,18 +1,20 @@
-//! `biplane switchover retry | skip | abort | pause | resume`: actions on a running or stuck
-//! switchover.
+//! `biplane switchover`: lists switchovers, and acts on one that is running or stuck.
 
 use biplane_edge::api::InterveneBody;
-use biplane_kernel::controller::SwitchoverRecord;
-use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::controller::{GroupStatus, SwitchoverRecord};
+use biplane_kernel::domain::{GroupName, SwitchoverId};
 use biplane_kernel::switchover::{AcceptedLoss, Intervention};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::{Context, block_on, output};
+use crate::output::show;
+use crate::{Context, block_on, output, typed};
 
 /// Commands on a switchover.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum SwitchoverCommand {
+    /// List running and past switchovers, newest first
+    List(ListArgs),
     /// Retry the step at which a switchover is stuck
     Retry(WhichArgs),
     /// Continue without what a switchover waits for: a hook, replication, an agent's confirmation, or the verification
@@ -23,6 +25,18 @@ pub enum SwitchoverCommand {
     Pause(WhichArgs),
     /// Resume a paused switchover from its prechecks
     Resume(WhichArgs),
+}
+
+/// Arguments of `list`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ListArgs {
+    /// Only the switchovers of this group
+    #[arg(value_parser = typed::name::<GroupName>)]
+    group: Option<GroupName>,
+    /// Maximum number of switchovers
+    #[arg(long, value_name = "N", default_value_t = 20)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..))]
+    limit: u16,
 }
 
 /// Arguments of most commands.
@@ -48,6 +62,7 @@ pub struct SkipArgs {
 
 pub(crate) fn run(command: SwitchoverCommand, context: &Context) -> Result<Exit, Failure> {
     let (what, which, accept_loss) = match command {
+        SwitchoverCommand::List(args) => return list(&args, context),
         SwitchoverCommand::Retry(which) => (Intervention::Retry, which, None),
         SwitchoverCommand::Skip(SkipArgs { which, accept_loss }) => {
             (Intervention::Skip, which, accept_loss)
@@ -58,6 +73,24 @@ pub(crate) fn run(command: SwitchoverCommand, context: &Context) -> Result<Exit,
     };
     let reach = Reach::open(&context.shared)?;
     block_on(intervene(&reach, what, &which, accept_loss, context.shared.json))?
+}
+
+fn list(args: &ListArgs, context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    let group = args.group.as_ref().map(|group| format!("&group={group}")).unwrap_or_default();
+    let limit = usize::from(args.limit);
+    // One more, to learn whether older ones exist.
+    let path = format!("/v1/switchovers?limit={}{group}", limit + 1);
+    let mut records: Vec<SwitchoverRecord> = block_on(reach.show(&path))??;
+    if let Some(group) = args.group.as_ref().filter(|_| records.is_empty()) {
+        // Fails if the name is misspelt.
+        block_on(reach.show::<GroupStatus>(&format!("/v1/groups/{group}")))??;
+    }
+    let older =
+        if records.len() > limit { "older ones are not shown: raise --limit\n" } else { "" };
+    records.truncate(limit);
+    output(context.shared.json, &records, || show::switchovers(&records) + older)?;
+    reach.shown()
 }
 
 async fn intervene(

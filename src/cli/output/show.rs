@@ -1,29 +1,49 @@
-//! Pure functions that render the text output of `status`, `explain` and switchovers.
+//! Renders the text output of `status` and of a switchover's plan.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::time::Duration;
 
 pub(crate) mod comparison;
 pub(crate) mod database;
+mod explanation;
 mod leases;
 mod no_quorum;
 pub(crate) mod readiness;
+mod switchover;
 
 use biplane_kernel::controller::{
-    Explanation, GroupStatus, GuardStatus, HookRecord, LagStatus, MemberStatus, Plan,
-    ServiceOnPlane, Status, StepRecord, SwitchoverRecord,
+    GroupStatus, GuardStatus, LagStatus, MemberStatus, Plan, ServiceOnPlane, Status,
 };
-use biplane_kernel::domain::{HealthState, MemberName, PlaneName, ServiceName};
-use biplane_kernel::health::SampleSeen;
+use biplane_kernel::domain::MemberName;
 use biplane_kernel::ledger::{RestrictionAuthor, percentages};
 use biplane_kernel::switchover::lag_in_words;
+pub(crate) use explanation::{explanation, explanation_summary};
 use no_quorum::no_quorum;
+pub(crate) use switchover::{not_updated, switchover, switchover_summary, switchovers};
 
-use crate::output::render::{Table, duration, millis, printable, yes_no};
+use crate::output::render::{millis, printable, yes_no};
+use crate::output::table::Table;
 
 /// Renders the output of `biplane status`.
 pub(crate) fn status(status: &Status) -> String {
+    let mut text = quorum_and_groups(status);
+    section(&mut text, &planes(status));
+    section(&mut text, &members(&status.members));
+    section(&mut text, &round_trips(status));
+    section(&mut text, &gateways(status));
+    text + &comparison::findings(&status.groups)
+}
+
+/// Renders the output of `biplane status GROUP`.
+pub(crate) fn status_of_groups(status: &Status) -> String {
+    let mut text = quorum_and_groups(status);
+    if status.planes.iter().any(|plane| plane.drained.is_some()) {
+        section(&mut text, &planes(status));
+    }
+    section(&mut text, &gateways(status));
+    text + &comparison::findings(&status.groups)
+}
+
+fn quorum_and_groups(status: &Status) -> String {
     let mut text = String::new();
     let leader = status.leader.as_ref().map_or("none", MemberName::as_str);
     let quorum = if status.quorum { "quorum" } else { "no quorum" };
@@ -53,11 +73,6 @@ pub(crate) fn status(status: &Status) -> String {
         text.extend(group.lease.iter().map(|it| database::item(&format!("lease: {}", it.words()))));
     }
     section(&mut text, &services(&status.groups));
-    section(&mut text, &planes(status));
-    section(&mut text, &members(&status.members));
-    section(&mut text, &round_trips(status));
-    section(&mut text, &gateways(status));
-    text.push_str(&comparison::findings(&status.groups));
     text
 }
 
@@ -159,8 +174,16 @@ fn planes(status: &Status) -> Table {
 }
 
 fn members(members: &[MemberStatus]) -> Table {
-    let mut table =
-        Table::new(&["MEMBER", "ID", "SITE", "KIND", "ROLE", "ISOLATED", "CLOCK", "CERTIFICATE"]);
+    let mut table = Table::new(&[
+        "CONTROLLER",
+        "ID",
+        "SITE",
+        "KIND",
+        "ROLE",
+        "ISOLATED",
+        "CLOCK",
+        "CERTIFICATE",
+    ]);
     for member in members {
         table.row([
             member.name.to_string(),
@@ -226,61 +249,6 @@ pub(crate) fn plan(plan: &Plan) -> String {
     text
 }
 
-/// Renders the full record of a switchover.
-pub(crate) fn switchover(record: &SwitchoverRecord) -> String {
-    let mut text = String::new();
-    let SwitchoverRecord { id, group, from, to, kind, state, base, .. } = record;
-    push(&mut text, &format!("switchover {id}: {group} from {from} to {to}, {kind}: {state}"));
-    let epoch = record.epoch.map_or_else(|| "not yet".to_owned(), |epoch| epoch.to_string());
-    push(&mut text, &format!("epoch {base} → {epoch}, by {}", printable(&record.by)));
-    let rehearsed =
-        if kind == "planned" { "" } else { ": a simulated outage, no plane had failed" };
-    let drill = record.drill.map(|id| format!("{id}{rehearsed}")).unwrap_or_default();
-    line(&mut text, "drill", &drill);
-    line(&mut text, "evacuation", &record.evacuation.map(|id| id.to_string()).unwrap_or_default());
-    line(&mut text, "shift", &record.shift.map(|id| id.to_string()).unwrap_or_default());
-    line(&mut text, "because", &record.cause);
-    text.push_str(&comparison::advice(record.impact.advice.as_ref(), None));
-    line(&mut text, "outcome", &record.outcome);
-    text.extend(
-        record.impact.verification.as_ref().filter(|it| it.is_broken()).map(readiness::unproven),
-    );
-    line(&mut text, "enforcement", record.handover.enforcement.as_deref().unwrap_or_default());
-    line(&mut text, "stuck in", record.stuck_in.as_deref().unwrap_or_default());
-    let known = record.handover.known_lag.as_ref().map(lag_words).unwrap_or_default();
-    line(&mut text, "lag before", &known);
-    line(&mut text, "accepted loss", &database::accepted(&record.handover).unwrap_or_default());
-    let data = record.handover.data.as_ref();
-    text.extend(data.map(|data| comparison::labelled("data lost", &database::loss(data))));
-    let lost = record.impact.connections_lost.map(|count| count.to_string()).unwrap_or_default();
-    line(&mut text, "connections lost", &lost);
-    let delayed = record.impact.delayed.as_ref();
-    let delayed = delayed.map(|delay| format!("{}, because of: {}", millis(delay.ms), delay.why));
-    line(&mut text, "blocked before", &delayed.unwrap_or_default());
-    for hook in &record.handover.hooks {
-        line(&mut text, &format!("hook `{}`", hook.hook), &hook_words(hook));
-    }
-    line(&mut text, "skipped", &record.skipped.join(", "));
-    record.passed_over.iter().for_each(|what| line(&mut text, "overridden", what));
-    line(&mut text, "not updated yet", &not_updated(record).join(", "));
-    section(&mut text, &steps(&record.steps));
-    section(&mut text, &leases::fencing(&record.fencing));
-    section(&mut text, &ballots(record));
-    if let (Some(ruleset), Some(config)) = (record.decided.ruleset, record.decided.config_version) {
-        push(
-            &mut text,
-            &format!(
-                "\nconditions of the decision, by ruleset {ruleset} and configuration {config}:"
-            ),
-        );
-        if matches!(kind.as_str(), "planned" | "forced") {
-            push(&mut text, "(they only apply to automatic switchovers, not to operators)");
-        }
-        text.push_str(&guards(&record.decided.guards).render());
-    }
-    text
-}
-
 /// Formats the replication lag of a plane and the time of its measurement.
 fn lag_words(lag: &LagStatus) -> String {
     let behind = lag_in_words(lag.lag_ms.into());
@@ -288,21 +256,16 @@ fn lag_words(lag: &LagStatus) -> String {
     format!("{} was {behind} behind at {at}", lag.plane)
 }
 
-fn hook_words(hook: &HookRecord) -> String {
-    let behind = hook.lag_ms.map(|lag| format!("{} behind", lag_in_words(lag.into())));
-    match (&hook.skipped_by, behind) {
-        (Some(by), _) => format!("skipped by {by}"),
-        (None, Some(behind)) => behind,
-        (None, None) if hook.passed && hook.text.is_empty() => "passed".to_owned(),
-        (None, None) if hook.passed => format!("passed: {}", hook.text),
-        (None, None) => format!("failed: {}", hook.text),
-    }
-}
-
-fn guards(guards: &[GuardStatus]) -> Table {
+fn guards<'a>(guards: impl IntoIterator<Item = &'a GuardStatus>) -> Table {
     let mut table = Table::new(&["CONDITION", "MET", "VALUE"]);
     for guard in guards {
-        table.row([guard.guard.clone(), yes_no(guard.open).to_owned(), guard.value.clone()]);
+        // The API keeps the old names.
+        let name = match guard.guard.as_str() {
+            "dwell" => "cooldown",
+            "drain" => "exclusion",
+            name => name,
+        };
+        table.row([name, yes_no(guard.open), &guard.value]);
     }
     table
 }
@@ -311,195 +274,6 @@ fn line(text: &mut String, label: &str, value: &str) {
     if !value.is_empty() {
         push(text, &format!("{label}: {}", printable(value)));
     }
-}
-
-/// Tabulates the steps, each with the time since the previous one.
-fn steps(steps: &[StepRecord]) -> Table {
-    let mut table = Table::new(&["STEP", "AFTER", "AT"]);
-    let mut before = None;
-    for step in steps {
-        let after = before.map_or_else(String::new, |before| {
-            let after = step.at.since(before);
-            format!("+{}", duration(after))
-        });
-        table.row([step.step.clone(), after, step.wall.to_string()]);
-        before = Some(step.at);
-    }
-    table
-}
-
-/// Tabulates the observers' health votes (ballots), with a column for each plane.
-fn ballots(record: &SwitchoverRecord) -> Table {
-    let planes = [&record.from, &record.to];
-    let [from, to] = planes.map(|plane| plane.as_str().to_uppercase());
-    let mut table = Table::new(&["VOTE OF", "SERVICE", &from, &to]);
-    for (member, services) in &record.ballots {
-        for (service, states) in services {
-            let [from, to] =
-                planes.map(|plane| states.get(plane).map_or_else(String::new, ToString::to_string));
-            table.row([member.to_string(), service.to_string(), from, to]);
-        }
-    }
-    table
-}
-
-/// Tabulates the reports of each observer, and whether they count.
-fn observers(explanation: &Explanation) -> Table {
-    let mut table = Table::new(&["OBSERVER", "SITE", "COUNTS", "REPORTS", "VOTE"]);
-    for (name, observer) in &explanation.observers {
-        let counts =
-            observer.why.as_ref().map_or_else(|| "yes".to_owned(), |why| format!("no: {why}"));
-        let reports = states(&observer.reports);
-        let ballot = observer.ballot.as_ref().map(states);
-        let name = name.to_string();
-        let site = observer.site.to_string();
-        table.row([name, site, counts, reports, ballot.unwrap_or_default()]);
-    }
-    table
-}
-
-/// Formats health states as `web east down, west up; …`.
-fn states(states: &BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>) -> String {
-    let service = |(name, planes): (&ServiceName, &BTreeMap<PlaneName, HealthState>)| {
-        let planes: Vec<String> =
-            planes.iter().map(|(plane, state)| format!("{plane} {state}")).collect();
-        format!("{name} {}", planes.join(", "))
-    };
-    states.iter().map(service).collect::<Vec<_>>().join("; ")
-}
-
-/// Tabulates every observer's latest check results, with their thresholds. Unless `all` is set,
-/// passing checks are omitted; their number is returned too.
-fn samples(explanation: &Explanation, all: bool) -> (Table, usize) {
-    let mut well = 0;
-    let head = [
-        "OBSERVER",
-        "SERVICE",
-        "PLANE",
-        "CHECK",
-        "STATE",
-        "FALL/RISE",
-        "LAST RESULTS, NEWEST FIRST",
-    ];
-    let mut table = Table::new(&head);
-    let asked = explanation.observers.values().any(|explained| explained.checks.is_some());
-    let silent = if asked { "did not answer in time" } else { "was not asked" };
-    for (observer, explained) in &explanation.observers {
-        let Some(checks) = &explained.checks else {
-            let cells = [observer.as_str(), "", "", "", "", "", silent];
-            table.row(cells.map(str::to_owned));
-            continue;
-        };
-        for (service, planes) in checks {
-            for (plane, checks) in planes {
-                for (check, seen) in checks {
-                    let passes = seen.samples.first().is_some_and(|newest| newest.error.is_none());
-                    if !all && passes && seen.state == "up" {
-                        well += 1;
-                        continue;
-                    }
-                    let state = format!("{}, {} in a row", seen.state, seen.streak);
-                    let thresholds = format!("{}/{}", seen.fall, seen.rise);
-                    let last: Vec<String> = seen.samples.iter().take(SAMPLES).map(sample).collect();
-                    let names = [observer.to_string(), service.to_string(), plane.to_string()];
-                    let rest = [check.to_string(), state, thresholds, last.join("; ")];
-                    table.row(names.into_iter().chain(rest));
-                }
-            }
-        }
-        let more = explained.reports.len().saturating_sub(checks.len());
-        if more > 0 {
-            let left_out = format!("{more} more services are not shown");
-            let cells = [observer.as_str(), "", "", "", "", "", left_out.as_str()];
-            table.row(cells.map(str::to_owned));
-        }
-    }
-    (table, well)
-}
-
-/// Maximum number of results per check in the text output of `explain`. `--json` shows all.
-const SAMPLES: usize = 3;
-
-fn sample(sample: &SampleSeen) -> String {
-    let ago = millis(sample.ago_ms);
-    let took = duration(Duration::from_micros(sample.took_us));
-    match &sample.error {
-        None => format!("passed {ago} ago in {took}"),
-        Some(error) => format!("{error} {ago} ago"),
-    }
-}
-
-/// Renders the output of `biplane explain GROUP`. `all` includes the results of passing checks.
-pub(crate) fn explanation(explanation: &Explanation, all: bool) -> String {
-    let mut text = String::new();
-    let GroupStatus { name, plane, epoch, decision, because, .. } = &explanation.group;
-    let plane = shares(&explanation.group).unwrap_or_else(|| plane.to_string());
-    push(&mut text, &format!("{name} has been on {plane} since epoch {epoch}"));
-    push(&mut text, &format!("decision now: {decision}, because {}", printable(because)));
-    let next = explanation.group.next_drill.as_ref().map(|next| next.local.clone());
-    line(&mut text, "next drill", &next.unwrap_or_default());
-    if let Some(shown) = &explanation.group.database {
-        text.push('\n');
-        text.push_str(&database::summary(shown));
-    }
-    if let Some(compared) = &explanation.comparison {
-        text.push('\n');
-        text.push_str(&comparison::group(compared));
-    }
-    section(&mut text, &guards(&explanation.guards));
-    if !explanation.would_switch_if.is_empty() {
-        push(&mut text, "\nthe group would switch if:");
-    }
-    for condition in &explanation.would_switch_if {
-        push(&mut text, &format!("  - {}", printable(condition)));
-    }
-    if let Some(lease) = &explanation.group.lease {
-        push(&mut text, &format!("\nlease: {}", printable(&lease.words())));
-        let known = explanation.group.lag.as_ref().map(lag_words).unwrap_or_default();
-        line(&mut text, "lag", &known);
-        section(&mut text, &leases::holders(lease));
-        section(&mut text, &leases::unreturned(lease));
-    }
-    section(&mut text, &services(std::slice::from_ref(&explanation.group)));
-    section(&mut text, &observers(explanation));
-    let (samples, well) = samples(explanation, all);
-    section(&mut text, &samples);
-    if well > 0 {
-        push(&mut text, &format!("\n{well} checks pass; --samples lists their results too"));
-    }
-    // Without results from the observers, show those of the responding controller.
-    if all || explanation.observers.values().all(|explained| explained.checks.is_none()) {
-        section(&mut text, &own_probes(explanation));
-    }
-    if let Some(last) = &explanation.last {
-        text.push('\n');
-        text.push_str(&switchover(last));
-    }
-    text
-}
-
-/// Tabulates the check results of the responding controller.
-fn own_probes(explanation: &Explanation) -> Table {
-    let mut probes = Table::new(&["SERVICE", "PLANE", "CHECK", "LAST RESULT OF THIS CONTROLLER"]);
-    for (service, planes) in &explanation.probes {
-        for (plane, checks) in planes {
-            for (check, said) in checks {
-                let cells = [service.as_str(), plane.as_str(), check.as_str(), said];
-                probes.row(cells.map(str::to_owned));
-            }
-        }
-    }
-    probes
-}
-
-/// Returns the DNS servers and gateways that had not adopted the new route when the switchover
-/// ended.
-pub(crate) fn not_updated(record: &SwitchoverRecord) -> Vec<String> {
-    let named = |who: &String| match who.strip_prefix("member ") {
-        Some(name) => format!("the DNS server of controller {name}"),
-        None => who.clone(),
-    };
-    record.converging.iter().map(named).collect()
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use biplane_config::{Faults, parse_cluster};
+use biplane_config::{Faults, key_in_use, parse_cluster};
 use biplane_kernel::ledger::{Cluster, as_written};
 use biplane_twin::what_if::Recording;
 use toml::{Table, Value};
@@ -78,16 +78,18 @@ pub(super) fn changed(
         let what = format!("--set cannot change the cluster file: {error}");
         Failure::failed(what, "edit a copy of the file, and pass it with --what-if")
     })?;
-    // Make `home` explicit. It defaults to the first plane in the file, and a parsed table loses
+    // Make `preferred_plane` explicit. It defaults to the first plane in the file, and a parsed table loses
     // that order.
     for (name, group) in &cluster.groups {
         let written = table.get_mut("groups").and_then(|groups| groups.get_mut(name.as_str()));
         if let Some(written) = written.and_then(Value::as_table_mut) {
-            written.entry("home").or_insert_with(|| group.home.as_str().into());
+            let path = ["groups", name.as_str(), "preferred_plane"];
+            let key = key_in_use(&path, |key| written.contains_key(key));
+            written.entry(key).or_insert_with(|| group.home.as_str().into());
         }
     }
     for Setting { path, value } in settings {
-        set(&mut table, "", path, value).map_err(|why| {
+        set(&mut table, &[], path, value).map_err(|why| {
             let what = printable(&format!("--set {}: {why}", path.join(".")));
             Failure::usage(what, "use the names of the cluster file, or * for all of them")
         })?;
@@ -111,21 +113,24 @@ fn invalid(faults: Faults) -> Failure {
     Failure::usage(what, "correct the value, or also set the keys that depend on it")
 }
 
-/// Sets `value` at `path` below `table`. `parent` is the key of `table` itself.
-fn set(table: &mut Table, parent: &str, path: &[String], value: &Value) -> Result<(), String> {
+/// Sets `value` at `path` below `table`. `above` is the path of `table` itself.
+fn set(table: &mut Table, above: &[&str], path: &[String], value: &Value) -> Result<(), String> {
     let Some((key, rest)) = path.split_first() else { return Ok(()) };
+    let key = key_in_use(&[above, &[key]].concat(), |key| table.contains_key(key));
     if rest.is_empty() {
-        table.insert(key.clone(), value.clone());
+        table.insert(key.to_owned(), value.clone());
         return Ok(());
     }
-    let named = NAME_KEYED_TABLES.contains(&parent);
+    let parent = above.last().copied().unwrap_or_default();
+    // Keys and names alternate, so a group that is named `routes` is not such a table.
+    let named = above.len() % 2 == 1 && NAME_KEYED_TABLES.contains(&parent);
     if !named && key != "*" {
         table.entry(key).or_insert_with(|| Table::new().into());
     }
     let mut found = false;
     for (name, inner) in table.iter_mut().filter(|(name, _)| key == "*" || *name == key) {
         let inner = inner.as_table_mut().ok_or_else(|| format!("`{name}` is not a table"))?;
-        set(inner, if named { "" } else { name }, rest, value)?;
+        set(inner, &[above, &[name]].concat(), rest, value)?;
         found = true;
     }
     if found { Ok(()) } else { Err(format!("the cluster file has no `{key}` in [{parent}]")) }
@@ -155,9 +160,10 @@ mod tests {
 
     #[test]
     fn setting_changes_only_its_own_keys() {
-        let cases: [(&str, &[&str]); 5] = [
+        let cases: [(&str, &[&str]); 6] = [
             ("mode=ask", &["groups.shop.mode=\"ask\""]),
             (" groups.*.dwell = \"5s\"", &["groups.shop.dwell=\"5s\""]),
+            ("cooldown=5s", &["groups.shop.dwell=\"5s\""]),
             ("budget.switches=9", &["groups.shop.budget.switches=9"]),
             ("zones.\"gslb.example.com\".ttl=1", &["zones.\"gslb.example.com\".ttl=1"]),
             (
@@ -176,7 +182,7 @@ mod tests {
 
     #[test]
     fn plane_order_and_line_endings_cause_no_extra_changes() {
-        let text = EXAMPLE.replace("home = \"east\"", "").replace("east", "zurich");
+        let text = EXAMPLE.replace("preferred_plane = \"east\"", "").replace("east", "zurich");
         let text = text.replace('\n', "\r\n");
         assert_eq!(changes_of(&text, &["mode=ask"]).unwrap(), ["groups.shop.mode=\"ask\""]);
     }
@@ -206,7 +212,7 @@ mod tests {
             let text: String = (0..7).map(part).collect();
             let Ok(Setting { path, value }) = setting(&text) else { continue };
             let mut table: Table = "groups.shop.mode = 1".parse().unwrap();
-            if set(&mut table, "", &path, &value).is_ok() {
+            if set(&mut table, &[], &path, &value).is_ok() {
                 assert!(table.to_string().parse::<Table>().is_ok(), "{text:?}");
             }
         }

@@ -11,7 +11,8 @@ use super::policy::{self, Setting, setting};
 use super::{no_journal, quietly, unreadable};
 use crate::exit::{Exit, Failure};
 use crate::output;
-use crate::output::render::{Table, millis, printable, wrapped};
+use crate::output::render::{millis, printable, wrapped};
+use crate::output::table::Table;
 use crate::setup::config::lines;
 
 /// Maximum number of groups whose timelines a what-if replay prints. The table and `--json` include

@@ -130,7 +130,11 @@ impl Incident {
             ));
         }
         said.extend(
-            record.impact.advice.as_ref().map(|it| format!("By what was known then, {}.", it.text)),
+            record
+                .impact
+                .advice
+                .as_ref()
+                .map(|it| format!("At the time of the decision: {}.", it.text)),
         );
         let who = match record.kind.as_str() {
             "approved" => format!("{by} approved the failover to {to}"),

@@ -8,7 +8,8 @@ use std::fmt::Write as _;
 use super::Format;
 use super::incident::Month;
 use crate::output::page;
-use crate::output::render::{Table, millis, wrapped};
+use crate::output::render::{millis, wrapped};
+use crate::output::table::Table;
 
 const COUNTS: [&str; 6] =
     ["MONTH", "OUTAGES", "DETECTED IN TIME", "LOCATED IN TIME", "RECOVERED IN TIME", "LONGEST"];

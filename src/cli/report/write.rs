@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use super::incident::{FailedService, Incident, Stage, format_utc};
 use crate::inspect::trouble::{self, Trouble};
 use crate::output::page;
-use crate::output::render::{Table, millis, printable};
+use crate::output::render::{millis, printable};
+use crate::output::table::Table;
 
 /// Formats whether a stage of the incident, such as detection, was reached within its target time.
 fn judged(stage: &Stage) -> String {

@@ -53,13 +53,14 @@ impl NewFile {
         let same = |old: Cluster| Cluster { members: read.members.clone(), ..old } == read;
         if !old_configs(backup).into_iter().any(same) {
             return Err(Failure::failed(
-                format!("{name} differs from the backup in more than [members]"),
+                format!("{name} differs from the backup in more than [controllers]"),
                 "edit the output of `biplane backup --check FILE --show-config`; make other changes after the restore, with \
                  `biplane config apply`",
             ));
         }
-        let unchanged =
-            || Failure::failed(format!("{name} cannot be edited"), "write [members.NAME] tables");
+        let unchanged = || {
+            Failure::failed(format!("{name} cannot be edited"), "write [controllers.NAME] tables")
+        };
         let ids = first_member_id(&backup.ledger, generation).0..;
         for (id, member) in ids.zip(read.members.values()) {
             let changed = set_member_value(&text, member.name.as_str(), "id", &id.to_string());

@@ -102,7 +102,7 @@ fn write_all(
         dir: writer.dir.to_owned(),
         cluster: cluster.name.clone(),
         members: cluster.members.values().map(NewMember::from).collect(),
-        cluster_toml: None,
+        cluster_toml: Some(plan.file.text.clone()),
         entropy: Vec::new(),
     };
     writer.public("cluster.toml", &plan.file.text)?;

@@ -8,7 +8,7 @@ use biplane_runtime::clock::Clock;
 
 use super::Plan;
 use crate::exit::{Exit, Failure};
-use crate::output::render::Table;
+use crate::output::table::Table;
 use crate::{Context, print, print_json};
 
 pub(super) fn print_done(plan: &Plan<'_>, context: &Context) -> Result<Exit, Failure> {
@@ -85,7 +85,7 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
     // Without `--dir`, a command meant for this isolated test copy would go to the real cluster.
     let biplane = if plan.isolated { format!("biplane --dir {out}") } else { "biplane".to_owned() };
     if plan.isolated {
-        next.push(format!("start each controller: biplane node {out}/NAME/node.toml"));
+        next.push(format!("start each controller: biplane controller {out}/NAME/node.toml"));
     } else {
         let authority = plan.new.authority.display();
         next.extend([

@@ -11,7 +11,7 @@ use biplane_kernel::ledger::{Ledger, replay_store};
 use serde::Deserialize;
 
 use crate::exit::Failure;
-use crate::output::render::Table;
+use crate::output::table::Table;
 use crate::{Context, block_on, print};
 
 /// Maximum number of groups that a restore names in its warning about unconfirmed routes.

@@ -1,37 +1,49 @@
 //! `biplane agent FILE`: loads the configuration and runs an agent.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use biplane_config::parse_agent;
 use biplane_edge::telemetry::Metrics;
 use biplane_runtime::agent;
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 
-use crate::client::reach;
+use crate::Context;
 use crate::exit::{Exit, Failure};
+use crate::operate::holder::{self, HolderCommand};
 use crate::serve::guard;
 use crate::serve::node::{on_runtime, start_log};
 use crate::setup::programs;
 
 /// Arguments of `biplane agent`.
 #[derive(Debug, clap::Args)]
+#[command(subcommand_negates_reqs = true)]
+#[command(override_usage = "biplane agent <agent.toml>\n       biplane agent <COMMAND>")]
 pub struct AgentArgs {
     /// Configuration file of the agent
-    #[arg(value_name = "agent.toml")]
-    file: PathBuf,
+    #[arg(value_name = "agent.toml", required = true)]
+    file: Option<PathBuf>,
     /// Run the guard of the agent that starts this process
     #[arg(long, hide = true)]
     guard: bool,
+    /// Another command on agents.
+    #[command(subcommand)]
+    command: Option<HolderCommand>,
 }
 
-pub(crate) fn run(args: &AgentArgs) -> Result<Exit, Failure> {
-    if args.guard {
-        return guard::run(&args.file);
+pub(crate) fn run(args: AgentArgs, context: &Context) -> Result<Exit, Failure> {
+    match (args.file, args.command) {
+        (Some(file), None) if args.guard => guard::run(&file),
+        (Some(file), None) => serve(&file),
+        (None, Some(command)) => holder::run(command, context),
+        _ => Err(super::file_or_command("agent")),
     }
-    let text = reach::read(&args.file)?;
-    let settings = parse_agent(&args.file, &text)?;
+}
+
+fn serve(file: &Path) -> Result<Exit, Failure> {
+    let text = super::read_file(file)?;
+    let settings = parse_agent(file, &text)?;
     start_log(&settings.log)?;
-    for warning in programs::of_agent(&args.file, &text, &settings) {
+    for warning in programs::of_agent(file, &text, &settings) {
         tracing::warn!("{warning}");
     }
     let metrics = Metrics::install().map_err(|error| Failure::failed(error.to_string(), ""))?;
@@ -39,7 +51,7 @@ pub(crate) fn run(args: &AgentArgs) -> Result<Exit, Failure> {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
         outlive_hangups("reads its `ca` and `token` again; agent.toml is read only at the start")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
-        agent::run_guarded(settings, guard::command(&args.file, &text), Some(metrics), stop)
+        agent::run_guarded(settings, guard::command(file, &text), Some(metrics), stop)
             .await
             .map_err(|error| Failure::failed(error.to_string(), ""))
     })?;

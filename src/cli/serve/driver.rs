@@ -9,7 +9,6 @@ use biplane_runtime::driver;
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 use serde::Serialize;
 
-use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::output::render::{printable, wrapped};
 use crate::serve::node::{on_runtime, start_log};
@@ -40,7 +39,7 @@ struct TargetCheck<'a> {
 }
 
 pub(crate) fn run(args: &DriverArgs, context: &Context) -> Result<Exit, Failure> {
-    let settings = parse_driver(&args.file, &reach::read(&args.file)?)?;
+    let settings = parse_driver(&args.file, &super::read_file(&args.file)?)?;
     if args.check {
         return check(&settings, context);
     }

@@ -11,7 +11,6 @@ use listenfd::ListenFd;
 use tokio::runtime::Builder;
 
 use crate::Context;
-use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::operate::remove_gateway::{self, GatewayCommand};
 use crate::serve::node::{on_runtime_of, start_log};
@@ -39,7 +38,7 @@ pub(crate) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
     // This must run before any other thread starts, because it removes environment variables.
     let given = systemd_sockets();
     let file = args.file.as_deref().unwrap_or_else(|| Path::new("gateway.toml"));
-    let text = reach::read(file)?;
+    let text = super::read_file(file)?;
     let settings = parse_gateway(file, &text)?;
     start_log(&settings.log)?;
     let metrics = Metrics::install().map_err(|error| Failure::failed(error.to_string(), ""))?;

@@ -7,3 +7,27 @@ mod guard;
 pub(crate) mod node;
 pub(crate) mod observer;
 pub(crate) mod parent;
+
+use std::path::Path;
+
+use crate::client::reach;
+use crate::exit::Failure;
+
+/// Reads the configuration file of a process. People also try `biplane gateway list`, so such a
+/// word gets advice if no file has that name.
+fn read_file(file: &Path) -> Result<String, Failure> {
+    reach::read(file).map_err(|failure| match file.to_str() {
+        Some("list" | "ls" | "status" | "show") => Failure {
+            next: "this command takes a configuration file. `biplane status` lists controllers, observers and gateways; \
+                   `biplane ready GROUP` also shows agents and drivers"
+                .to_owned(),
+            ..failure
+        },
+        _ => failure,
+    })
+}
+
+fn file_or_command(process: &str) -> Failure {
+    let what = format!("`biplane {process}` takes either a file or a command");
+    Failure::usage(what, format!("see `biplane {process} --help`"))
+}

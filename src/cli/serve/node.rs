@@ -1,4 +1,4 @@
-//! `biplane node FILE`: loads the configuration and runs a controller.
+//! `biplane controller FILE`: loads the configuration and runs a controller.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,25 +10,40 @@ use biplane_kernel::ledger::Cluster;
 use biplane_runtime::node::{self, NodeError};
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 
+use crate::Context;
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
+use crate::member::{self, MemberCommand};
 use crate::setup::programs;
 
-/// Arguments of `biplane node`.
+/// Arguments of `biplane controller`.
 #[derive(Debug, clap::Args)]
+#[command(subcommand_negates_reqs = true)]
+#[command(override_usage = "biplane controller <node.toml>\n       biplane controller <COMMAND>")]
 pub struct NodeArgs {
     /// Configuration file of the controller
-    #[arg(value_name = "node.toml")]
-    file: PathBuf,
+    #[arg(value_name = "node.toml", required = true)]
+    file: Option<PathBuf>,
+    /// Another command on controllers.
+    #[command(subcommand)]
+    command: Option<MemberCommand>,
 }
 
-pub(crate) fn run(args: &NodeArgs) -> Result<Exit, Failure> {
+pub(crate) fn run(args: NodeArgs, context: &Context) -> Result<Exit, Failure> {
+    match (args.file, args.command) {
+        (Some(file), None) => serve(&file),
+        (None, Some(command)) => member::run(command, context),
+        _ => Err(super::file_or_command("controller")),
+    }
+}
+
+fn serve(file: &Path) -> Result<Exit, Failure> {
     // With huge pages, each thread's first allocation occupies 2 MiB. A failure only costs memory.
     let _ = rustix::thread::disable_transparent_huge_pages(true);
-    let text = reach::read(&args.file)?;
-    let settings = parse_node(&args.file, &text)?;
+    let text = super::read_file(file)?;
+    let settings = parse_node(file, &text)?;
     start_log(&settings.log)?;
-    for warning in programs::of_node(&args.file, &text, &settings) {
+    for warning in programs::of_node(file, &text, &settings) {
         tracing::warn!("{warning}");
     }
     let (cluster, text) = read_cluster(&settings.cluster)?;
@@ -38,16 +53,16 @@ pub(crate) fn run(args: &NodeArgs) -> Result<Exit, Failure> {
         outlive_hangups("reads its certificates, tokens, secrets and [notify] tables again")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
         tracing::info!(member = %settings.member, "starting");
-        node::run_from_file(&args.file, &settings, cluster, text, Some(metrics), stop)
-            .await
-            .map_err(|error| {
+        node::run_from_file(file, &settings, cluster, text, Some(metrics), stop).await.map_err(
+            |error| {
                 let exit = if matches!(error, NodeError::Replaced) {
                     Exit::Replaced
                 } else {
                     Exit::Failed
                 };
                 Failure { exit, ..Failure::failed(error.to_string(), "") }
-            })
+            },
+        )
     })?;
     Ok(Exit::Done)
 }

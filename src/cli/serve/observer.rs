@@ -6,7 +6,6 @@ use biplane_config::parse_observer;
 use biplane_runtime::observer;
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 
-use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::serve::node::{on_runtime, read_cluster, start_log};
 use crate::setup::check_files;
@@ -20,7 +19,7 @@ pub struct ObserverArgs {
 }
 
 pub(crate) fn run(args: &ObserverArgs) -> Result<Exit, Failure> {
-    let text = reach::read(&args.file)?;
+    let text = super::read_file(&args.file)?;
     let settings = parse_observer(&args.file, &text)?;
     start_log(&settings.log)?;
     let (cluster, text) = read_cluster(&settings.cluster)?;

@@ -32,7 +32,7 @@ fn checks(cluster: &Cluster) -> impl Iterator<Item = (Vec<String>, &ProbeKind)> 
         Some((keys.map(str::to_owned).to_vec(), &check.kind))
     });
     let of_doors = cluster.routes.iter().filter_map(|(name, route)| {
-        let keys = ["routes", name.as_str(), "front_door"];
+        let keys = ["routes", name.as_str(), "public_endpoint"];
         Some((keys.map(str::to_owned).to_vec(), &route.door_check.as_ref()?.kind))
     });
     of_services.chain(of_drills).chain(of_doors)

@@ -3,6 +3,7 @@
 use std::io::{IsTerminal as _, stderr, stdin, stdout};
 use std::path::{Path, PathBuf};
 
+use biplane_config::current_key;
 use biplane_config::parse_cluster;
 use biplane_edge::api::client::{ApiError, ApiResponse};
 use biplane_edge::api::{ConfigBody, ConfigWish, ConfiguredBody};
@@ -13,7 +14,8 @@ use serde_json::Value;
 
 use crate::client::reach::{self, Reach};
 use crate::exit::{Exit, Failure};
-use crate::output::render::{self, Table};
+use crate::output::render::{self};
+use crate::output::table::Table;
 use crate::setup::config_check;
 use crate::setup::config_endpoints::{self, Doubts};
 use crate::setup::toml_values;
@@ -367,6 +369,10 @@ fn group_of_kind(path: &str) -> Option<&str> {
 /// Formats a change in the syntax of the file. A new table is followed by its keys.
 pub(crate) fn lines(change: &Change) -> Vec<String> {
     let Change { path, was, is, added, removed } = change;
+    // The API uses the old names of renamed keys.
+    let keys: Vec<&str> = path.split('.').collect();
+    let path: Vec<&str> = (1..=keys.len()).map(|depth| current_key(&keys[..depth])).collect();
+    let path = path.join(".");
     let one = |line: String| vec![line];
     match (was, is) {
         _ if !added.is_empty() || !removed.is_empty() => {
@@ -379,7 +385,11 @@ pub(crate) fn lines(change: &Change) -> Vec<String> {
             one(format!("~ {path}: {} → {}", toml_values::value(was), toml_values::value(is)))
         }
         (None, Some(Value::Object(table))) => {
-            let keys = toml_values::lines(table).into_iter().map(|line| format!("    {line}"));
+            let renamed = |(key, value): (&String, &Value)| {
+                (current_key(&[&keys[..], &[key]].concat()).to_owned(), value.clone())
+            };
+            let table = table.iter().map(renamed).collect();
+            let keys = toml_values::lines(&table).into_iter().map(|line| format!("    {line}"));
             std::iter::once(format!("+ {path}")).chain(keys).collect()
         }
         (None, Some(is)) => one(format!("+ {path}: {}", toml_values::value(is))),

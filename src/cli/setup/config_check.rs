@@ -59,7 +59,7 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
     if context.shared.json {
         let json = serde_json::to_string_pretty(&reports)
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
-        print(&format!("{json}\n"));
+        crate::print_unwrapped(&format!("{json}\n"));
     } else {
         print(&words);
         // Use standard error, because scripts that check files for other hosts compare the output.
@@ -163,7 +163,7 @@ fn kind_of(file: &Path, text: &str) -> &'static str {
     }
     let has = |key: &str| text.lines().any(|line| line.trim_start().starts_with(key));
     match () {
-        () if has("[planes") || has("[members") => "cluster",
+        () if has("[planes") || has("[controllers") || has("[members") => "cluster",
         () if has("[[listen]]") => "gateway",
         () if has("[targets") => "driver",
         () if has("data_dir") && has("plane") => "agent",

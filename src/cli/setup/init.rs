@@ -18,6 +18,7 @@ use biplane_edge::storage::{BIRTH_TOKEN_FILE, birth_token};
 use biplane_kernel::domain::{Address, MemberId, MemberName, SiteName};
 use biplane_kernel::ledger::{Cluster, Member, Observer};
 use biplane_runtime::clock::Clock;
+use toml::de::DeTable;
 
 /// A controller of the new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -193,14 +194,20 @@ pub(crate) fn write_member(
     writer.public(&format!("{name}/ca.crt"), &authority.issued.certificate)?;
     writer.secret(&format!("{name}/tokens"), tokens)?;
     writer.secret(&format!("{name}/data/{BIRTH_TOKEN_FILE}"), &format!("{birth}\n"))?;
-    writer.public(&format!("{name}/node.toml"), &node_toml(name, "../cluster.toml"))
+    let node =
+        node_toml(name, "../cluster.toml", options.cluster_toml.as_deref().unwrap_or_default());
+    writer.public(&format!("{name}/node.toml"), &node)
 }
 
 /// Returns the `node.toml` of a controller whose files are in the same directory.
-pub(crate) fn node_toml(name: &MemberName, cluster_file: &str) -> String {
+pub(crate) fn node_toml(name: &MemberName, cluster_file: &str, cluster_text: &str) -> String {
+    // A cluster whose file has the old names may still have to run the previous release.
+    let top = DeTable::parse(cluster_text.trim_start_matches('\u{feff}'));
+    let is_old = top.is_ok_and(|top| top.get_ref().contains_key("members"));
+    let key = if is_old { "member" } else { "controller" };
     format!(
         "# A controller. docs/reference/configuration.md explains every key.\n\
-         member = \"{name}\"\ncluster = \"{cluster_file}\"\ndata_dir = \"data\"\nca = \"ca.crt\"\n\
+         {key} = \"{name}\"\ncluster = \"{cluster_file}\"\ndata_dir = \"data\"\nca = \"ca.crt\"\n\
          certificate = \"member.crt\"\nkey = \"member.key\"\ntokens = \"tokens\"\n"
     )
 }
@@ -280,12 +287,10 @@ fn next_commands(options: &InitOptions, cluster: &Cluster) -> Vec<String> {
     let mut next = vec![
         format!("biplane config check {dir}/cluster.toml"),
         if others.is_empty() {
-            format!("biplane node {dir}/{first}/node.toml")
+            format!("biplane controller {dir}/{first}/node.toml")
         } else {
             let others = others.join(", ");
-            format!(
-                "biplane node {dir}/{first}/node.toml   # also {others}, each on its own host or in its own terminal"
-            )
+            format!("biplane controller {dir}/{first}/node.toml   # also {others}")
         },
         format!("biplane --dir {dir} status"),
     ];
@@ -350,8 +355,10 @@ pub(super) fn template_head(options: &InitOptions) -> String {
     );
     for member in &options.members {
         let NewMember { name, id, site, member, api, dns } = member;
-        let _ =
-            write!(text, "[members.{name}]\nid = {id}\nsite = \"{site}\"\nmember = \"{member}\"\n");
+        let _ = write!(
+            text,
+            "[controllers.{name}]\nid = {id}\nsite = \"{site}\"\npeer = \"{member}\"\n"
+        );
         for (key, address) in [("api", api), ("dns", dns)] {
             if let Some(address) = address {
                 let _ = writeln!(text, "{key} = \"{address}\"");
@@ -543,5 +550,12 @@ mod tests {
         let faulty = InitOptions { cluster_toml: Some("cluster = 1".to_owned()), ..options(&dir) };
         assert!(matches!(init(&faulty), Err(InitError::Cluster(_))));
         assert!(!dir.exists());
+    }
+
+    #[test]
+    fn node_file_has_the_old_key_only_beside_a_cluster_file_with_old_names() {
+        let name = MemberName::new("a").unwrap();
+        assert!(node_toml(&name, "f", "members.a.id = 1").contains("\nmember = \"a\""));
+        assert!(node_toml(&name, "f", "controllers.a.id = 1").contains("\ncontroller = \"a\""));
     }
 }

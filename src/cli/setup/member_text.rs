@@ -1,5 +1,6 @@
 //! Edits single values in the text of a cluster file, preserving comments, order and layout.
 
+use biplane_config::key_in_use;
 use toml::de::DeTable;
 
 /// Sets `key = value` in the table of a member, in any TOML table syntax. `value` is TOML, such as
@@ -7,7 +8,7 @@ use toml::de::DeTable;
 ///
 /// Returns `None` if there is no such member, or if the result would not be valid TOML.
 pub(crate) fn set_member_value(text: &str, member: &str, key: &str, value: &str) -> Option<String> {
-    set_value(text, &["members", member], key, value)
+    set_value(text, &["controllers", member], key, value)
 }
 
 /// Like `set_member_value`, for the table at the path `tables`.
@@ -15,8 +16,8 @@ pub(crate) fn set_value(text: &str, tables: &[&str], key: &str, value: &str) -> 
     let top = DeTable::parse(text).ok()?;
     let mut table = top.get_ref();
     let mut inline = false;
-    for name in tables {
-        let inner = table.get(*name)?;
+    for depth in 1..=tables.len() {
+        let inner = table.get(key_in_use(&tables[..depth], |key| table.contains_key(key)))?;
         inline |= text.get(inner.span())?.starts_with('{');
         table = inner.get_ref().as_table()?;
     }

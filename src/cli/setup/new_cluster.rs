@@ -198,7 +198,7 @@ fn show(report: &InitReport, advice: &Advice, context: &Context) {
         let json = serde_json::json!({
             "dir": report.dir, "next": report.next, "warnings": report.warnings,
         });
-        return print(&format!("{json}\n"));
+        return crate::print_unwrapped(&format!("{json}\n"));
     }
     let mut text = format!("created {}\n", report.dir.display());
     for warning in &report.warnings {

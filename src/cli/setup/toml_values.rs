@@ -60,7 +60,7 @@ mod tests {
         ("header = { name = \"x-plane\" }", "header = { name = \"x-plane\", value = \"a b\" }"),
         ("mode = \"auto\"", "ask_expires = \"7m\"\nmode = \"observe\""),
         ("out_when = \"any_critical\"", "out_when = { at_least = 1 }"),
-        ("dwell = \"60s\"", "dwell = \"90s\""),
+        ("cooldown = \"60s\"", "cooldown = \"90s\""),
         ("switches = 3, window = \"1h\"", "switches = 4, window = \"2h\""),
         ("downs = 3, window = \"10m\"", "downs = 4, window = \"11m\""),
         ("when_both_down = \"keep\"", "when_both_down = \"refuse\""),
@@ -116,15 +116,15 @@ kind = "exec"
 program = "/usr/lib/x"
 args = ["-v", "1"]
 endpoints = { east = "[2001:db8::2]:1", west = "b:2" }
-[members.d]
+[controllers.d]
 id = 4
 site = "third"
 role = "witness"
-member = "203.0.113.11:7410"
-[members.e]
+peer = "203.0.113.11:7410"
+[controllers.e]
 id = 5
 site = "third"
-member = "203.0.113.12:7410"
+peer = "203.0.113.12:7410"
 api = "203.0.113.12:7400"
 dns = "203.0.113.12:53"
 [observers.o]

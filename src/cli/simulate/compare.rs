@@ -13,7 +13,8 @@ use serde::Serialize;
 use super::SimulateArgs;
 use crate::exit::{Exit, Failure};
 use crate::output;
-use crate::output::render::{Table, wrapped};
+use crate::output::render::wrapped;
+use crate::output::table::Table;
 
 /// Default number of seeds for `simulate --compare`.
 const SEEDS: u64 = 1_000;

@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::output::render::Table;
+use crate::output::table::Table;
 use crate::setup::config_check;
 use crate::{Context, print, print_json};
 

@@ -96,14 +96,14 @@ pub(super) fn warnings(cluster: &Cluster) -> (Vec<String>, Vec<String>) {
         let Some(door) = &route.front_door else { continue };
         if let Some(other) = doors.insert(door, name) {
             warnings.push(format!(
-                "routes.{other}.front_door and routes.{name}.front_door are both {door}: a gateway's listener carries \
+                "routes.{other}.public_endpoint and routes.{name}.public_endpoint are both {door}: a gateway's listener carries \
                  one route, so Biplane would verify one route at the public endpoint of the other; give each its own"
             ));
         }
         if let Some(plane) = route.upstream.keys().find(|it| route.servers(it).any(|it| it == door))
         {
             warnings.push(format!(
-                "routes.{name}.front_door is the upstream of plane {plane}: Biplane would verify a switchover there, \
+                "routes.{name}.public_endpoint is the upstream of plane {plane}: Biplane would verify a switchover there, \
                  not where users connect; write the gateway's address"
             ));
         }

@@ -5,6 +5,7 @@ use biplane_kernel::domain::GroupName;
 use super::databases::Databases;
 use super::groups::Groups;
 use crate::reader::{Placed, Section};
+use crate::renamed::PREFERRED_PLANE;
 
 /// Sets `follows` and `home` of each group in `sections` that has the key.
 pub(super) fn read(
@@ -41,9 +42,11 @@ pub(super) fn read(
         let Some(group) = groups.sound.get_mut(&name.value).map(|it| &mut it.value) else {
             continue;
         };
-        if section.has("home") && group.home != home {
-            let what = format!("differs from the home of group `{leader}`, which is {home}");
-            refuse("home", what, "leave `home` out");
+        let key = section.key(PREFERRED_PLANE);
+        if section.has(key) && group.home != home {
+            let what =
+                format!("differs from the preferred plane of group `{leader}`, which is {home}");
+            refuse(key, what, &format!("leave `{key}` out"));
         }
         group.home = home;
         group.follows = Some(leader);

@@ -1,4 +1,4 @@
-//! Parses the public endpoint (`front_door`) of a route: its address and its check.
+//! Parses the public endpoint (`public_endpoint`) of a route: its address and its check.
 
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use biplane_kernel::ledger::PublicEndpointCheck;
 use super::super::host::endpoint;
 use super::super::limits;
 use super::super::reader::Section;
+use super::super::renamed::PUBLIC_ENDPOINT;
 use super::checks;
 
 /// Default timeout for the check of a public endpoint. It exceeds that of a health check, because
@@ -30,15 +31,16 @@ const CHECK_KEYS: [&str; 13] = [
     "service",
 ];
 
-/// Reads `front_door`: either `HOST:PORT`, or a table with `endpoint` and the keys of a check.
+/// Reads `public_endpoint`: either `HOST:PORT`, or a table with `endpoint` and the keys of a check.
 /// `in_time` is the verification timeout of a switchover, which the check's timeout must not
 /// exceed.
 pub(super) fn read(
     route: &Section<'_>,
     in_time: Option<Duration>,
 ) -> (Option<Endpoint>, Option<Box<PublicEndpointCheck>>) {
-    let Some(section) = route.text_or_table("front_door") else {
-        return (route.parsed_or_none("front_door", "\"HOST:PORT\"", endpoint), None);
+    let key = route.key(PUBLIC_ENDPOINT);
+    let Some(section) = route.text_or_table(key) else {
+        return (route.parsed_or_none(key, "\"HOST:PORT\"", endpoint), None);
     };
     let door = section.parsed("endpoint", "\"HOST:PORT\"", endpoint);
     let named = CHECK_KEYS.into_iter().any(|key| section.has(key));

@@ -11,6 +11,7 @@ use biplane_kernel::ledger::{
 
 use super::super::limits;
 use super::super::reader::{Placed, Section};
+use super::super::renamed::{COOLDOWN, DRILL_REQUIREMENT, PREFERRED_PLANE};
 use super::databases::{DatabaseTable, Databases};
 use super::leases::OnLoss;
 use super::services::Services;
@@ -76,13 +77,14 @@ fn read_group(
     timing: Option<&Timing>,
 ) -> Option<Group> {
     let out_when = read_out_when(section, services, &members);
-    let home = section.parsed_or_none("home", "the name of a plane from [planes]", |text| {
+    let home_key = section.key(PREFERRED_PLANE);
+    let home = section.parsed_or_none(home_key, "the name of a plane from [planes]", |text| {
         let plane = PlaneName::new(text).map_err(|error| error.to_string())?;
         let known = planes.is_none_or(|planes| planes.contains(&plane));
         if known { Ok(plane) } else { Err(format!("`{text}` is not one of the two planes")) }
     });
     let home = home.or_else(|| {
-        (!section.has("home")).then(|| planes.map(|planes| planes[0].clone())).flatten()
+        (!section.has(home_key)).then(|| planes.map(|planes| planes[0].clone())).flatten()
     });
     let policy = read_policy(section);
     let mut ways = [("drain", OnSwitch::Drain), ("cut", OnSwitch::Cut)];
@@ -282,7 +284,7 @@ fn read_shared(
 fn read_policy(section: &Section<'_>) -> Policy {
     let modes = [("ask", Mode::Ask), ("auto", Mode::Auto), ("observe", Mode::Observe)];
     let mode = section.choice("mode", &modes);
-    let dwell = section.time("dwell", &limits::DWELL);
+    let dwell = section.time(section.key(COOLDOWN), &limits::DWELL);
     let default = Budget {
         switches: 3,
         window: limits::BUDGET_WINDOW.default.unwrap_or(limits::BUDGET_WINDOW.min),
@@ -314,7 +316,7 @@ fn read_policy(section: &Section<'_>) -> Policy {
         when_both_down: section.choice("when_both_down", &both),
         degraded_is_out: section.boolean("degraded_is_out", false),
         ask_expires: section.time("ask_expires", &limits::ASK_EXPIRES),
-        license: section.time_or_none("license", &limits::LICENSE),
+        license: section.time_or_none(section.key(DRILL_REQUIREMENT), &limits::LICENSE),
         failback: read_failback(section, mode),
         max_errors: users::read_max_errors(section),
         when_slow: users::read_when_slow(section, mode),

@@ -48,6 +48,7 @@ use super::fault::Faults;
 use super::host::endpoint;
 use super::limits;
 use super::reader::{Placed, Reader, Section};
+use super::renamed::{CONTROLLERS, PEER};
 use super::taken::ListenAddresses;
 
 /// A validated cluster file, with its warnings.
@@ -234,12 +235,13 @@ impl Ids {
 
 fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> {
     let mut members: BTreeMap<MemberId, Member> = BTreeMap::new();
-    let sections = named_sections(top, "members", MemberName::new);
+    let key = top.key(CONTROLLERS);
+    let sections = named_sections(top, key, MemberName::new);
     let count = u64::try_from(sections.len()).unwrap_or(u64::MAX);
     let mut taken = ListenAddresses::default();
     for (name, section) in sections {
         if let Some(member) = read_member(&section, name.value) {
-            ids.take(&section, member.id, format!("member `{}`", member.name));
+            ids.take(&section, member.id, format!("controller `{}`", member.name));
             register_addresses(&section, &member, &mut taken);
             members.insert(member.id, member);
         }
@@ -248,13 +250,8 @@ fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> 
     if !members.is_empty() && members.values().all(|member| member.role == Role::Witness) {
         let what =
             "all controllers are witnesses: none of them would answer DNS or the API".to_owned();
-        let place = top.place_of("members");
-        top.fault(
-            &place,
-            "members",
-            what,
-            "remove `role` from at least one, and give it api and dns",
-        );
+        let place = top.place_of(key);
+        top.fault(&place, key, what, "remove `role` from at least one, and give it api and dns");
     }
     let limit = limits::MEMBERS;
     if count.is_multiple_of(2) || count < limit.min || count > limit.max {
@@ -263,9 +260,9 @@ fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> 
         let what = format!(
             "a cluster needs an odd number of controllers from {min} to {max}, and the file has {count}"
         );
-        let write = "write three [members.NAME] tables, at three sites if you can";
-        let place = top.place_of("members");
-        top.fault(&place, "members", what, write);
+        let write = "write three [controllers.NAME] tables, at three sites if you can";
+        let place = top.place_of(key);
+        top.fault(&place, key, what, write);
     }
     members
 }
@@ -280,7 +277,7 @@ fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
     let site = section.parsed("site", "the name of its site", SiteName::new);
     let roles = [Role::Controller, Role::Witness].map(|role| (role.as_str(), role));
     let role = section.choice("role", &roles);
-    let member = address("member");
+    let member = address(section.key(PEER));
     let serves = |key| match role {
         Role::Controller => address(key).map(Some),
         Role::Witness => {
@@ -308,9 +305,9 @@ fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
 /// Registers the listen addresses of a controller. Raft, the API and DNS (which also uses TCP) each
 /// need their own.
 fn register_addresses(section: &Section<'_>, member: &Member, taken: &mut ListenAddresses) {
-    let of = format!(" of member `{}`", member.name);
+    let of = format!(" of controller `{}`", member.name);
     let own = [
-        ("member", Some(&member.member_address)),
+        (section.key(PEER), Some(&member.member_address)),
         ("api", member.api_address.as_ref()),
         ("dns", member.dns_address.as_ref()),
     ];

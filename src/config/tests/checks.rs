@@ -229,8 +229,8 @@ fn paths_and_hosts_are_encoded_and_invalid_ones_rejected() {
 
 #[test]
 fn public_endpoint_may_have_its_own_check() {
-    let door = "front_door = \"203.0.113.80:443\"";
-    let with = |table: &str| check(&edited(door, &format!("front_door = {table}")));
+    let door = "public_endpoint = \"203.0.113.80:443\"";
+    let with = |table: &str| check(&edited(door, &format!("public_endpoint = {table}")));
     let at = "endpoint = \"203.0.113.80:443\"";
     let route = with(&format!("{{ {at} }}")).unwrap().cluster.routes["web"].clone();
     assert_eq!(route.front_door.unwrap().to_string(), "203.0.113.80:443");
@@ -239,8 +239,8 @@ fn public_endpoint_may_have_its_own_check() {
     let own = with(&own).unwrap().cluster.routes["web"].door_check.clone().unwrap();
     assert_eq!((own.kind.word(), own.timeout), ("tls", Duration::from_secs(2)));
     for (table, words) in [
-        ("{ kind = \"tcp\" }".to_owned(), "front_door.endpoint`: is missing"),
-        (format!("{{ {at}, host = \"www.shop.example\" }}"), "front_door.kind`: is missing"),
+        ("{ kind = \"tcp\" }".to_owned(), "public_endpoint.endpoint`: is missing"),
+        (format!("{{ {at}, host = \"www.shop.example\" }}"), "public_endpoint.kind`: is missing"),
         (
             format!("{{ {at}, kind = \"exec\", program = \"/c/x\" }}"),
             "cannot test a public endpoint",

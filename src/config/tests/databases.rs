@@ -79,9 +79,13 @@ fn mistakes_in_a_database_get_one_error_with_advice() {
 #[test]
 fn follower_takes_the_home_of_a_leader_that_follows_nobody() {
     let following = |leader: &str, more: &str| {
-        with_orders(more).replacen("home = \"east\"", &format!("follows = '{leader}'"), 1)
+        with_orders(more).replacen(
+            "preferred_plane = \"east\"",
+            &format!("follows = '{leader}'"),
+            1,
+        )
     };
-    let west = "group = 'data'\n[groups.data]\nhome = 'west'";
+    let west = "group = 'data'\n[groups.data]\npreferred_plane = 'west'";
     let shop = &cluster(&following("orders", west)).groups["shop"];
     assert_eq!((shop.follows.as_ref().unwrap().as_str(), shop.home.as_str()), ("data", "west"));
     for (text, says) in [
@@ -90,7 +94,8 @@ fn follower_takes_the_home_of_a_leader_that_follows_nobody() {
         (following("orders", "[groups.orders]\nfollows = 'shop'"), "follows a group itself"),
         (with_orders("[groups.orders]\nfollows = 'shop'"), "let the other group follow"),
         (
-            following("data", west).replace("follows = 'data'", "follows = 'data'\nhome = 'east'"),
+            following("data", west)
+                .replace("follows = 'data'", "follows = 'data'\npreferred_plane = 'east'"),
             "is west",
         ),
     ] {

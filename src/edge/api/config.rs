@@ -219,7 +219,7 @@ pub(super) async fn put(
     }
 }
 
-const MEMBERS_RENEWED: &str = "the file names controllers that have been replaced, so [members] stays as in the active configuration";
+const MEMBERS_RENEWED: &str = "the file names controllers that have been replaced, so [controllers] stays as in the active configuration";
 
 /// Returns `text` with the active controllers, if it dates from before a replacement or a restore.
 /// Controllers write the text to their own files, so it must not name former ones.

@@ -12,7 +12,7 @@ pub enum StoreError {
     /// The directory has neither a store nor a birth token, so this disk may not use the member's
     /// id.
     #[error(
-        "{0} holds neither a store nor a birth token, so it has no controller data. Check data_dir in node.toml first. If the disk was lost, leave this controller stopped, and do not start it from a copy: it must not vote again under its old id. Two of three controllers keep the cluster running; to have three again, run `biplane member replace`"
+        "{0} holds neither a store nor a birth token, so it has no controller data. Check data_dir in node.toml first. If the disk was lost, leave this controller stopped, and do not start it from a copy: it must not vote again under its old id. Two of three controllers keep the cluster running; to have three again, run `biplane controller replace`"
     )]
     NoBirth(PathBuf),
     /// The birth token does not list the members.
@@ -33,7 +33,7 @@ pub enum StoreError {
     },
     /// The join token and the cluster file give this controller different ids.
     #[error(
-        "the birth token is for member {token}, but the cluster file gives this controller id {file}: use the cluster.toml that `biplane member replace` wrote"
+        "the birth token is for member {token}, but the cluster file gives this controller id {file}: use the cluster.toml that `biplane controller replace` wrote"
     )]
     OtherJoiner {
         /// The id in the token.
@@ -43,7 +43,7 @@ pub enum StoreError {
     },
     /// The file belongs to another cluster or member.
     #[error(
-        "the store belongs to {found}, but this node is {wanted}: check `data_dir` and `cluster` in node.toml. After `biplane recover`, `restore` or `member replace`, a controller needs both the data directory and the cluster.toml that the command wrote"
+        "the store belongs to {found}, but this node is {wanted}: check `data_dir` and `cluster` in node.toml. After `biplane recover`, `restore` or `controller replace`, a controller needs both the data directory and the cluster.toml that the command wrote"
     )]
     Foreign {
         /// The owner that the file records.
@@ -66,7 +66,7 @@ pub enum StoreError {
     Newer(u64),
     /// The store's content is damaged or inconsistent.
     #[error(
-        "the store is corrupt: {0}. Leave this member stopped and keep the file for analysis; the other two continue without it. Do not put an older copy in its place: it lacks this member's latest votes, so the member could vote twice. To have three members again, run `biplane member replace`"
+        "the store is corrupt: {0}. Leave this member stopped and keep the file for analysis; the other two continue without it. Do not put an older copy in its place: it lacks this member's latest votes, so the member could vote twice. To have three members again, run `biplane controller replace`"
     )]
     Corrupt(String),
     /// A standalone observer's incarnation file is damaged.

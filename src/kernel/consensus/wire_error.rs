@@ -29,7 +29,7 @@ pub enum WireError {
     #[error(
         "this member acknowledged entries up to {acknowledged}, and its log ends at {last}: its disk has lost \
          what it had promised to keep, or is an old copy. Leave this member stopped and keep its data directory: \
-         it must not vote again. Replace it with `biplane member replace`"
+         it must not vote again. Replace it with `biplane controller replace`"
     )]
     Forgotten {
         /// The commit index that the leader sent.
@@ -73,4 +73,4 @@ pub enum WireError {
 /// it.
 pub const FORGOTTEN: &str = "a majority of the members has forgotten what it had acknowledged (old copies of their \
     disks?), or this member's disk has a different history. Compare the switchovers in both logs before you trust either \
-    side; then replace the wrong controller (`biplane member replace`), or start from the right one (`biplane recover`)";
+    side; then replace the wrong controller (`biplane controller replace`), or start from the right one (`biplane recover`)";

@@ -199,7 +199,7 @@ impl Hold {
             Self::BothDown | Self::TargetNotGood(_) => {
                 "a majority of observers see every critical service up on the target"
             }
-            Self::TargetDrained(_) => "the plane is allowed as a target again (`biplane undrain`)",
+            Self::TargetDrained(_) => "the plane is allowed as a target again (`biplane include`)",
             Self::TargetAsleep(_) => "the target has woken, and is healthy",
             Self::TargetUnstable => "the target is stable for the flap window",
             Self::Frozen(_) => "the group is thawed",

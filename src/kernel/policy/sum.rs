@@ -93,7 +93,7 @@ impl PlaneSum {
         self.critical > 0 && self.down == self.critical
     }
 
-    /// Returns a text such as `all 3 critical services up`, or one that names the first service
+    /// Returns a text such as `3 of 3 critical services up`, or one that names the first service
     /// that is not up.
     pub fn words(&self) -> String {
         self.reason().to_string()

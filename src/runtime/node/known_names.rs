@@ -47,8 +47,10 @@ mod tests {
 
     #[test]
     fn webhook_and_public_endpoint_names_are_resolved_in_advance() {
-        let text = include_str!("../../../config/cluster.toml")
-            .replace("front_door = \"203.0.113.80:443\"", "front_door = \"www.shop.test:443\"");
+        let text = include_str!("../../../config/cluster.toml").replace(
+            "public_endpoint = \"203.0.113.80:443\"",
+            "public_endpoint = \"www.shop.test:443\"",
+        );
         let text = format!("{text}\n[notify.ops-hook]\nwebhook = \"https://hooks.test/x\"\n");
         let cluster = parse_cluster("cluster.toml", &text).expect("it is sound").cluster;
         let all: Vec<String> = needed(&cluster).map(|endpoint| endpoint.to_string()).collect();

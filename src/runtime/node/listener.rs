@@ -8,7 +8,7 @@ use std::io;
 pub struct Listener(pub(crate) &'static str, Option<&'static str>, &'static str);
 
 impl Listener {
-    pub(crate) const MEMBERS: Self = Self("the other members", Some("member"), "member_listen");
+    pub(crate) const MEMBERS: Self = Self("the other controllers", Some("peer"), "peer_listen");
     pub(crate) const API: Self = Self("the API", Some("api"), "api_listen");
     pub(crate) const DNS: Self = Self("DNS", Some("dns"), "dns_listen");
     pub(crate) const PULL_HTTP: Self = Self("the pull interfaces", None, "pull.http");
@@ -19,7 +19,7 @@ impl Listener {
 pub(crate) fn help(error: &io::Error, Listener(_, shared, own): &Listener) -> String {
     let (first, or_else) = shared.map_or_else(Default::default, |key| {
         (
-            format!("`{key}` of this member in cluster.toml, or "),
+            format!("`{key}` of this controller in cluster.toml, or "),
             format!(", or else `{key}` in cluster.toml"),
         )
     });

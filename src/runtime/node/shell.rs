@@ -78,7 +78,7 @@ impl std::fmt::Debug for ShellParts {
 pub enum ShellError {
     /// The stored state is inconsistent.
     #[error(
-        "this node cannot start from its data directory: {0}. Leave it stopped and keep the directory for analysis; the other two continue without it. To have three members again, run `biplane member replace`"
+        "this node cannot start from its data directory: {0}. Leave it stopped and keep the directory for analysis; the other two continue without it. To have three members again, run `biplane controller replace`"
     )]
     Contradiction(StartError),
     /// A thread cannot be spawned.

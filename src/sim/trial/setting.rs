@@ -28,9 +28,9 @@ pub enum Setting {
     Interval(GroupName),
     /// Lower `fall`.
     FewerFalls(GroupName),
-    /// Lengthen the cooldown (`dwell`).
+    /// Lengthen the cooldown.
     Dwell(GroupName),
-    /// Shorten the cooldown (`dwell`).
+    /// Shorten the cooldown.
     ShorterDwell(GroupName),
     /// Raise `budget.switches`.
     Switches(GroupName),
@@ -336,7 +336,7 @@ fn written(cluster: &Cluster) -> Vec<(String, String)> {
     for (name, group) in &cluster.groups {
         let key = |last: &str| format!("groups.{name}.{last}");
         let policy = &group.policy;
-        lines.push((key("dwell"), time(policy.dwell)));
+        lines.push((key("cooldown"), time(policy.dwell)));
         if let Some(budget) = policy.budget {
             lines.push((key("budget.switches"), budget.switches.to_string()));
             lines.push((key("budget.window"), time(budget.window)));

@@ -60,22 +60,23 @@ fn outage_trial_tolerates_drill_requirement_and_yielding_group() {
     let batch = "[services.batch]\nendpoints = { east = '192.0.2.40:80', west = '198.51.100.40:80' }\n\
                  checks.port.kind = 'tcp'\n[groups.batch]\nservices = ['batch']\nmode = 'auto'\n\
                  [rules.small]\nat_most = 1\nof = ['batch', 'shop']\non = 'west'\nyields = ['batch']\n[references]";
-    let cluster = example(&[("[references]", batch), ("# license =", "license =")]);
+    let cluster =
+        example(&[("[references]", batch), ("# drill_requirement =", "drill_requirement =")]);
     assert_eq!(Trial::Outage.run(&cluster, 1).complaints, BTreeSet::new());
 }
 
 /// Returns the example cluster with its members replaced by `count` generated ones, each at its own
 /// site.
 fn of_size(count: u64) -> Arc<Cluster> {
-    let members = EXAMPLE.find("[members.a]").expect("it has members");
+    let members = EXAMPLE.find("[controllers.a]").expect("it has members");
     let services = EXAMPLE.find("# A service:").expect("it has services");
     let member = |id: u64| {
         format!(
-            "[members.m{id}]\nid = {id}\nsite = \"site{id}\"\nmember = \"192.0.2.{id}:1\"\napi = \"192.0.2.{id}:2\"\ndns = \"192.0.2.{id}:3\"\n"
+            "[controllers.m{id}]\nid = {id}\nsite = \"site{id}\"\npeer = \"192.0.2.{id}:1\"\napi = \"192.0.2.{id}:2\"\ndns = \"192.0.2.{id}:3\"\n"
         )
     };
     let all: String = (1..=count).map(member).collect();
-    example(&[(&EXAMPLE[members..services], &all)])
+    example(&[(&EXAMPLE[controllers..services], &all)])
 }
 
 #[test]

@@ -14,7 +14,7 @@ fn empty_volume_waits_for_a_token_and_a_used_one_takes_none() {
         desk.run("biplane init prod --members a; mv prod/a/data/birth-token .");
         let wait = || {
             let mut waiting = Running::start(&mut desk.command(&format!("exec {BIRTH} wait")));
-            waiting.wait_for_line("biplane member replace a", LIMIT);
+            waiting.wait_for_line("biplane controller replace a", LIMIT);
             waiting
         };
         let mut waiting = wait();

@@ -11,7 +11,7 @@ fn init_accepts_host_names_and_keeps_birth_tokens_out_of_manifests() {
     assert!(said.lines().all(|line| line.len() <= 80), "{said}");
     assert_eq!(said.matches("config/chart/first-start prod/").count(), 3, "{said}");
     desk.run(
-        "grep -Fx 'member = \"a.example.com:7410\"' prod/cluster.toml
+        "grep -Fx 'peer = \"a.example.com:7410\"' prod/cluster.toml
          grep -Fx 'dns = \"[2001:db8::10]:53\"' prod/cluster.toml
          biplane config check --strict prod/{a,b,c}/node.toml
          [ $(stat -c %a prod/a/secrets.yaml) = 600 ]",
@@ -59,7 +59,10 @@ fn chart_refuses_mistakes_and_names_them() {
         ("--set defaults.storage.class=fast", "class"),
         ("--set controllers.a.replicas=2", "replicas"),
         ("--set controllers.y.settings=", "one release at each site"),
-        ("--set controllers.d.settings= --set trial=true", "controllers.d is not under [members]"),
+        (
+            "--set controllers.d.settings= --set trial=true",
+            "controllers.d is not under [controllers]",
+        ),
         ("--set observers.other.settings=", "observers.other is not under [observers]"),
         ("--set drivers.a.settings=", "drivers.a has the name of controllers.a"),
         ("--set 'controllers.a.settings=data_dir = 1'", "repeats a key that the chart sets"),

@@ -1,4 +1,4 @@
-//! Tests `biplane member`, which replaces and moves controllers while the cluster keeps serving.
+//! Tests `biplane controller`, which replaces and moves controllers while the cluster keeps serving.
 
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
@@ -124,7 +124,7 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
     // in the configuration.
     std::fs::write(world.file("git.toml"), first_file.replace("ttl = 1", "ttl = 2")).unwrap();
     let said = taken(&world, &["config", "apply", &path(&world, "git.toml")]);
-    assert!(said.contains("controllers that have been replaced, so [members] stays"), "{said}");
+    assert!(said.contains("controllers that have been replaced, so [controllers] stays"), "{said}");
     taken(&world, &["config", "apply", "--kept", "1"]);
     let active = taken(&world, &["config", "show"]);
     assert!(active.contains("id = 104") && active.contains("ttl = 1\n"), "{active}");
@@ -191,7 +191,7 @@ fn live_controllers_can_be_replaced_under_new_name_or_moved() {
         "--out",
         &path(&world, "x"),
     ];
-    refused(&world, &again, "biplane member cancel");
+    refused(&world, &again, "biplane controller cancel");
     done(&world, &["member", "cancel"]);
     assert_eq!(learner.ended(LIMIT).code(), REPLACED, "{}", learner.said.join("\n"));
     std::fs::remove_dir_all(&out).unwrap();

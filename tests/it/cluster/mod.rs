@@ -34,6 +34,7 @@ mod service;
 mod shifts;
 mod storefront;
 mod systemd;
+mod terminal;
 mod told;
 mod two_sites;
 mod wake;
@@ -110,7 +111,7 @@ fn cli_distinguishes_wrong_port_ca_and_token() {
     let client = |port: SocketAddr| {
         format!("controllers = [\"{port}\"]\nca = \"ca.crt\"\ntoken = \"token\"\n")
     };
-    changed("client.toml", &client(world.member(0)), "not the `member` one");
+    changed("client.toml", &client(world.member(0)), "not the `peer` one");
     changed("client.toml", &client(world.gateway()), "does not speak TLS");
     changed("token", "bp_another\n", "token");
     let other = tempfile::tempdir().unwrap();

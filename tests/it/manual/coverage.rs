@@ -60,7 +60,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("kubernetes", "config diff", KUBERNETES),
     ("kubernetes", "--wait --timeout", KUBERNETES),
     ("kubernetes", "delete pvc", KUBERNETES),
-    ("kubernetes", "member replace", KUBERNETES),
+    ("kubernetes", "controller replace", KUBERNETES),
     ("kubernetes", "certificate renew", KUBERNETES),
     ("kubernetes", "issuerRef", "tests/it/chart installs such values"),
     (

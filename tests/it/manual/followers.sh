@@ -34,7 +34,7 @@ add_to_nodes() {
 # on a full disk. Their logs go through a pipe, so the limit does not affect them.
 start_cluster() {
     for name in a b c; do
-        (trap '' XFSZ && exec biplane node "prod/$name/node.toml") 2> >(cat > "$name.log") &
+        (trap '' XFSZ && exec biplane controller "prod/$name/node.toml") 2> >(cat > "$name.log") &
         pid[$name]=$!
     done
     export BIPLANE_DIR=$PWD/prod

@@ -94,7 +94,7 @@ const SWITCH: &[Step] = &[
     Run("--forced"),
     Do("is_on shop west && biplane switch shop --to east"),
     Run("biplane freeze"),
-    Run("biplane drain"),
+    Run("biplane exclude"),
     Replace("biplane events --follow", "grep -q shop <(biplane events --follow)"),
     Run("biplane events"),
 ];
@@ -220,7 +220,7 @@ const MEMBERS: &[Step] = &[
     Do("cp \"$TREE/config/observer.toml\" prod/probe-1 && cp -r prod/probe-1 ."),
     Replace(".toml", ".toml 2> observer.log &"),
     Run("biplane observer"),
-    OutputOf("MEMBER", "biplane status"),
+    OutputOf("CONTROLLER", "biplane status"),
     OutputOf(
         "warning: automation",
         "sed s/third/west/ \"$TREE/config/cluster.toml\" > two.toml && biplane config check two.toml",

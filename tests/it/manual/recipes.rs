@@ -92,7 +92,7 @@ pub(super) const TOOLS: &[&[Step]] = &[&[
     Do("biplane config show > cluster.toml && play 0 && add_route web 8080 cluster.toml"),
     Do("play 1 --check && is_version 1 && play 2 && is_version 2 && play 0"),
     // A change by hand is undone, unless that would remove something.
-    Do("sed 's/^mode = .*/&\\nhome = \"west\"/' cluster.toml > by-hand.toml"),
+    Do("sed 's/^mode = .*/&\\npreferred_plane = \"west\"/' cluster.toml > by-hand.toml"),
     Do("biplane config apply by-hand.toml && play 2 && is_version 4"),
     InputOf("terraform_data", "cat > main.tf"),
     Do("add_route api 8080 cluster.toml && tofu init && tofu apply -auto-approve && is_version 5"),
@@ -114,7 +114,7 @@ pub(super) const GROWTH: &[&[Step]] = &[
         Until("served_by east && all_see_both_planes 'a up'"),
         Page("recipes"),
         Run("config show"),
-        InputOf("[members.b]", "cat >> grown.toml"),
+        InputOf("[controllers.b]", "cat >> grown.toml"),
     ],
     RESTORE,
     &[

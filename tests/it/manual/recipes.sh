@@ -151,14 +151,14 @@ create_single() {
 }
 
 add_two_members() {
-    printf '[members.%s]\nid = %s\nsite = "%s"\nmember = "%s:7410"\napi = "%s:7400"\ndns = "%s:53"\n' \
+    printf '[controllers.%s]\nid = %s\nsite = "%s"\npeer = "%s:7410"\napi = "%s:7400"\ndns = "%s:53"\n' \
         d 4 west 198.51.100.11{,,} e 5 east 192.0.2.11{,,}
 }
 
 # start_members DIR NAME…
 start_members() {
     for name in "${@:2}"; do
-        biplane node "$1/$name/node.toml" 2>> "$name.log" &
+        biplane controller "$1/$name/node.toml" 2>> "$name.log" &
         member[$name]=$!
     done
 }

@@ -78,7 +78,7 @@ start_old_controllers() {
 old_c_is_stopped() {
     local code=0
     sed -i -E 's/(:74[012])7"/\11"/' lost/cluster.toml
-    timeout 50 biplane node lost/c/node.toml 2>> old-c.log || code=$?
+    timeout 50 biplane controller lost/c/node.toml 2>> old-c.log || code=$?
     [ "$code" = 78 ]
 }
 

@@ -34,7 +34,7 @@ add_route() {
 # start_controllers [NAME…]
 start_controllers() {
     for name in ${*:-a b c}; do
-        biplane node "prod/$name/node.toml" 2> "$name.log" &
+        biplane controller "prod/$name/node.toml" 2> "$name.log" &
     done
     export BIPLANE_DIR=$PWD/prod
 }

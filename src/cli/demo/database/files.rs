@@ -8,7 +8,7 @@ use super::host::{DATA_DIR, PASSWORD_FILE};
 use crate::demo::files::{CLIENT, planes_and_members};
 use crate::demo::ports::{Block, NODES, PLANES};
 
-/// Returns the lines of the cluster file that concern the database. `dwell` allows a failover so
+/// Returns the lines of the cluster file that concern the database. `cooldown` allows a failover so
 /// soon after a switchover.
 pub(super) fn database_lines(block: &Block) -> String {
     let both = |[east, west]: [_; 2]| {
@@ -18,7 +18,7 @@ pub(super) fn database_lines(block: &Block) -> String {
     let agents = both([0, 1].map(|plane| block.agent(plane)));
     format!(
         "[databases.{GROUP}]\nengine = \"postgresql\"\nendpoints = {endpoints}\nagents = {agents}\n\
-         max_loss = \"10s\"\n[groups.{GROUP}]\nmode = \"auto\"\ndwell = \"1s\"\n\
+         max_loss = \"10s\"\n[groups.{GROUP}]\nmode = \"auto\"\ncooldown = \"1s\"\n\
          [routes.{GROUP}]\ngroup = \"{GROUP}\"\n"
     )
 }

@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use super::writes::Measured;
 use crate::demo::summary::Step;
-use crate::output::render::{Table, millis};
+use crate::output::render::millis;
+use crate::output::table::Table;
 
 /// One move of the database.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

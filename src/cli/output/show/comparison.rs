@@ -6,7 +6,8 @@ use biplane_kernel::controller::{
 use biplane_kernel::domain::{GroupName, ServiceName};
 
 use super::{push, section};
-use crate::output::render::{Table, micros, printable, wrapped};
+use crate::output::render::{micros, printable, wrapped};
+use crate::output::table::Table;
 
 /// Maximum number of groups whose findings `status` shows in full.
 const FINDINGS: usize = 5;
@@ -20,6 +21,16 @@ pub(crate) fn labelled(label: &str, text: &str) -> String {
 pub(crate) fn advice(advice: Option<&Advice>, capacity: Option<&str>) -> String {
     let advice = advice.map(|it| labelled("advice", &it.text));
     advice.into_iter().chain(capacity.map(|it| labelled("warning", it))).collect()
+}
+
+/// Renders only the advice, unless the comparison has found something.
+pub(super) fn brief(compared: &GroupComparison) -> String {
+    let ComparisonSummary { result, finding, advice: advised, capacity_warning, .. } =
+        &compared.summary;
+    if result.is_unusual() || finding.is_some() {
+        return format!("\n{}", group(compared));
+    }
+    advice(advised.as_ref(), capacity_warning.as_deref())
 }
 
 fn summary(group: &GroupName, summary: &ComparisonSummary) -> String {

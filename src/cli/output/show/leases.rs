@@ -3,7 +3,7 @@
 use biplane_kernel::controller::{FencingRecord, HolderStatus, LeaseStatus};
 
 use super::{millis, yes_no};
-use crate::output::render::Table;
+use crate::output::table::Table;
 
 /// Tabulates the agents and gateways that hold the lease, or might still be active, with their
 /// fencing devices.

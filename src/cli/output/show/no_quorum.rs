@@ -22,7 +22,7 @@ fn stopping(status: &Status) -> Option<String> {
 const NO_LEADER: [&str; 3] = [
     "  missing:    none, but there is no leader: an election takes a few seconds",
     "  next:       1. check again; if there is still no leader, check that the controllers reach each",
-    "                 other at their `member` addresses in cluster.toml, and read their logs",
+    "                 other at their `peer` addresses in cluster.toml, and read their logs",
 ];
 
 /// Returns lines on the effect, the missing controllers and the next steps. Empty if there is a
@@ -73,12 +73,12 @@ pub(super) fn no_quorum(status: &Status) -> Vec<String> {
     let enough = needed - there;
     lines.push(format!("  missing:    {}", names.join(", ")));
     lines.push(format!(
-        "  next:       1. check on their hosts that `biplane node` runs, and start it if it does not: {enough} of them \
+        "  next:       1. check on their hosts that `biplane controller` runs, and start it if it does not: {enough} of them \
          {} enough",
         if enough == 1 { "is" } else { "are" }
     ));
     lines.push(format!(
-        "              2. if it runs, check that it and {node} reach each other at the `member` addresses in \
+        "              2. if it runs, check that it and {node} reach each other at the `peer` addresses in \
          cluster.toml;"
     ));
     lines.push("                 both logs say which controllers they cannot reach".to_owned());

@@ -4,6 +4,10 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::domain::MemberName;
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{Explanation, SwitchoverRecord};
+
 use super::*;
 
 fn status_of_a_cluster() -> Status {
@@ -77,7 +81,7 @@ fn lost_quorum_shows_missing_controllers_and_next_steps() {
         "no switchover or configuration change is possible",
         "DNS and gateways continue with the routes below",
         "missing:    two (site b), three (site b, detached: its log says why)\n",
-        "1. check on their hosts that `biplane node` runs, and start it if it does not: 1 of them is enough",
+        "1. check on their hosts that `biplane controller` runs, and start it if it does not: 1 of them is enough",
         "warning: only two sites",
     ] {
         assert!(text.contains(part), "`{part}` is missing:\n{text}");
@@ -109,7 +113,7 @@ fn switchover_shows_its_steps_with_the_time_between_them() {
         "enforcement: cooperative",
         "skipped: drain",
         "conditions of the decision, by ruleset 3 and configuration 2:",
-        "dwell      yes  60s have passed",
+        "cooldown   yes  60s have passed",
     ] {
         assert!(text.contains(part), "`{part}` is missing:\n{text}");
     }
@@ -152,7 +156,7 @@ fn explanation_shows_conditions_checks_and_the_last_switchover() {
         probes: BTreeMap::new(),
     };
     let text = explanation(&explained, false);
-    for part in ["dwell      no   20 s left", "  - east is down", "switchover s9-0"] {
+    for part in ["cooldown   no   20 s left", "  - east is down", "switchover s9-0"] {
         assert!(text.contains(part), "`{part}` is missing:\n{text}");
     }
     // Passing checks are listed only with `--samples`.
@@ -175,4 +179,15 @@ fn explanation_shows_conditions_checks_and_the_last_switchover() {
     assert!(short.contains("refused 20 ms ago") && !short.contains("passed 20 ms ago"), "{short}");
     assert!(short.contains("1 checks pass; --samples lists their results too"), "{short}");
     assert!(explanation(&explained, true).contains("passed 20 ms ago"));
+
+    // The summary has one row for a failure, however many observers see it.
+    let same = explained.observers.values().next().expect("one was added").clone();
+    explained.observers.insert(MemberName::new("one").expect("a name"), same);
+    let summary = explanation_summary(&explained);
+    for part in
+        ["web      east   port   one, two   refused\n", "cooldown   no", "last switchover: s9-0"]
+    {
+        assert!(summary.contains(part), "`{part}` is missing:\n{summary}");
+    }
+    assert!(!summary.contains("page") && !summary.contains("VOTE"), "{summary}");
 }

@@ -67,7 +67,7 @@ fn tls_fault(error: &std::io::Error) -> String {
             "the server there does not speak TLS: is it the `api` address in the cluster file?"
         }
         Some(Error::AlertReceived(_)) => {
-            "the server there wants another kind of TLS: is it the `api` address in the cluster file, not the `member` one?"
+            "the server there wants another kind of TLS: is it the `api` address in the cluster file, not the `peer` one?"
         }
         _ => return format!("TLS: {error}"),
     };

@@ -306,7 +306,7 @@ impl View {
                 "{group} is frozen, so it does not switch back: `biplane thaw {group}`"
             )),
             State::Away if self.ledger.drained().contains_key(home) => Some(format!(
-                "{home} is excluded as a target, so {group} does not switch back: `biplane undrain {home}`"
+                "{home} is excluded as a target, so {group} does not switch back: `biplane include {home}`"
             )),
             State::Away if overdue && drill.data.is_some() => {
                 match awaited_row(&self.ledger, drill) {

@@ -60,7 +60,7 @@ impl Survey<'_> {
             let unknown_proxies = self.controllers.iter().any(|(_, it)| it.serves_pull)
                 || self.carriers(target).any(|it| it.kind == CarrierKind::RemoteTarget);
             let may_follow = target.since.is_none() && unknown_proxies;
-            let advice = "correct it, unless it belongs to a proxy that follows the route: then make it the route's `front_door`";
+            let advice = "correct it, unless it belongs to a proxy that follows the route: then make it the route's `public_endpoint`";
             return if may_follow {
                 Finding::unproven(Address, wrong_plane, advice)
             } else {

@@ -381,9 +381,9 @@ impl<'a> Inspector<'a> {
                 Hold::Frozen(_) => "`biplane thaw GROUP` allows a failover again",
                 Hold::Observed => "set mode = \"auto\" or \"ask\" for the group",
                 Hold::TargetDrained(_) if self.survey.ledger.is_split(group.name) => {
-                    "`biplane status` shows the excluded plane, and `biplane undrain` allows it again"
+                    "`biplane status` shows the excluded plane, and `biplane include` allows it again"
                 }
-                Hold::TargetDrained(_) => "`biplane undrain PLANE` allows the plane again",
+                Hold::TargetDrained(_) => "`biplane include PLANE` allows the plane again",
                 Hold::TooFewSites => "run an observer at a third site, or set mode = \"ask\"",
                 Hold::Unproven(_) => "`biplane explain GROUP` shows what the checks see",
                 Hold::InFlight
@@ -546,7 +546,7 @@ impl<'a> Inspector<'a> {
         }
         // While the active plane is down, so is its public endpoint.
         let why = faults.first().filter(|_| self.survey.is_healthy(group.name, group.active))?;
-        let advice = "a switchover would be rolled back: correct `front_door` of the route, or open the controllers' path to it";
+        let advice = "a switchover would be rolled back: correct `public_endpoint` of the route, or open the controllers' path to it";
         Some(Finding::no(Endpoint, reasons::public_endpoint_fails(endpoint, why), advice))
     }
 
@@ -558,8 +558,7 @@ impl<'a> Inspector<'a> {
         let has_routes = self.survey.wiring.group(group.name).is_some();
         let by_programs = group.settings.exclusive.is_some() || !group.settings.hooks.is_empty();
         if pulled || (by_programs && !has_routes) {
-            let advice =
-                "if your own proxy or program moves its users, give it a route with a `front_door`";
+            let advice = "if your own proxy or program moves its users, give it a route with a `public_endpoint`";
             return Finding::unproven(Route, text, advice);
         }
         Finding::no(Route, text, advice)

@@ -75,7 +75,7 @@ fn classify(reason: &RefusalReason) -> (RefusalKind, &'static str) {
         }
         RefusalReason::Fixed(_) => (
             Unprocessable,
-            "leave it as `biplane config show` has it; `biplane member replace` exchanges a controller",
+            "leave it as `biplane config show` has it; `biplane controller replace` exchanges a controller",
         ),
         RefusalReason::NotExclusive(_) => {
             (Unprocessable, "leave the group out, or write kind = \"exclusive\"")
@@ -102,7 +102,7 @@ fn advice_on_holds(holds: &[Hold]) -> &'static str {
     } else if holds.iter().any(|hold| matches!(hold, Hold::Rule(..))) {
         "follow the rule, or override it: --override RULE"
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetDrained(_))) {
-        "allow the plane as a target again with `biplane undrain PLANE`; `biplane status` shows who excluded it. To \
+        "allow the plane as a target again with `biplane include PLANE`; `biplane status` shows who excluded it. To \
              switch anyway: --forced --to PLANE"
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetLacksData(_))) {
         "wait until the standby has caught up; `biplane status` shows it. To switch anyway and lose the missing \
@@ -117,7 +117,7 @@ fn advice_on_holds(holds: &[Hold]) -> &'static str {
 /// Replaces [`advice_on_holds`], whose flags `biplane switchover resume` does not have.
 pub(super) fn advice_on_held_resume(id: SwitchoverId, holds: &[Hold]) -> String {
     let is_excluded = holds.iter().any(|hold| matches!(hold, Hold::TargetDrained(_)));
-    let remedy = if is_excluded { "run `biplane undrain PLANE`" } else { "remove the obstacle" };
+    let remedy = if is_excluded { "run `biplane include PLANE`" } else { "remove the obstacle" };
     format!(
         "{id} stays paused: {remedy} and resume it, or end it with `biplane switchover abort {id}`"
     )
@@ -130,7 +130,7 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
         }
         RefusalReason::WouldMove { .. } => {
             "a configuration change does not move users: write `renamed_from` for a renamed group, give a new group \
-             the plane as its `home`, or switch first"
+             the plane as its `preferred_plane`, or switch first"
         }
         RefusalReason::StillFenced(_) => {
             "apply again when `biplane events` says that the group no longer runs anywhere"
@@ -185,7 +185,7 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
         RefusalReason::Proposer(_) => {
             "ask an operator to act; `biplane pending --all` lists earlier requests"
         }
-        RefusalReason::Members(_) => "`biplane member list` shows the controllers",
+        RefusalReason::Members(_) => "`biplane controller list` shows the controllers",
         RefusalReason::NoSuchDevice(..) => "see [devices] in `biplane config show`",
         RefusalReason::TooManyTokens => {
             "let programs of one kind share a token, and give people certificates"

@@ -106,7 +106,7 @@ fn record_shows_past_conditions_and_explanation_current_ones() {
     assert!(record.decided.guards.iter().all(|guard| guard.open), "{:?}", record.decided.guards);
     assert_eq!(
         said(&record.decided.guards, "dwell"),
-        (true, "the cooldown of 10m is over".to_owned())
+        (true, "not within the cooldown of 10m".to_owned())
     );
     assert!(
         said(&record.decided.guards, "budget").1.starts_with("0 of 3 used in 1h"),
@@ -223,7 +223,7 @@ fn explains_hold_for_excluded_target() {
         &mut trio,
         "drain",
         "works",
-        "the plane is allowed as a target again (`biplane undrain`)",
+        "the plane is allowed as a target again (`biplane include`)",
     );
 }
 

@@ -104,7 +104,7 @@ fn explanation_of_healthy_group_lists_every_unmet_condition() {
     let told = conditions(&trio);
     for part in [
         "a critical service is down",
-        "the plane is allowed as a target again (`biplane undrain`)",
+        "the plane is allowed as a target again (`biplane include`)",
         "mode is auto",
     ] {
         assert!(told.contains(part), "{told}");

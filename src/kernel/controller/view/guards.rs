@@ -61,7 +61,7 @@ fn dwell_words(guards: &Guards) -> String {
     }
     match guards.dwell_ms {
         0 => "none".to_owned(),
-        ms => format!("the cooldown of {} is over", span_words(Duration::from_millis(ms))),
+        ms => format!("not within the cooldown of {}", span_words(Duration::from_millis(ms))),
     }
 }
 

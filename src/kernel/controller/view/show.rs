@@ -122,7 +122,7 @@ impl View {
     fn obstacles(&self, now: Moment) -> Vec<String> {
         let mut warnings = Vec::from_iter(self.upgrading(now));
         if self.ledger.drained().len() > 1 {
-            let text = "both planes are excluded as targets, so there is no automatic failover (`biplane undrain`)";
+            let text = "both planes are excluded as targets, so there is no automatic failover (`biplane include`)";
             warnings.push(text.to_owned());
         }
         warnings.extend(self.dependency_and_rule_warnings());

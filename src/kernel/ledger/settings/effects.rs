@@ -255,7 +255,7 @@ fn ended_requirements(change: &Succession<'_>) -> Vec<String> {
             lines.push(format!("the two-person rule of group {name} (`two_persons`)"));
         }
         if was.policy.license.is_some() && is.policy.license.is_none() {
-            lines.push(format!("the drill requirement of group {name} (`license`)"));
+            lines.push(format!("the drill requirement of group {name}"));
         }
     }
     lines
@@ -315,7 +315,7 @@ fn group_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
         } else {
             format!(
                 "until the upgrade is finished, a removed group loses its plane, {STATE}: if it is added again, it \
-                 starts on `home`"
+                 starts on its preferred plane"
             )
         });
     }
@@ -344,7 +344,7 @@ fn group_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
             ));
         }
         if ledger.drained().contains_key(home) {
-            notes.push(format!("group {name} starts on {home}, which is excluded (drained)"));
+            notes.push(format!("group {name} starts on {home}, which is excluded as a target"));
         }
     }
     notes

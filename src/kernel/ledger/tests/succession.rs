@@ -342,7 +342,7 @@ fn two_person_rule_and_drill_requirement_count_as_removals() {
     let removals = |new: &Cluster| book.ledger.effects_of(&strict, new).removals;
     let wanted = [
         "the two-person rule of group store (`two_persons`)",
-        "the drill requirement of group store (`license`)",
+        "the drill requirement of group store",
     ];
     assert_eq!(removals(&shop_as("store", true, cluster())), wanted);
     assert!(removals(&strict).is_empty());

@@ -144,8 +144,8 @@ fn check_role(
         }
         _ if adopted => "start the agent, and follow `biplane status`",
         (DatabaseRole::Primary | DatabaseRole::Standby, _) => {
-            "if `home` was wrong, start both agents, which leave the servers as they are, and \
-             `biplane switch` to the primary's plane. Changing `home` does not move the group"
+            "if `preferred_plane` was wrong, start both agents, which leave the servers as they are, and \
+             `biplane switch` to the primary's plane. Changing `preferred_plane` does not move the group"
         }
         _ => "start the primary",
     };

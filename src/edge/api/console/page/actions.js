@@ -177,14 +177,14 @@ export function thaw(name) {
 }
 
 export function drain(plane) {
-  return lasting(`/v1/planes/${plane}/drain`, ["drain", plane], {
+  return lasting(`/v1/planes/${plane}/drain`, ["exclude", plane], {
     verb: `Exclude ${plane}`, title: `Exclude ${plane} as a target?`, done: () => `${plane} is excluded as a target.`,
     effects: [`No group fails over to ${plane}. Groups that are on it stay there.`],
   });
 }
 
 export function undrain(plane) {
-  return simple(`/v1/planes/${plane}/drain`, ["undrain", plane], `${plane} is a target again.`, {
+  return simple(`/v1/planes/${plane}/drain`, ["include", plane], `${plane} is a target again.`, {
     verb: `Allow ${plane}`, title: `Allow ${plane} as a target again?`, effects: [`Groups can fail over to ${plane} again.`],
   }, { on: false });
 }

@@ -47,7 +47,7 @@ function services({ group, observers }) {
         h("ul", Object.entries(observers).map(([observer, seen]) => sighting(observer, seen, name, plane))),
       ]),
     ]),
-    sorted.length > 50 && h("p.soft", `${sorted.length - 50} more: `, h("code", `biplane explain ${group.name}`)));
+    sorted.length > 50 && h("p.soft", `${sorted.length - 50} more: `, h("code", `biplane explain ${group.name} --details`)));
 }
 
 function lease({ name, lease: held, lag, switchover }) {

@@ -79,6 +79,20 @@ export function headline() {
   return ["fine", "up", counts.groups === 1 ? `${groups[0].name} is healthy` : `All ${count(counts.groups, "group")} are healthy`];
 }
 
+/** The next step in an emergency for which the page has no button. */
+export function nextStep() {
+  const { counts, groups } = live.overview;
+  const planes = planesWithTotals();
+  const [path] = planes.filter(it => it.routed > 0).flatMap(it => brokenPaths(it.name));
+  const isDownOnBoth = group => Object.values(group.health).every(it => it.verdict === "down");
+  if (counts.asks) return undefined;
+  if (groups.some(isDownOnBoth)) {
+    return "A switch cannot help a group that is down on both planes. Repair either plane, starting with what both of them use.";
+  }
+  return path && "Check the firewall and the address on that path; `biplane ready` shows the error. "
+    + "If the path to the other plane works, you can switch the group there.";
+}
+
 /** Where the routes send users, in one sentence. */
 export function whereabouts() {
   const used = planesWithTotals().filter(it => it.routed > 0);

@@ -7,7 +7,7 @@ import { buttons, field } from "./confirm.js";
 import { databaseRole } from "./database.js";
 import { h } from "./dom.js";
 import { count, seconds, stop } from "./format.js";
-import { headline, question, totals, whereabouts } from "./headline.js";
+import { headline, nextStep, question, totals, whereabouts } from "./headline.js";
 import { isCurrent, live, now, read, redraw } from "./live.js";
 import {
   ago, groupLink, heading, loaded, marked, moving, planeState, planes, prose, section, switchoverLink, table, timeline, usersTag, when,
@@ -107,12 +107,14 @@ function digest(events) {
 export function nowView() {
   const { asks, switchovers, groups, counts, warnings, events } = live.overview;
   const current = isCurrent();
+  const advice = current && nextStep();
   const prominent = it => !hasEnded(it) || it === (switchovers.find(isOutage) ?? switchovers[0]) || it === switchovers[0];
   const others = switchovers.filter(it => !prominent(it));
   return [
     h("div", { "aria-live": "polite" }, heading(current ? marked(...headline()) : "The last known state", whereabouts())),
     h("div.board",
       h("div.stack.wide.decisions",
+        advice && h("p.notice", h("b", "Next step: "), prose(advice)),
         asks.map(askCard),
         counts.asks > asks.length && h("p", `${counts.asks - asks.length} more requests follow when these are answered.`),
         switchovers.filter(needsPerson).map(card)),

@@ -17,9 +17,16 @@ export function forgetSettings() {
   draft = created = null;
 }
 
+/** The API has the old names of the cluster file's renamed keys. */
+const RENAMED = [
+  [/^members\b/, "controllers"], [/^(controllers\.[^.]+\.)member$/, "$1peer"], [/^(groups\.[^.]+\.)dwell$/, "$1cooldown"],
+  [/^(groups\.[^.]+\.)license$/, "$1drill_requirement"], [/^(groups\.[^.]+\.)home$/, "$1preferred_plane"],
+  [/^(routes\.[^.]+\.)front_door\b/, "$1public_endpoint"],
+];
+
 function difference({ path, was, is, added = [], removed = [] }) {
   const value = it => h("code", JSON.stringify(it));
-  const key = h("b", path);
+  const key = h("b", RENAMED.reduce((name, [old, current]) => name.replace(old, current), path));
   if (added.length || removed.length) return [key, added.map(it => [" adds ", value(it)]), removed.map(it => [" removes ", value(it)])];
   if (was === undefined) return is === undefined ? [key, " changes its order"] : [key, " is new: ", value(is)];
   return is === undefined ? [key, " is removed; it was ", value(was)] : [key, " changes from ", value(was), " to ", value(is)];

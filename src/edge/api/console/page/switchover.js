@@ -100,7 +100,7 @@ export function summary(record) {
       : kind === "approved" ? `${by} approved the failover to ${to}.`
       : record.evacuation ? `It was part of the evacuation of ${from}, by ${by}.`
       : `A ${kind} switchover to ${to} was started by ${by}${cause ? ` (${cause})` : ""}.`,
-    record.advice && `By what was known then, ${record.advice.text}.`,
+    record.advice && `At the time of the decision: ${record.advice.text}.`,
     delayed && `It was held back for ${span(delayed.ms)}: ${stop(delayed.why)}`,
     ...(done ? arrival(record, within) : []),
     state !== "done" && outcome && `${hasEnded(record) ? "Why" : "Now"}: ${stop(outcome)}`,

@@ -39,7 +39,8 @@ catalogue! {
     switch_helps(to, why) = "switching to {to} would help: {why}";
     switch_may_help(to, why) = "it is not known whether switching to {to} would help: {why}";
     switch_no_help(to, why) = "switching to {to} would not help: {why}";
-    switch_no_known_fault(to) = "switching to {to} would cure no known fault";
+    switch_no_known_fault(to) = "switching to {to} would cure no known fault"
+        => "Biplane knows of no fault that switching to {to} would avoid";
     two_findings(one, other) = "{one}; {other}";
     unusual_latency(service, plane, latency, rank) = "{service} takes {latency:micros} on {plane}: {rank}";
     unusual_load(rate, unit, rank) = "the load is {rate:milli} {unit} a second: {rank}";

@@ -14,7 +14,9 @@ catalogue! {
         "{by} allows {name} on {plane} to discard the transactions that the primary lacks[: {reason}]";
     database_second_agent(other) =
         "a database has one agent on each plane, and {other} is registered there: if its host is off for good, run \
-         `biplane holder remove {other}`";
+         `biplane holder remove {other}`"
+        => "a database has one agent on each plane, and {other} is registered there: if its host is off for good, run \
+            `biplane agent remove {other}`";
     database_target_behind(name, plane, lag_ms, max_loss) =
         "{name} on {plane} was {lag_ms:lag} behind, and its primary cannot guarantee max_loss ({max_loss})";
     database_target_no_standby(name, plane, role) = "{name} on {plane} is not a standby: it is {role}";

@@ -4,14 +4,15 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
-    all_services_up(critical) = "all {critical} critical services up";
+    all_services_up(critical) = "all {critical} critical services up"
+        => "{critical} of {critical} critical services up";
     hold_asks() = "the group asks a person first" => "a failover of this group needs approval";
     hold_both_down() = "both planes are bad: switching cannot help"
         => "both planes are unhealthy: switching cannot help";
     hold_budget(used, left_ms) = "budget: {used} automatic switchovers used, {left_ms:left} until one is free";
     hold_degraded() = "the active plane is degraded, not out" => "the active plane is degraded, but has not failed";
     hold_dwell(left_ms) = "dwell: {left_ms:left} left since the last change"
-        => "cooldown (`dwell`): {left_ms:left} left";
+        => "cooldown: {left_ms:left} left";
     hold_frozen(why) = "the group is frozen: {why}" => "the group is frozen[: {why}]";
     hold_in_flight() = "a switchover of this group is under way";
     hold_no_data() = "too few observers can see the active plane";
@@ -24,7 +25,7 @@ catalogue! {
         => "observers disagree about the active plane: a network path is broken";
     hold_rule(rule, why) = "rule `{rule}`: {why}";
     hold_shared_down(service) = "`{service}`, which both planes use, is down: switching cannot help";
-    hold_target_drained(why) = "the target is drained: {why}" => "the target is excluded (drained)[: {why}]";
+    hold_target_drained(why) = "the target is drained: {why}" => "the target is excluded[: {why}]";
     hold_target_not_good(health) = "the target is not known to be good: {health}"
         => "the target is not known to be healthy: {health}";
     hold_target_unstable() = "the target flapped too often: unstable (`biplane ack` of that alarm takes it as calm)"
@@ -35,7 +36,7 @@ catalogue! {
         "the checks of `{service}` have changed, and have not passed on the active plane since: correct a mistake with \
          `biplane config apply`, or run `biplane switch` if the plane has failed";
     outage_rehearsed(critical) = "an outage is rehearsed (all {critical} critical services up)"
-        => "a drill simulates an outage (all {critical} critical services up)";
+        => "a drill simulates an outage ({critical} of {critical} critical services up)";
     plane_health(health, plane) = "{health} on {plane}";
     rule_at_least(left, groups, from, count) = "{left} of {groups} would be left on {from}, and {count} have to stay";
     rule_at_most(count, groups, to, there) = "at most {count} of {groups} may be on {to}[, and {there} is]"

@@ -11,7 +11,10 @@ catalogue! {
     agent_stop_unconfirmed(name, host, group, more) =
         "agent {name} on {host} never confirmed that it had stopped {group}[ and {more} more], and another plane is \
          active now: make sure that nothing of it runs there, or start that agent, which stops it; if the host is gone \
-         for good, `biplane holder remove {name}`";
+         for good, `biplane holder remove {name}`"
+        => "agent {name} on {host} never confirmed that it had stopped {group}[ and {more} more], and another plane is \
+            active now: make sure that nothing of it runs there, or start that agent, which stops it; if the host is gone \
+            for good, `biplane agent remove {name}`";
     agent_stopped_service(name, host, group) =
         "agent {name} on {host} has stopped {group}, because its check failed. Repair the service and restart the agent, \
          or run `biplane switch {group}` if the other plane is healthy";

@@ -30,7 +30,10 @@ catalogue! {
     controller_one_way(leader, name, address) =
         "{leader} receives messages from controller {name}, but cannot reach it at {address}: it takes no part in \
          consensus, and the loss of one more controller may end the quorum. Check that {name} listens there (`member` in \
-         cluster.toml, `member_listen` in its node.toml), and that no firewall blocks connections from {leader}";
+         cluster.toml, `member_listen` in its node.toml), and that no firewall blocks connections from {leader}"
+        => "{leader} receives messages from controller {name}, but cannot reach it at {address}: it takes no part in \
+            consensus, and the loss of one more controller may end the quorum. Check that {name} listens there (`peer` in \
+            cluster.toml, `peer_listen` in its node.toml), and that no firewall blocks connections from {leader}";
     controller_unreachable(name) = "controller {name} is unreachable; its health reports are ignored";
     dns_answer_unexpected() = "it said something else" => "its answer was unexpected";
     dns_behind(name, group, plane, epoch, to, current) =
@@ -49,14 +52,21 @@ catalogue! {
     observer_unreachable(name) = "standalone observer {name} is unreachable; its health reports are ignored";
     store_missing(name) =
         "the store of controller {name} was deleted or moved. The controller still votes, but could not start again: move \
-         its data directory back, or run `biplane member replace {name} --living --address HOST --out DIR` before it stops";
+         its data directory back, or run `biplane member replace {name} --living --address HOST --out DIR` before it stops"
+        => "the store of controller {name} was deleted or moved. The controller still votes, but could not start again: move \
+            its data directory back, or run `biplane controller replace {name} --living --address HOST --out DIR` before it stops";
     store_overwritten(name) =
         "another program has overwritten the store of controller {name}, which has lost votes: stop the controller, do not \
-         start it again, and run `biplane member replace {name} --out DIR`";
+         start it again, and run `biplane member replace {name} --out DIR`"
+        => "another program has overwritten the store of controller {name}, which has lost votes: stop the controller, do not \
+            start it again, and run `biplane controller replace {name} --out DIR`";
     store_replaced(name) =
         "another file has taken the place of the store of controller {name}. The controller still votes from the original, \
          and must not start on a copy: move the original back, or run \
-         `biplane member replace {name} --living --address HOST --out DIR`";
+         `biplane member replace {name} --living --address HOST --out DIR`"
+        => "another file has taken the place of the store of controller {name}. The controller still votes from the original, \
+            and must not start on a copy: move the original back, or run \
+            `biplane controller replace {name} --living --address HOST --out DIR`";
     store_unusable(name, why) =
         "controller {name} could not open its store again after a restart: {why}. Check the owner and mode of its data \
          directory and of the files in it, and how it is mounted";

@@ -27,16 +27,19 @@ catalogue! {
     replacement_rests(name, why) =
         "the replacement by controller {name} began more than a day ago, and blocks changes of the configuration: {why}";
     replacement_under_way(name) =
-        "the replacement by the new controller {name} is under way: wait until it has ended, or run `biplane member cancel`";
+        "the replacement by the new controller {name} is under way: wait until it has ended, or run `biplane member cancel`"
+        => "the replacement by the new controller {name} is under way: wait until it has ended, or run `biplane controller cancel`";
     site_shared(other, site) =
         "controller {other} is at site {site} too, so the loss of that site would take both: choose another site, or add \
          --accept-site";
     step_outdated() = "the replacement is no longer at that step";
     waits_for_log(name) = "{name} is catching up with the log";
     waits_for_majority(name) = "controller {name} is unreachable, and the change needs its vote: start it";
-    waits_for_person(name) = "{name} is held as a learner: run `biplane member promote {name}`";
+    waits_for_person(name) = "{name} is held as a learner: run `biplane member promote {name}`"
+        => "{name} is held as a learner: run `biplane controller promote {name}`";
     waits_for_start(name, address) = "{name} is unreachable at {address}: copy its directory to the host, and start it";
     waits_for_step() = "the next step follows within seconds";
     waits_for_switchover() = "a switchover or a vote on health is under way";
-    waits_for_warning(why, name) = "{why}. Correct that, or run `biplane member promote {name}`";
+    waits_for_warning(why, name) = "{why}. Correct that, or run `biplane member promote {name}`"
+        => "{why}. Correct that, or run `biplane controller promote {name}`";
 }

@@ -19,7 +19,8 @@ catalogue! {
     users_control(passed, all, plane) = "{passed} of {all} passed on {plane} again";
     users_evidence_ended(plane) = "gateways no longer report that users fail on {plane}";
     users_fail(plane, results, gateways) = "users fail on {plane}: {results} (gateways: {gateways})";
-    users_fail_behind_checks(critical) = "all {critical} critical services up, but users' requests fail";
+    users_fail_behind_checks(critical) = "all {critical} critical services up, but users' requests fail"
+        => "the health checks pass, but users' requests fail";
     users_failed_before(switchover, plane) =
         "{switchover} left {plane} because users failed there while its checks passed, so the checks cannot show that it is \
             repaired";
