@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn summary_lists_remaining_groups_and_the_undrain_command() {
+    fn summary_lists_remaining_groups_and_the_include_command() {
         let it: Evacuation = serde_json::from_value(serde_json::json!({
             "id": "v9-0", "plane": "east", "by": "ann", "reason": "fire", "at_once": 10, "began": { "at": 1, "wall": 1 },
             "ended": { "at": 2, "wall": 2 }, "moved": ["shop"], "left": { "mail": "the target is drained" },
@@ -191,7 +191,7 @@ mod tests {
         .unwrap();
         let text = words(&it);
         for part in
-            ["by ann: ended", "switched: 1", "mail stays: the target is drained", "undrain east"]
+            ["by ann: ended", "switched: 1", "mail stays: the target is drained", "include east"]
         {
             assert!(text.contains(part), "{part}: {text}");
         }

@@ -11,7 +11,7 @@ use unicode_width::UnicodeWidthStr as _;
 
 /// The width of a terminal that does not report one.
 const DEFAULT_COLUMNS: usize = 80;
-/// A longer text before a colon is a part of a sentence.
+/// Maximum length of a label before a colon. A longer text there is a part of a sentence.
 const LONGEST_LABEL: usize = 12;
 
 const GOOD: Style = AnsiColor::Green.on_default();

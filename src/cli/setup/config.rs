@@ -476,13 +476,13 @@ mod tests {
         };
         let expected = [
             "changes to configuration 3:",
-            "  ~ groups.shop.home: \"east\" → \"west\"",
-            "  + groups.shop.home: \"west\"",
-            "  - groups.shop.home: \"east\"",
+            "  ~ groups.shop.preferred_plane: \"east\" → \"west\"",
+            "  + groups.shop.preferred_plane: \"west\"",
+            "  - groups.shop.preferred_plane: \"east\"",
             "  ~ groups.shop.services: - \"cart\", + \"pay\"",
             "  + groups.blog",
             "      budget = { switches = 3, window = \"1h\" }",
-            "      home = \"west\"",
+            "      preferred_plane = \"west\"",
             "  - groups.old",
             "  ~ timing.tick: \"50ms\" → \"1s\"",
             "  ~ services.x.checks.y.args: [\"-v\"] → []",

@@ -71,7 +71,7 @@ fn running_cluster_applies_and_rolls_back_configuration() {
     let said = run_ok(&world, &["config", "diff", &file]);
     assert!(
         said.contains("+ groups.blog\n")
-            && said.contains("home = \"west\"\n")
+            && said.contains("preferred_plane = \"west\"\n")
             && said.contains("~ groups.shop.services: - \"pay\"\n")
             && said.contains("~ zones.\"world.test\".ttl: 1 → 2\n"),
         "{said}"

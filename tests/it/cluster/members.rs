@@ -124,7 +124,7 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
     // in the configuration.
     std::fs::write(world.file("git.toml"), first_file.replace("ttl = 1", "ttl = 2")).unwrap();
     let said = taken(&world, &["config", "apply", &path(&world, "git.toml")]);
-    assert!(said.contains("controllers that have been replaced, so [controllers] stays"), "{said}");
+    assert!(said.contains("controllers that have been replaced, so [controllers]"), "{said}");
     taken(&world, &["config", "apply", "--kept", "1"]);
     let active = taken(&world, &["config", "show"]);
     assert!(active.contains("id = 104") && active.contains("ttl = 1\n"), "{active}");

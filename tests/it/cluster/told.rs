@@ -13,7 +13,7 @@ fn evacuation_moves_groups_and_records_author_and_reason() {
     let world = World::steady();
     let (code, said) = world.biplane(&["evacuate", "east", "--reason", "fire"]);
     assert!(
-        code == Some(0) && said.contains("switched: 1") && said.contains("undrain east"),
+        code == Some(0) && said.contains("switched: 1") && said.contains("include east"),
         "{said}"
     );
     world.wait_until_healthy(WEST);

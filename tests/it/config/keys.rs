@@ -25,7 +25,7 @@ pub(super) const CHECK: &str = "cluster.services.NAME.checks.NAME";
 /// Tables that accept the same `kind` and keys as a service's check. The reference page lists those
 /// keys only once.
 const LIKE_CHECKS: [&str; 2] =
-    ["cluster.groups.NAME.abort.check", "cluster.routes.NAME.front_door"];
+    ["cluster.groups.NAME.abort.check", "cluster.routes.NAME.public_endpoint"];
 
 /// A valid file of each kind, without the keys that have a default.
 pub(super) static MINIMAL: LazyLock<Table> =

@@ -152,7 +152,7 @@ fn missing_row_and_unknown_key_are_detected() {
 #[test]
 fn wrong_values_and_defaults_are_detected() {
     let template = "<!-- cluster.groups.NAME -->\n\
-        | `dwell` | {{timing.tick}} | the limits of another key |\n\
+        | `cooldown` | {{timing.tick}} | the limits of another key |\n\
         | `on_switch` | `\"drain\"` | `\"cut\"` | one word is missing |\n\
         | `two_persons` | text | required | it is an optional boolean |\n\
         <!-- cluster.zones.NAME -->\n\

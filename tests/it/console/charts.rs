@@ -11,14 +11,14 @@ use crate::process::until;
 use crate::world::{EAST, LIMIT, WEST, World, get};
 
 /// Starts a cluster in which `shop` has a gateway and `pay` has none. Both fail over automatically.
-/// The route has no `public_endpoint`, so every request at the gateway is one of the test's.
+/// The route has no `front_door`, so every request at the gateway is one of the test's.
 fn world() -> World {
     let edit = |text| cluster(text).replace("mode = \"ask\"", "mode = \"auto\"");
-    // `biplane init` takes the gateway's address from `public_endpoint`, so it is removed afterwards.
+    // `biplane init` takes the gateway's address from `front_door`, so it is removed afterwards.
     World::steady_of_prepared(edit, |world| {
         let file = world.file("cluster.toml");
         let text = std::fs::read_to_string(&file).unwrap();
-        std::fs::write(file, text.replace("public_endpoint =", "# public_endpoint =")).unwrap();
+        std::fs::write(file, text.replace("front_door =", "# front_door =")).unwrap();
     })
 }
 

@@ -83,7 +83,7 @@ const PLACES: &[&str] = &[
     "cluster/groups/shop",
     "cluster/groups/shop/abort",
     "cluster/groups/shop/drill",
-    "cluster/members/c",
+    "cluster/controllers/c",
     "cluster/notify/example",
     "cluster/rules/example",
     "cluster/rules/limit",
@@ -187,9 +187,9 @@ fn base(kind: &str) -> Table {
 fn merge(base: &mut Table, snippet: Table) {
     for (key, value) in snippet {
         match (base.get_mut(&key), value) {
-            // Replace members instead of merging them, because a witness's snippet omits keys on
+            // Replace controllers instead of merging them, because a witness's snippet omits keys on
             // purpose.
-            (Some(Value::Table(old)), Value::Table(new)) if key == "members" => old.extend(new),
+            (Some(Value::Table(old)), Value::Table(new)) if key == "controllers" => old.extend(new),
             (Some(Value::Table(old)), Value::Table(new)) => merge(old, new),
             (_, value) => drop(base.insert(key, value)),
         }
@@ -337,8 +337,8 @@ fn config_reader_accepts_every_inline_setting() {
 #[test]
 fn invalid_setting_in_page_is_detected() {
     for page in [
-        "```toml\n[groups.shop]\ncooldown = '1m'\n```",
-        "```toml\n[groups.shop]\nhome = 'north'\n```",
+        "```toml\n[groups.shop]\ncooling = '1m'\n```",
+        "```toml\n[groups.shop]\npreferred_plane = 'north'\n```",
         "```toml\n[goals]\ndrill = 'often'\n```",
         "| key | meaning |\n|---|---|\n| `unit`, `interval` | a key of another table |",
         "| key | meaning |\n|---|---|\n| `colour` | a table that is not listed |",

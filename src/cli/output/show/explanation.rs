@@ -108,6 +108,9 @@ pub(crate) fn explanation_summary(explanation: &Explanation) -> String {
     }
     if let Some(lease) = &explanation.group.lease {
         push(&mut text, &format!("\nlease: {}", printable(&lease.words())));
+        if lease.holders.iter().any(|it| it.trouble.is_some() || it.silent_ms.is_some()) {
+            section(&mut text, &leases::holders(lease));
+        }
         section(&mut text, &leases::unreturned(lease));
     }
     section(&mut text, &failing_checks(explanation));

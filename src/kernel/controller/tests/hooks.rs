@@ -291,7 +291,7 @@ fn refused_resume_advises_no_flag_of_switch() {
         panic!("resumed onto an excluded plane")
     };
     let abort = format!("`biplane switchover abort {}`", newest(&trio).id);
-    assert!(refusal.next.contains(&abort) && refusal.next.contains("undrain"), "{}", refusal.next);
+    assert!(refusal.next.contains(&abort) && refusal.next.contains("include"), "{}", refusal.next);
 }
 
 #[test]

@@ -129,7 +129,7 @@ fn device_fences_paused_agent_without_waiting_for_lease() {
     let (code, said) = world.biplane(&["switch", "shop", "--to", "east", "--reason", "back home"]);
     assert!(code == Some(0), "{said}");
     storage.wait_for_writes("east");
-    let (_, explained) = world.biplane(&["explain", "shop"]);
+    let (_, explained) = world.biplane(&["explain", "shop", "--details"]);
     assert!(explained.contains("ACTIVE  FENCED BY") && explained.contains("rack"), "{explained}");
 }
 

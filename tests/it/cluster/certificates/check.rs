@@ -139,12 +139,12 @@ fn warning_of_expiry_does_not_hide_an_error_at_the_start() {
         ("a/ca.crt", ca),
         ("a/member.crt", own.certificate),
         ("a/member.key", own.key),
-        ("cluster.toml", cluster.replace("[members.a]", "[members.z]")),
+        ("cluster.toml", cluster.replace("[controllers.a]", "[controllers.z]")),
     ] {
         fs::write(dir.join(file), text).unwrap();
     }
     let (_, said) = biplane(&dir, &["config", "check", "a/node.toml"]);
-    assert!(said.contains("expires soon") && said.contains("has no member `a`"), "{said}");
+    assert!(said.contains("expires soon") && said.contains("has no controller `a`"), "{said}");
 }
 
 #[test]
