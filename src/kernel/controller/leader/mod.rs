@@ -136,9 +136,11 @@ impl Leader {
         self.review_groups(cx);
     }
 
+    /// Looks at all groups again. What held a failover may be gone, so no group waits out its
+    /// backoff.
     fn review_groups(&mut self, cx: &Context) {
         for group in cx.ledger.groups().keys() {
-            self.questions.ask_if_suspect(cx, group);
+            self.questions.on_new_evidence(cx, group);
             self.standby.review(&cx.ledger, group);
             self.wake_hooks.review(cx, group);
         }

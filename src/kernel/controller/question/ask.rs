@@ -97,8 +97,8 @@ impl Questions {
         seen
     }
 
-    /// Schedules a round after the gateways' evidence about the group's users has changed, or its
-    /// standby has woken.
+    /// Schedules a round after the gateways' evidence about the group's users has changed, its
+    /// standby has woken, or a freeze, an exclusion or its policy has changed.
     pub(crate) fn on_new_evidence(&mut self, cx: &Context, group: &GroupName) {
         self.cut_backoff(group);
         self.ask_if_suspect(cx, group);

@@ -22,5 +22,5 @@ fn replay_waits_for_lease_of_lost_agent() {
     let (recorded, same) = courses(&world, &journal, &["--set", "mode=auto"]);
     assert!(down(&recorded).abs_diff(down(&same)) < CLOSE_MS, "{recorded} {same}");
     let (_, shorter) = courses(&world, &journal, &["--set", "groups.shop.lease.length=2s"]);
-    assert!(down(&shorter) + 1_000 < down(&same), "{shorter} {same}");
+    assert!(down(&shorter) + 1_500 < down(&same), "{shorter} {same}");
 }
