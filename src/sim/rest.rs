@@ -123,14 +123,18 @@ fn asks_a_person(view: &View, group: &GroupName) -> bool {
     ask.and_then(|id| view.ledger.asks().get(&id)).is_some_and(|ask| ask.state.live())
 }
 
-/// Returns whether a drill should still progress by itself: the group can return, and no approval
-/// is pending.
+/// Returns whether a drill should still progress by itself: the group can return, no approval is
+/// pending, and no operator has paused its switchover.
 fn drill_should_progress(world: &World, view: &View, id: DrillId) -> bool {
     let Some(drill) = view.ledger.drills().kept.get(&id) else { return false };
     let planes = [&drill.home, &drill.to].map(|plane| world.cluster().plane_index(plane));
     let [Some(home), Some(to)] = planes else { return false };
     let closed = world.planes().bad(&drill.group, home).any(|(_, bad)| bad);
+    let mut moves = [drill.away, drill.back].into_iter().flatten();
+    let paused = moves
+        .any(|id| view.ledger.switchovers().get(&id).is_some_and(|it| it.state == State::Paused));
     !closed
+        && !paused
         && !held_by_a_person(world, view, &drill.group, to)
         && !asks_a_person(view, &drill.group)
 }

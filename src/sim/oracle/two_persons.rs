@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, SwitchoverId};
+use biplane_kernel::domain::{GroupName, PlaneName, SwitchoverId};
 use biplane_kernel::ledger::{Command, FAILBACK};
 use biplane_kernel::switchover::{Kind, Switchover};
 
@@ -18,6 +18,8 @@ pub(super) struct TwoPersons {
     proposed: BTreeMap<u64, Vec<(GroupName, String)>>,
     /// The index of the proposal and the approver, by the log index of the approval.
     approved: BTreeMap<u64, Vec<(u64, String)>>,
+    /// The log index of the first evidence that a plane fails the users of a group.
+    users_failed: BTreeMap<(GroupName, PlaneName), u64>,
     judged: BTreeSet<SwitchoverId>,
 }
 
@@ -48,7 +50,9 @@ impl TwoPersons {
         let well = [entry.saturating_sub(1), entry]
             .iter()
             .all(|at| book.reports.at(*at).good.contains(&what));
-        if well && !self.had_two(s) {
+        // A plane that fails its users is not healthy, whatever the checks report.
+        let failed = self.users_failed.get(&(s.group.clone(), s.from.clone()));
+        if well && failed.is_none_or(|since| *since > entry) && !self.had_two(s) {
             return Err(format!(
                 "{} moves {}, which is healthy on {}, without a second person's approval",
                 s.id, s.group, s.from
@@ -73,6 +77,9 @@ impl Oracle for TwoPersons {
                 Command::Answer { by, ask, approve: true, .. } => {
                     let answer = (ask.index, by.clone());
                     self.approved.entry(entry.index).or_default().push(answer);
+                }
+                Command::UsersFail { group, plane, .. } => {
+                    self.users_failed.entry((group.clone(), plane.clone())).or_insert(entry.index);
                 }
                 _ => {}
             }

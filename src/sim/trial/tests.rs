@@ -76,7 +76,7 @@ fn of_size(count: u64) -> Arc<Cluster> {
         )
     };
     let all: String = (1..=count).map(member).collect();
-    example(&[(&EXAMPLE[controllers..services], &all)])
+    example(&[(&EXAMPLE[members..services], &all)])
 }
 
 #[test]
