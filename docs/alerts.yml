@@ -455,6 +455,14 @@ groups:
           summary: '{{ $value }} writes wait for the disk of {{ $labels.instance }}.'
           description: 'The disk is too slow, or it hangs.'
           action: 'Check the disk of that host. The controller leaves consensus before it loses data.'
+      - alert: BiplaneOverloaded
+        expr: max by (cluster, instance) (biplane_overloaded) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.instance }} cannot keep up with its health checks.'
+          description: 'It keeps deciding, but may notice a failure later.'
+          action: 'Give it more processor time, or check less often: docs/guides/health-checks.md.'
       - alert: BiplaneQueueDrops
         expr: sum by (cluster, instance, queue) (increase(biplane_queue_dropped_total[10m])) > 0
         for: 0s

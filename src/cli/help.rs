@@ -33,7 +33,9 @@ const SECTIONS: [(&str, &[&str]); 8] = [
 ];
 
 /// Words that people try, each with the command that they probably need.
-const GUESSES: [(&[&str], &str); 12] = [
+const GUESSES: &[(&[&str], &str)] = &[
+    (&["resume", "enable", "unpause"], "`biplane thaw GROUP` allows automatic failovers again"),
+    (&["silence", "mute"], "`biplane ack ALARM` acknowledges one of `biplane alarms`"),
     (&["history", "switchovers", "failovers"], "`biplane switchover list` lists past switchovers"),
     (&["failback", "move", "promote"], "`biplane switch GROUP` moves a group to the other plane"),
     (
@@ -49,10 +51,13 @@ const GUESSES: [(&[&str], &str); 12] = [
     (&["log", "logs"], "`biplane events` shows what has happened"),
     (&["reject"], "`biplane deny GROUP` refuses a failover that waits for approval"),
     (
-        &["maintenance", "pause", "disable"],
+        &["maintenance", "pause", "disable", "stop"],
         "`biplane freeze GROUP` suspends failovers; `biplane evacuate PLANE` empties a plane",
     ),
-    (&["check", "validate", "apply"], "see `biplane config check` and `biplane config apply`"),
+    (
+        &["check", "validate", "apply", "reload"],
+        "see `biplane config check` and `biplane config apply`",
+    ),
     (&["ui", "dashboard"], "`biplane console` prints a link to the web console"),
     (&["version"], "`biplane --version` prints the version"),
 ];
@@ -83,12 +88,14 @@ pub(crate) fn with_tip(mut error: clap::Error, args: &[OsString]) -> clap::Error
     };
     let root = crate::command_line();
     let before = args.iter().take_while(|arg| **arg != **word);
-    let tip = match before.filter_map(|arg| root.find_subcommand(arg)).last() {
-        Some(parent) if parent.get_name() == "switchover" => {
-            "`biplane switch GROUP` starts a switchover"
-        }
-        Some(_) => return error,
-        None => match GUESSES.iter().find(|(words, _)| words.contains(&word.as_str())) {
+    let parent = before.filter_map(|arg| root.find_subcommand(arg)).last();
+    let tip = match (parent.map(clap::Command::get_name), word.as_str()) {
+        (Some("switchover"), _) => "`biplane switch GROUP` starts a switchover",
+        (Some("drill"), _) => "`biplane drill start GROUP` starts a drill",
+        (Some("shift"), _) => "`biplane shift start GROUP` starts a gradual shift",
+        (Some("config"), "validate" | "test") => "`biplane config check FILE` checks a file",
+        (Some(_), _) => return error,
+        (None, word) => match GUESSES.iter().find(|(words, _)| words.contains(&word)) {
             Some((_, tip)) => {
                 error.remove(ContextKind::SuggestedSubcommand);
                 tip

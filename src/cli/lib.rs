@@ -209,11 +209,15 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     install_panic_hook();
     let cli = match parse(args) {
         Ok(cli) => cli,
-        Err(error) => {
-            // `--help` and `--version` arrive here too, but are not errors. A closed pipe is
-            // ignored.
-            let _ = error.print();
-            return if error.use_stderr() { Exit::Usage.into() } else { Exit::Done.into() };
+        Err(error) if error.use_stderr() => {
+            // clap does not wrap its errors.
+            say(error.to_string().trim_end());
+            return Exit::Usage.into();
+        }
+        Err(help_or_version) => {
+            // A closed pipe is ignored.
+            let _ = help_or_version.print();
+            return Exit::Done.into();
         }
     };
     let Cli { shared, command } = cli;

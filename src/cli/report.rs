@@ -121,6 +121,10 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
             }
             return reach.shown();
         }
+        Err(error) if error.status() == Some(404) && !last => {
+            let next = "`biplane switchover list` and `biplane report --outages` list the ids; `last` is the newest";
+            return Err(Failure { next: next.to_owned(), ..error.into() });
+        }
         Err(error) => return Err(error.into()),
     };
     // The group may have been removed since, so an error is ignored.

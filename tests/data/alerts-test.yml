@@ -649,6 +649,17 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneDiskQueue",alertstate="firing"})
         eval_time: 7m
         exp_samples: [{ labels: '{alertname="BiplaneDiskQueue",severity="page"}', value: 1 }]
+  - name: BiplaneOverloaded
+    interval: 15s
+    input_series:
+      - { series: 'biplane_overloaded{job="biplane",instance="a"}', values: '0x20 1x200' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneOverloaded",alertstate="firing"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneOverloaded",alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{ labels: '{alertname="BiplaneOverloaded",severity="ticket"}', value: 1 }]
   - name: BiplaneQueueDrops
     interval: 15s
     input_series:

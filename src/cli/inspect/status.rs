@@ -11,6 +11,8 @@ use crate::exit::{Exit, Failure};
 use crate::output::show;
 use crate::{Context, block_on, output, typed, write_out};
 
+const DEFAULT_SECONDS: &str = "2";
+
 /// Arguments.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct StatusArgs {
@@ -21,9 +23,25 @@ pub struct StatusArgs {
     #[arg(long)]
     stale: bool,
     /// Refresh every SECONDS until Ctrl-C
-    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "2")]
-    #[arg(value_parser = clap::value_parser!(u64).range(1..=3600))]
-    watch: Option<u64>,
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = DEFAULT_SECONDS)]
+    #[arg(value_parser = watch)]
+    watch: Option<Watch>,
+}
+
+/// The word after `--watch`. It is optional, so clap also takes the group for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Watch {
+    Seconds(u64),
+    Group(GroupName),
+}
+
+fn watch(word: &str) -> Result<Watch, &'static str> {
+    let wrong = "write 1 to 3600 seconds";
+    if word.starts_with(|c: char| c.is_ascii_digit()) {
+        let seconds = word.parse().ok().filter(|seconds| (1..=3600).contains(seconds));
+        return seconds.map(Watch::Seconds).ok_or(wrong);
+    }
+    typed::name(word).map(Watch::Group).map_err(|_| wrong)
 }
 
 /// Clears the terminal. It bypasses `print`, which would escape the control characters.
@@ -33,7 +51,14 @@ fn clear_screen() {
 
 /// Prints the status, once or repeatedly.
 pub(crate) fn run(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
-    let Some(seconds) = args.watch else { return once(args, context) };
+    let seconds = match &args.watch {
+        None => return once(args, context),
+        Some(Watch::Seconds(seconds)) => *seconds,
+        Some(Watch::Group(group)) => {
+            let (group, watch) = (Some(group.clone()), watch(DEFAULT_SECONDS).ok());
+            return run(&StatusArgs { group, watch, ..*args }, context);
+        }
+    };
     let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
     let clears = std::io::stdout().is_terminal() && !dumb && !context.shared.json;
     loop {
@@ -83,6 +108,13 @@ fn keep_only(status: &mut Status, group: &GroupName) -> Result<(), Failure> {
 mod tests {
     use super::*;
     use crate::output::capture::printed_by;
+
+    #[test]
+    fn word_after_watch_is_a_time_or_the_group() {
+        assert_eq!(watch("5"), Ok(Watch::Seconds(5)));
+        assert_eq!(watch("Shop"), Ok(Watch::Group(GroupName::new("shop").unwrap())));
+        assert!(watch("0").is_err() && watch("5s").is_err());
+    }
 
     #[test]
     fn watch_clears_the_screen_with_real_escape_characters() {

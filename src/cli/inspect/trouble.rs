@@ -122,6 +122,9 @@ impl Trouble {
             {
                 by_hand
             }
+            _ if group.frozen.is_some() => {
+                format!("`biplane thaw {name}` ends the freeze, or {by_hand}")
+            }
             _ if let Some(rule) = holding_rule(&group.because) => format!(
                 "wait until the rule allows it, or switch against it: `biplane switch {name} --override {rule}`"
             ),
@@ -257,6 +260,12 @@ mod tests {
         let by_hand = "`biplane switch shop` moves it now";
         assert_eq!(next("hold", &format!("dwell; {by_hand}")), by_hand);
         assert!(next("hold", "").starts_with("wait until this reason no longer applies"));
+    }
+
+    #[test]
+    fn next_step_of_a_frozen_group_is_to_thaw_it() {
+        let frozen = GroupStatus { frozen: Some(String::new()), ..group("hold", "down", "up") };
+        assert!(Trouble::of(&frozen, &[]).unwrap().next.starts_with("`biplane thaw shop`"));
     }
 
     #[test]

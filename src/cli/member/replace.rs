@@ -75,7 +75,7 @@ struct AddressArgs {
     #[arg(long, value_name = "HOST")]
     address: Option<String>,
     /// Address for the other controllers
-    #[arg(long, value_name = "HOST:PORT", value_parser = address)]
+    #[arg(long = "peer-address", alias = "member-address", value_name = "HOST:PORT", value_parser = address)]
     member_address: Option<Address>,
     /// Address of its API
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
@@ -122,7 +122,7 @@ fn at_host(host: &str, port: u16) -> Result<Address, Failure> {
     socket.or_else(|| address(&format!("{host}:{port}")).ok()).ok_or_else(|| {
         Failure::usage(
             format!("`{host}` is not an IP address or a DNS name"),
-            "--address takes no port: use --member-address, --api-address and --dns-address for other ports",
+            "--address takes no port: use --peer-address, --api-address and --dns-address for other ports",
         )
     })
 }

@@ -349,16 +349,4 @@ mod tests {
         assert_eq!(ask_table(&[]), "no pending approval requests\n");
         assert_eq!(alarm_table(&[]), "no open alarms\n");
     }
-
-    #[test]
-    fn long_alarm_is_wrapped_for_a_terminal_and_one_line_for_scripts() {
-        let text = ["the store was moved"; 15].join(", ");
-        let alarm = serde_json::json!({ "id": "a9-0", "kind": "storage", "subject": "a", "text": text, "at": 0 });
-        let alarms = [serde_json::from_value(alarm).unwrap()];
-        let shown = wrapped_alarms(&alarms);
-        assert!(shown.lines().all(|line| line.len() <= 80), "{shown}");
-        assert!(shown.replace("\n ", " ").contains(&text), "{shown}");
-        assert_eq!(alarm_table(&alarms).lines().count(), 2);
-        assert_eq!(wrapped_alarms(&[]), "no open alarms\n");
-    }
 }

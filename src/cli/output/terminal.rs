@@ -20,7 +20,9 @@ const BAD: Style = AnsiColor::Red.on_default().bold();
 const HEADING: Style = Style::new().bold();
 
 /// The words with which a line may begin, after its indentation.
-const LABELS: [(&str, Style); 7] = [
+const LABELS: [(&str, Style); 9] = [
+    ("error:", BAD),
+    ("no   ", BAD),
     ("NO QUORUM", BAD),
     ("not ready:", BAD),
     ("obstacle:", BAD),
@@ -154,8 +156,8 @@ fn coloured(line: &str) -> String {
 fn style_of_state(cell: &str) -> Option<Style> {
     match cell {
         "up" | "ok" | "done" | "succeeded" => Some(GOOD),
-        "degraded" | "partial" | "unknown" | "unproven" | "hold" | "open" => Some(DOUBTFUL),
-        "down" | "lost" | "failed" | "stuck" | "undone" => Some(BAD),
+        "degraded" | "partial" | "unknown" | "unproven" | "hold" | "ask" | "open" => Some(DOUBTFUL),
+        "down" | "lost" | "failed" | "stuck" | "undone" | "refused" => Some(BAD),
         _ => None,
     }
 }

@@ -21,7 +21,8 @@ pub struct InitArgs {
     dir: PathBuf,
     /// The controllers: NAME or NAME=HOST, separated by commas. Without hosts, all run on this machine. A host is an IP
     /// address or a DNS name, without a port; use --cluster-file for ports of your own
-    #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "a,b,c")]
+    #[arg(long = "controllers", alias = "members", value_name = "LIST")]
+    #[arg(value_delimiter = ',', default_value = "a,b,c")]
     members: Vec<String>,
     /// The sites of the controllers, in the same order
     #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "east,west,third")]
@@ -35,7 +36,7 @@ pub struct InitArgs {
     /// Lifetime of the controllers' certificates in days. `status` warns before they expire
     #[arg(long, value_name = "N", default_value_t = 3650, value_parser = clap::value_parser!(u16).range(1..=36_500))]
     certificate_days: u16,
-    /// Also write values and Secrets for the Helm chart, for each site. Without hosts in --members, they are for a trial in
+    /// Also write values and Secrets for the Helm chart, for each site. Without hosts in --controllers, they are for a trial in
     /// one Kubernetes cluster
     #[arg(long)]
     kubernetes: bool,
@@ -92,7 +93,7 @@ fn check_reachable(kubernetes: &Kubernetes, members: &[NewMember]) -> Result<(),
     match members.iter().find(is_local) {
         Some(member) if !kubernetes.is_trial(members) => Err(Failure::usage(
             format!("controller `{}` has no address that other sites can reach", member.name),
-            "give each controller the address of its load balancer; for a trial, leave out all hosts in --members",
+            "give each controller the address of its load balancer; for a trial, leave out all hosts in --controllers",
         )),
         _ => Ok(()),
     }

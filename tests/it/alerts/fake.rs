@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use biplane::edge::telemetry::names::{
     BUILD_INFO, CLOCK_DIFFERENCE, COMMIT_SECONDS, DNS_LIMITED, DNS_PANICS, KERNEL_GATE_FAILURES,
-    LAG, OPEN_QUESTIONS, PERSIST_SECONDS, QUEUE_DEPTH, QUEUE_DROPPED, QUORUM,
+    LAG, OPEN_QUESTIONS, OVERLOADED, PERSIST_SECONDS, QUEUE_DEPTH, QUEUE_DROPPED, QUORUM,
 };
 use biplane::edge::telemetry::{Metrics, record_alarms};
 
@@ -43,6 +43,7 @@ pub(super) const FAKED: &[&str] = &[
     "BiplaneNotReady",
     "BiplaneOldController",
     "BiplaneOutdatedFile",
+    "BiplaneOverloaded",
     "BiplanePathBroken",
     "BiplanePlaneWorse",
     "BiplaneQuestionStaysOpen",
@@ -133,6 +134,7 @@ fn say(bad: bool) {
     metrics::gauge!(CLOCK_DIFFERENCE, "member" => "x").set(or_none(-2.5));
     metrics::gauge!(LAG, "member" => "x").set(or_none(50_000.0));
     metrics::gauge!(OPEN_QUESTIONS).set(or_none(1.0));
+    metrics::gauge!(OVERLOADED).set(or_none(1.0));
     metrics::gauge!(QUEUE_DEPTH, "queue" => "persist").set(or_none(5_000.0));
     metrics::counter!(DNS_PANICS).increment(times);
     metrics::counter!(KERNEL_GATE_FAILURES).increment(times);

@@ -33,8 +33,13 @@ const FROM_THE_BEGINNING: &[&str] = &[
     "BiplaneWatchdog",
 ];
 /// Alerts that a busy test machine may trigger at any time.
-const BY_LOAD: &[&str] =
-    &["BiplaneCommitSlow", "BiplaneDiskSlow", "BiplaneLeaderChanges", "BiplaneStalls"];
+const BY_LOAD: &[&str] = &[
+    "BiplaneCommitSlow",
+    "BiplaneDiskSlow",
+    "BiplaneLeaderChanges",
+    "BiplaneOverloaded",
+    "BiplaneStalls",
+];
 /// The index of node `c`, into which most faults are injected.
 const C: usize = 2;
 

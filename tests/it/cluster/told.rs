@@ -22,9 +22,9 @@ fn evacuation_moves_groups_and_records_author_and_reason() {
     let record = world.api().get("/v1/evacuations/last").unwrap();
     assert_eq!((&record["moved"][0], &record["reason"]), (&"shop".into(), &"fire".into()));
     assert_eq!(world.last_ended()["evacuation"], record["id"]);
-    // Evacuating west fails with an explanation, because east is drained.
+    // Evacuating west fails with an explanation, because east is excluded.
     let (code, said) = world.biplane(&["evacuate", "west"]);
-    assert!(code == Some(1) && said.contains("drained"), "{said}");
+    assert!(code == Some(1) && said.contains("the target is excluded"), "{said}");
     let (code, said) = world.biplane(&["evacuate", "--abort"]);
     assert!(code == Some(1) && said.contains("no evacuation is in progress"), "{said}");
 }

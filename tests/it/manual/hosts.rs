@@ -14,7 +14,7 @@ pub(super) const SSH: &[&[Step]] = &[&[
     Do("take_addresses 192.0.2.10 && start_sshd"),
     Until("ssh 192.0.2.10 true"),
     Page("docs/quick-start/web-servers"),
-    Run("--members"),
+    Run("--controllers"),
     Replace("node.toml", "node.toml 2> a.log &"),
     Run("scp"),
     Until("curl -f --cacert prod/ca.crt https://192.0.2.10:7400/healthz"),

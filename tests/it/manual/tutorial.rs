@@ -21,7 +21,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Await("--dry-run"),
     Until("curl 127.0.0.1:7480 | grep 'hello from east'"),
     Run("jobs -p"),
-    Run("--members"),
+    Run("--controllers"),
     Do("grep 192.0.2.10:8080 prod/cluster.toml && grep 192.0.2.10:5300 prod/cluster.toml"),
 ]];
 

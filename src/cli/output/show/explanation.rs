@@ -115,8 +115,8 @@ pub(crate) fn explanation_summary(explanation: &Explanation) -> String {
     }
     section(&mut text, &failing_checks(explanation));
     text += &conditions(explanation, explanation.guards.iter().filter(|guard| !guard.open));
-    if let Some(SwitchoverRecord { id, from, to, kind, state, steps, .. }) = &explanation.last {
-        let at = steps.first().map(|step| format!(" at {}", step.wall)).unwrap_or_default();
+    if let Some(last @ SwitchoverRecord { id, from, to, kind, state, .. }) = &explanation.last {
+        let at = switchover::decided_at(last).map(|at| format!(" at {at}")).unwrap_or_default();
         push(
             &mut text,
             &format!("\nlast switchover: {id}{at}, {kind}, from {from} to {to}: {state}"),

@@ -1,6 +1,7 @@
 //! Renders the records of switchovers.
 
 use biplane_kernel::controller::{HookRecord, StepRecord, SwitchoverRecord};
+use biplane_kernel::domain::WallTime;
 use biplane_kernel::switchover::lag_in_words;
 
 use super::{comparison, database, guards, lag_words, leases, line, push, readiness, section};
@@ -10,19 +11,24 @@ use crate::output::table::Table;
 /// Renders the output of `biplane switchover list`.
 pub(crate) fn switchovers(records: &[SwitchoverRecord]) -> String {
     let mut table =
-        Table::new(&["SWITCHOVER", "STARTED", "GROUP", "TO", "KIND", "STATE", "BECAUSE"]);
+        Table::new(&["SWITCHOVER", "DECIDED", "GROUP", "TO", "KIND", "STATE", "BECAUSE"]);
     for record in records {
         let SwitchoverRecord { id, group, to, kind, state, by, cause, .. } = record;
-        let started = record.steps.first().map(|step| step.wall.to_string()).unwrap_or_default();
+        let decided = decided_at(record).map(|at| at.to_string()).unwrap_or_default();
         let because = match record.drill {
             Some(drill) => format!("drill {drill}"),
             None if cause.is_empty() => format!("by {by}"),
             None if kind == "automatic" => cause.clone(),
             None => format!("{cause}, by {by}"),
         };
-        table.row([id, &started, group.as_str(), to.as_str(), kind, state, &because]);
+        table.row([id, &decided, group.as_str(), to.as_str(), kind, state, &because]);
     }
     table.render_or("no switchovers")
+}
+
+/// Returns the time of the decision. The steps of a failover begin earlier, with the detection.
+pub(super) fn decided_at(record: &SwitchoverRecord) -> Option<WallTime> {
+    record.steps.iter().find(|step| step.step == "decided").map(|step| step.wall)
 }
 
 /// Renders what a switchover did, why, and with which result.
@@ -34,7 +40,7 @@ pub(crate) fn switchover_summary(record: &SwitchoverRecord) -> String {
     push(&mut text, &format!("epoch {base} → {epoch}, by {}", printable(&record.by)));
     if let [first, .., last] = &record.steps[..] {
         let took = duration(last.at.since(first.at));
-        push(&mut text, &format!("started {}; {} after {took}", first.wall, last.step));
+        push(&mut text, &format!("{} at {}; {} after {took}", first.step, first.wall, last.step));
     }
     let rehearsed =
         if kind == "planned" { "" } else { ": a simulated outage, no plane had failed" };

@@ -2,11 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::MemberName;
-
-use std::collections::BTreeMap;
-
 use biplane_kernel::controller::{Explanation, SwitchoverRecord};
+use biplane_kernel::domain::MemberName;
 
 use super::*;
 

@@ -12,7 +12,8 @@ catalogue! {
     hook_failed(id, hook, reason) = "{id} hook `{hook}` failed[: {reason}]";
     hook_skipped() = "skipped";
     ignores_drain(to, by, since, why) =
-        "{to} is drained[ by {by} since {since:time}][ ({why})]: a forced switch goes there anyway";
+        "{to} is drained[ by {by} since {since:time}][ ({why})]: a forced switch goes there anyway"
+        => "{to} is excluded[ by {by} since {since:time}][ ({why})]: a forced switch goes there anyway";
     ignores_flapping(to) = "{to} went down so often of late that Biplane would not go there"
         => "{to} has flapped too often to be the target of an automatic failover";
     ignores_freeze(group, by, since, why) =
