@@ -34,6 +34,8 @@ pub struct Reports {
     observers: BTreeMap<MemberId, ObserverReport>,
     /// The verdicts after each entry that changed them.
     judged: BTreeMap<u64, MajorityVerdicts>,
+    /// The verdicts at each request for a switchover that follows reports in its own entry.
+    at_requests: BTreeMap<u64, Vec<MajorityVerdicts>>,
 }
 
 impl Reports {
@@ -42,6 +44,10 @@ impl Reports {
         let mut cluster = settings.at(entry.index.saturating_sub(1));
         let mut news = false;
         for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
+            if let (Command::Switch(_), Some(cluster), true) = (command, cluster, news) {
+                let judged = self.judge(cluster);
+                self.at_requests.entry(entry.index).or_default().push(judged);
+            }
             news |= match command {
                 Command::Configure(_)
                 | Command::Reconfigure(_)
@@ -155,6 +161,15 @@ impl Reports {
         static NOTHING: MajorityVerdicts =
             MajorityVerdicts { good: BTreeSet::new(), in_vain: BTreeSet::new() };
         self.judged.range(..=index).next_back().map_or(&NOTHING, |(_, judged)| judged)
+    }
+
+    /// Returns whether a plane was healthy for a group before and after an entry, and at each
+    /// request for a switchover in it. One entry can hold the first reports of restarted observers,
+    /// which know nothing yet, and their next ones.
+    pub(super) fn stayed_good(&self, index: u64, what: &(GroupName, usize)) -> bool {
+        let around = [self.at(index.saturating_sub(1)), self.at(index)];
+        let within = self.at_requests.get(&index).into_iter().flatten();
+        within.chain(around).all(|judged| judged.good.contains(what))
     }
 
     /// Returns whether a plane was healthy for a group just before `entries`, or after any of them.

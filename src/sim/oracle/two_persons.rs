@@ -47,9 +47,7 @@ impl TwoPersons {
         let Some(from) = cluster.plane_index(&s.from).filter(|_| wanted) else { return Ok(()) };
         let what = (s.group.clone(), from);
         let entry = s.id.index;
-        let well = [entry.saturating_sub(1), entry]
-            .iter()
-            .all(|at| book.reports.at(*at).good.contains(&what));
+        let well = book.reports.stayed_good(entry, &what);
         // A plane that fails its users is not healthy, whatever the checks report.
         let failed = self.users_failed.get(&(s.group.clone(), s.from.clone()));
         if well && failed.is_none_or(|since| *since > entry) && !self.had_two(s) {
