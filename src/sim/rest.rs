@@ -154,7 +154,7 @@ fn evacuation_should_progress(world: &World, view: &View, id: EvacuationId) -> b
 
 /// Returns whether a shift should still progress by itself: it is not paused, frozen or blocked by
 /// a switchover.
-fn shifts(view: &View, id: ShiftId) -> bool {
+fn shifts(world: &World, view: &View, id: ShiftId) -> bool {
     let Some(shift) = view.ledger.shifts().kept.get(&id) else { return false };
     let group = view.ledger.groups().get(&shift.group);
     let held = group.is_some_and(|state| {
@@ -162,7 +162,13 @@ fn shifts(view: &View, id: ShiftId) -> bool {
         let lies = last.is_some_and(|last| last.id.index >= id.index && !last.state.ended());
         state.frozen.is_some() || lies
     });
-    shift.state != shift::State::Paused && !held
+    // Users behind one proxy move together, so the target may get only a few retries. A relief then
+    // waits for more, for longer than the cluster has to settle.
+    let is_proxied = world.params().workload.is_some_and(|it| it.proxied);
+    let is_patient =
+        shift.until.is_some_and(|until| view.ledger.time() < until + shift::limits::RELIEF_WAIT);
+    let awaits_users = shift.relief.is_some() && is_proxied && is_patient;
+    shift.state != shift::State::Paused && !held && !awaits_users
 }
 
 /// Returns a description of an unfinished replacement of a controller, unless an operator is
@@ -227,7 +233,8 @@ fn unrest_reason(world: &World, core: &[usize]) -> Option<String> {
         let it = reference.ledger.evacuations().get(&id)?;
         return Some(format!("{id} goes on: {:?} wait, {:?} move", it.waiting, it.moving));
     }
-    if let Some(shift) = reference.ledger.shifts().live.values().find(|id| shifts(reference, **id))
+    if let Some(shift) =
+        reference.ledger.shifts().live.values().find(|id| shifts(world, reference, **id))
     {
         return Some(format!("{shift} goes on"));
     }

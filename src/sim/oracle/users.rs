@@ -67,8 +67,13 @@ impl Users {
         let Some(from) = cluster.plane_index(source) else { return Ok(()) };
         let since =
             |began: LedgerTime| view.ledger.time().0.saturating_sub(began.0) * MS + REPORT_LAG;
+        // A target that has gained capacity during the shift is compared as it is now.
         let was_ever_worse = |shift: &Shift| {
-            levels(book, at, since(shift.began.at)).iter().any(|level| level.is_worse(from))
+            let levels = levels(book, at, since(shift.began.at));
+            let now = levels.last().map(|level| level.of(1 - from));
+            levels.iter().any(|level| {
+                level.is_worse(from) || now.is_some_and(|now| level.of(from).compare(now).is_gt())
+            })
         };
         let lag = match cause {
             // The evidence is that of the last step, which began before the decision.
