@@ -72,7 +72,10 @@ fn is_mention(command: &Command, words: &[String]) -> bool {
 }
 
 fn has_option(command: &Command, name: &str) -> bool {
-    command.get_arguments().any(|argument| argument.get_long() == Some(name))
+    let is_named = |it: &clap::Arg| {
+        it.get_long() == Some(name) || it.get_all_aliases().is_some_and(|all| all.contains(&name))
+    };
+    command.get_arguments().any(is_named)
         || command.get_subcommands().any(|inner| has_option(inner, name))
 }
 
