@@ -50,7 +50,8 @@ impl Terminal {
     }
 
     fn of(stream: &(impl anstream::stream::RawStream + std::os::fd::AsFd)) -> Option<Self> {
-        stream.is_terminal().then(|| Self {
+        // Unit tests must pass in a terminal of any width.
+        (stream.is_terminal() && !cfg!(test)).then(|| Self {
             columns: terminal_size_of(stream).map_or(DEFAULT_COLUMNS, |(width, _)| width.0.into()),
             colour: AutoStream::choice(stream) != ColorChoice::Never,
         })
