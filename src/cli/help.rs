@@ -90,6 +90,8 @@ pub(crate) fn with_tip(mut error: clap::Error, args: &[OsString]) -> clap::Error
     let before = args.iter().take_while(|arg| **arg != **word);
     let parent = before.filter_map(|arg| root.find_subcommand(arg)).last();
     let tip = match (parent.map(clap::Command::get_name), word.as_str()) {
+        // A misspelt `abort` must not get the tip to start something.
+        (Some(_), _) if error.get(ContextKind::SuggestedSubcommand).is_some() => return error,
         (Some("switchover"), _) => "`biplane switch GROUP` starts a switchover",
         (Some("drill"), _) => "`biplane drill start GROUP` starts a drill",
         (Some("shift"), _) => "`biplane shift start GROUP` starts a gradual shift",
@@ -158,6 +160,7 @@ mod tests {
         let error = |line| parsed(line).unwrap_err();
         assert!(error("--dir prod history").contains("`biplane switchover list`"));
         assert!(error("switchover shop --to west").contains("`biplane switch GROUP`"));
+        assert!(!error("drill abotr").contains("drill start"));
         assert!(!error("token show").contains("`biplane status`"));
     }
 }

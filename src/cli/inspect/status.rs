@@ -77,7 +77,8 @@ fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = reach::Reach::open(&context.shared)?;
     let (mut status, refused) = block_on(reach.read::<Status>("/v1/status", args.stale))??;
     if let Some(group) = &args.group {
-        keep_only(&mut status, group)?;
+        // Without a quorum, this controller may not know the group yet.
+        keep_only(&mut status, group).map_err(|unknown| refused.clone().unwrap_or(unknown))?;
     }
     let text = if args.group.is_some() { show::status_of_groups } else { show::status };
     output(context.shared.json, &status, || text(&status))?;

@@ -3,8 +3,9 @@
 //!
 //! - No such move goes to a plane that has been the worse one for longer than evidence can lag.
 //! - A failover for `max_errors` needs users of two gateways who got more errors on the source than
-//!   they would have on the target. So a shared fault, one gateway or one client moves nobody.
-//! - A shift for `when_slow` ends in a switchover only if the target was the better plane.
+//!   they would have on the target. So a shared fault, one gateway or one client causes none.
+//! - A shift for `when_slow` ends in a switchover only if the target was the better plane, or is
+//!   now better than the source was.
 //! - A plane that was left for its errors gets no automatic failback while it is the worse one.
 
 use std::collections::{BTreeMap, BTreeSet};

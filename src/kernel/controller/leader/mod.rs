@@ -136,8 +136,8 @@ impl Leader {
         self.review_groups(cx);
     }
 
-    /// Looks at all groups again. What held a failover may be gone, so no group waits out its
-    /// backoff.
+    /// Reviews all groups. A thaw or a new policy may allow a failover that was held, so the backoff
+    /// of each group is shortened.
     fn review_groups(&mut self, cx: &Context) {
         for group in cx.ledger.groups().keys() {
             self.questions.on_new_evidence(cx, group);
