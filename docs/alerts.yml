@@ -369,7 +369,7 @@ groups:
         annotations:
           summary: 'The file of a gateway, driver or agent has old addresses of controllers.'
           description: 'The process depends on addresses that it has learned.'
-          action: 'Run `biplane alarms`; it names the processes and the addresses: docs/guides/replacing-controllers.md.'
+          action: 'Run `biplane alarms`; it names the processes and the addresses: docs/guides/backup-and-recovery.md.'
       - alert: BiplaneUpgrade
         expr: max by (cluster, kind) (biplane_alarms{kind="upgrade"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s
@@ -502,7 +502,7 @@ groups:
         annotations:
           summary: 'The replay journal of {{ $labels.instance }} has a gap.'
           description: 'That period cannot be replayed. The controller continues to work.'
-          action: 'Check its disk; its log shows the reason: docs/guides/incident-replay.md.'
+          action: 'Check its disk; its log shows the reason: docs/guides/timer-validation.md.'
 
   # API and DNS.
   - name: biplane-doors

@@ -269,7 +269,7 @@ pub(crate) fn write_clients(
         let _ = write!(
             gateway,
             "# mode = \"http\"             # retries on the other plane; needed for max_errors, sticky, mirror and drills with faults\n\n\
-             # Rehearse the standby plane with copies of safe requests (docs/guides/mirroring.md):\n\
+             # Rehearse the standby plane with copies of safe requests (docs/guides/gradual-shifts.md):\n\
              # [upstreams.{route}]\n# mirror = {{ paths = [\"/products\"], percent = 5 }}\n"
         );
     }
@@ -316,7 +316,7 @@ const OPTIONS_OF_USERS: &str = "\
 
 /// The commented key of the template's group for a standby that is scaled down.
 const SLEEPING_STANDBY: &str = "\
-    # Or scale the standby down, and let Biplane wake it (docs/guides/sleeping-standby.md):\n\
+    # Or scale the standby down, and let Biplane wake it (docs/guides/switchover-hooks.md):\n\
     # hooks = { wake = [\"/usr/lib/biplane/scale-up\"] }\n";
 
 /// Returns the `mode` line of the template's group, with its comment. With fewer than three sites

@@ -9,7 +9,7 @@ pub(super) const TOUR: &[Step] = &[
     Do(". \"$TESTS/shop.sh\" && . \"$TESTS/http.sh\" && . \"$TESTS/certbot.sh\""),
     Do("prepare && private_host && start_authority && install_gateway && start_as_installed"),
     Until("healthy 1 && fetch_root && curl -fsS http://127.0.0.1:7460/readyz"),
-    Page("certbot"),
+    Page("public-sites"),
     Run("install -d"),
     InputOf("acme_webroot", "cat >> /etc/biplane/gateway.toml"),
     Until("redirects"),

@@ -39,7 +39,7 @@ const TRANSFERS: &[Step] = &[
     Page("dns"),
     InputOf("name_servers", "cat >> prod/cluster.toml"),
     InputOf("_acme-challenge", "cat >> prod/cluster.toml"),
-    Page("zone-transfers"),
+    Page("dns"),
     Run("tsig-keygen"),
     Do("share_key"),
     InputOf("[secondaries.", "add_to_nodes"),
@@ -60,7 +60,7 @@ const START: &[Step] = &[
 
 const WRONG_KEYS: &[Step] = &[
     Until("secondaries_on east && same_zones"),
-    Page("zone-transfers"),
+    Page("dns"),
     Await("dig -k"),
     Do("transfer a | grep 'status: REFUSED'"),
     Do("tsig-keygen transfer > wrong.key && transfer a -k wrong.key | grep BADSIG"),

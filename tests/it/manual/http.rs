@@ -47,7 +47,7 @@ fn no_request_fails_during_certificate_change_takeover_or_switchover() {
 
 pub(super) const PUBLIC_SITE: &[Step] = &[
     Do(". \"$TESTS/shop.sh\" && . \"$TESTS/http.sh\" && prepare && prepare_public_site"),
-    Page("access-log"),
+    Page("public-sites"),
     InputOf("access_log =", "cat - prod/gateway.toml > logged && mv logged prod/gateway.toml"),
     Page("public-sites"),
     InputOf("[[listen]]", "cat >> prod/gateway.toml"),
@@ -64,7 +64,7 @@ pub(super) const PUBLIC_SITE: &[Step] = &[
         "touch east/fails && gets www / 'west web 2' && gets www /export 'failed 2' && rm east/fails",
     ),
     Until("grep '\"retries\":1' /var/log/biplane-gateway/access.log"),
-    Page("access-log"),
+    Page("public-sites"),
     Run("jq -c"),
     Do(
         "ask www / --http1.1 -H \"X: $(printf %070000d 0)\" | grep 'too large' && counted 'error_responses_total.*431'",

@@ -59,7 +59,7 @@ const FAILOVER: &[Step] = &[
     Replace("shop-prod", "biplane"),
     Replace(",\n ", ","),
     OutputOf("POST /hooks", "cat messages"),
-    Page("incident-replay"),
+    Page("timer-validation"),
     Replace("/var/lib/biplane", "prod/a/data"),
     Await("--tell"),
     Replace("/var/lib/biplane", "prod/a/data"),

@@ -8,7 +8,7 @@ use super::tour::run_tour;
 const ALL_FOLLOW: &str = "[ \"$(biplane controller list | grep -cE 'leader|follower')\" = 3 ]";
 
 pub(super) const TOUR: &[&[Step]] = &[&[
-    Page("replacing-controllers"),
+    Page("backup-and-recovery"),
     Do("biplane init prod && export BIPLANE_DIR=$PWD/prod"),
     Do("for name in a b c; do biplane controller prod/$name/node.toml 2> $name.log & done; c=$!"),
     Until("biplane config show"),

@@ -14,7 +14,7 @@ pub(super) const HAPROXY: &[&[Step]] = &[&[
     START,
     Do("connect_hosts east=192.0.2.20 west=198.51.100.20 front=203.0.113.70 \
         balancer=203.0.113.80 edge-1=203.0.113.81 edge-2=203.0.113.82"),
-    Page("proxies"),
+    Page("gateways"),
     InputOf("frontend web", "start_haproxy_planes"),
     Do("route_to_https 443 443 && start_controllers"),
     Do("start_gateway front web 127.0.0.1:7480 && front=$!"),
@@ -54,7 +54,7 @@ pub(super) const NGINX: &[&[Step]] = &[&[
         by-name=203.0.113.71 edge-1=203.0.113.81"),
     Page("dns"),
     InputOf("name_servers", "sed '/^name_servers/ a ttl = 1' >> prod/cluster.toml"),
-    Page("proxies"),
+    Page("gateways"),
     InputOf("real_ip_header", "start_nginx_planes"),
     Do("route_to_https 8443 8443 && add_route plain 80 && start_controllers"),
     Do("start_gateway front plain 127.0.0.1:7480 && start_gateway edge-1 web 0.0.0.0:443"),

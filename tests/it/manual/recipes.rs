@@ -41,7 +41,7 @@ const DNSSEC: &[Step] = &[
     Do(". \"$TESTS/dns.sh\" && . \"$TESTS/secondaries.sh\" && prepare_dns && mkdir named"),
     Page("dns"),
     InputOf("name_servers", ADD),
-    Page("zone-transfers"),
+    Page("dns"),
     Run("tsig-keygen"),
     Do("share_key"),
     Replace(", \"192.0.2.54\", \"192.0.2.55\"", ""),
