@@ -171,6 +171,7 @@ impl Plan {
         }
         if themed {
             plan.draw_on_top(seed, theme);
+            plan.configure_after_upgrade();
         }
         plan
     }

@@ -2,9 +2,11 @@
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
 use crate::action::{Action, Outsider, ProcessSelector};
-use crate::lifecycle::{LifecycleAction, Return};
+use crate::client::ClientOperation;
+use crate::lifecycle::{LifecycleAction, OLD_RULESET, Return};
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::Rng;
+use crate::scenario::Trigger;
 
 /// Upgrades per thousand runs that replace no controller.
 const UPGRADES: u32 = 60;
@@ -25,7 +27,7 @@ impl Plan {
         if self.params.cluster.is_some() {
             return;
         }
-        if rng.chance(UPGRADES) && self.suits_old_version() {
+        if rng.chance(UPGRADES) {
             self.draw_upgrade(rng);
         } else if self.is_restorable() && rng.chance(restores) {
             self.draw_restore(rng);
@@ -50,7 +52,7 @@ impl Plan {
             if rng.chance(600) {
                 self.upgrade_all(rng, HEALED_AT + SECOND);
             }
-        } else if self.suits_old_version() && rng.chance(FULL_UPGRADES[usize::from(has_upkeep)]) {
+        } else if rng.chance(FULL_UPGRADES[usize::from(has_upkeep)]) {
             self.params.old_version = true;
             self.params.raise_after = rng.chance(400).then(|| rng.between(1, 5) * SECOND);
             // Replacements and backups need the new ruleset.
@@ -77,9 +79,12 @@ impl Plan {
         }
     }
 
-    /// The old version has neither splits nor the hook `wake`.
-    const fn suits_old_version(&self) -> bool {
-        self.params.shape.split.is_none() && self.params.shape.wake.is_none()
+    /// Turns on the keys that the old version lacks, as soon as the upgrade is finished.
+    pub(super) fn configure_after_upgrade(&mut self) {
+        if self.params.old_version && self.cluster.needs_ruleset() > OLD_RULESET {
+            let (who, wish) = (ProcessSelector::Leader, ClientOperation::Configure(0));
+            self.triggers.push((Trigger::Upgraded, Action::Ask { who, wish }));
+        }
     }
 
     /// With `on_loss keep`, a holder keeps running without a lease, even if operators certify after

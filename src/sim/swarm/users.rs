@@ -56,9 +56,9 @@ pub(crate) fn run_with_users(seed: u64, redb: bool) -> (Scenario, u64) {
 impl Plan {
     /// Gives some runs of the general mix users and partial faults, among all their other faults.
     pub(super) fn draw_users(&mut self, mut rng: Rng) {
-        let Params { shape, old_version, .. } = &self.params;
+        let shape = &self.params.shape;
         let is_refused = shape.exclusive.is_some() || shape.split.is_some() || shape.wake.is_some();
-        if is_refused || *old_version || !rng.chance(300) {
+        if is_refused || !rng.chance(300) {
             return;
         }
         add_users(&mut self.params, &mut rng);

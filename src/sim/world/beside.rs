@@ -2,7 +2,6 @@
 //! incarnation number on disk that every start raises.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 
 use biplane_kernel::controller::{Level, Observer, ObserverBoot, ObserverInput, ObserverOutput};
 use biplane_kernel::domain::{Incarnation, MemberId};
@@ -70,7 +69,7 @@ impl Processes {
         observer.wake_queued = Micros::MAX;
         let boot = ObserverBoot {
             me: observer.id,
-            cluster: Arc::clone(&env.cluster),
+            cluster: env.params.first_file(&env.cluster),
             incarnation: observer.incarnation,
             certificate_until: None,
             seed,

@@ -89,7 +89,7 @@ impl Node {
         Self {
             id,
             founders: env.cluster.members.keys().copied().collect(),
-            file: Arc::clone(&env.cluster),
+            file: params.first_file(&env.cluster),
             seat: place,
             ruleset: if params.old_version { OLD_RULESET } else { RULESET },
             blank: false,

@@ -109,6 +109,17 @@ impl Params {
         self.cluster.clone().unwrap_or_else(|| Arc::new(self.built_in()))
     }
 
+    /// Returns the cluster file with which processes start. For the old version, it lacks the keys
+    /// that the version does not know.
+    pub(super) fn first_file(&self, cluster: &Arc<Cluster>) -> Arc<Cluster> {
+        if !self.old_version {
+            return Arc::clone(cluster);
+        }
+        let mut old = self.clone();
+        (old.shape.split, old.shape.wake, old.shape.users) = Default::default();
+        old.cluster()
+    }
+
     /// Builds the built-in cluster. Its checks have a short timeout, except with distant sites,
     /// where the default timeout is under test.
     fn built_in(&self) -> Cluster {
