@@ -17,6 +17,7 @@ use biplane_kernel::switchover::{DONE_STEPS, Kind, State, Switchover};
 
 use super::{Book, Finding, Oracle};
 use crate::queue::{Micros, SECOND};
+use crate::service::Cause;
 
 /// A generous bound on the time until observers' reports reflect the true health.
 const LONG: Micros = 10 * SECOND;
@@ -46,7 +47,9 @@ impl Oracle for Rules {
             if comes_back {
                 continue;
             }
-            let calm = well.is_some_and(|(since, decided)| since + LONG < decided);
+            // Failing users are an outage too. The oracle `users` checks that they did fail.
+            let users_fail = matches!(Cause::of(view, s), Some(Cause::Errors));
+            let calm = !users_fail && well.is_some_and(|(since, decided)| since + LONG < decided);
             judge(view, cluster, s, |rule| calm || always_binds(rule, &s.group))?;
         }
         Ok(())

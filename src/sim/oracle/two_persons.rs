@@ -2,14 +2,18 @@
 //! healthy plane.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, PlaneName, SwitchoverId};
+use biplane_kernel::domain::{GroupName, LedgerTime, PlaneName, SwitchoverId};
 use biplane_kernel::ledger::{Command, FAILBACK};
 use biplane_kernel::switchover::{Kind, Switchover};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
+
+/// A generous bound on the time for which evidence of failing users counts.
+const EVIDENCE_LIFE: Duration = Duration::from_secs(12);
 
 /// The oracle's own record of proposals and approvals.
 #[derive(Debug, Default)]
@@ -18,8 +22,8 @@ pub(super) struct TwoPersons {
     proposed: BTreeMap<u64, Vec<(GroupName, String)>>,
     /// The index of the proposal and the approver, by the log index of the approval.
     approved: BTreeMap<u64, Vec<(u64, String)>>,
-    /// The log index of the first evidence that a plane fails the users of a group.
-    users_failed: BTreeMap<(GroupName, PlaneName), u64>,
+    /// The times of the logged evidence that a plane fails the users of a group, by log index.
+    users_failed: BTreeMap<(GroupName, PlaneName), BTreeMap<u64, LedgerTime>>,
     judged: BTreeSet<SwitchoverId>,
 }
 
@@ -50,7 +54,10 @@ impl TwoPersons {
         let well = book.reports.stayed_good(entry, &what);
         // A plane that fails its users is not healthy, whatever the checks report.
         let failed = self.users_failed.get(&(s.group.clone(), s.from.clone()));
-        if well && failed.is_none_or(|since| *since > entry) && !self.had_two(s) {
+        let last = failed.and_then(|times| times.range(..=entry).next_back());
+        let users_fail =
+            last.zip(s.steps.first()).is_some_and(|((_, at), step)| step.at <= *at + EVIDENCE_LIFE);
+        if well && !users_fail && !self.had_two(s) {
             return Err(format!(
                 "{} moves {}, which is healthy on {}, without a second person's approval",
                 s.id, s.group, s.from
@@ -66,7 +73,8 @@ impl Oracle for TwoPersons {
     }
 
     fn committed(&mut self, _book: &Book, entry: &Committed) -> Finding {
-        for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
+        let Some(envelope) = &entry.envelope else { return Ok(()) };
+        for command in &envelope.commands {
             match command {
                 Command::Propose(switch) => {
                     let wanted = (switch.moved.group.clone(), switch.by.clone());
@@ -77,7 +85,8 @@ impl Oracle for TwoPersons {
                     self.approved.entry(entry.index).or_default().push(answer);
                 }
                 Command::UsersFail { group, plane, .. } => {
-                    self.users_failed.entry((group.clone(), plane.clone())).or_insert(entry.index);
+                    let times = self.users_failed.entry((group.clone(), plane.clone()));
+                    times.or_default().insert(entry.index, envelope.at);
                 }
                 _ => {}
             }
