@@ -215,6 +215,7 @@ impl Controller {
     }
 
     fn adopt_config(&mut self) {
+        self.cx.ledger.share_config(&self.cx.file);
         self.forget_removed_members();
         self.soft.file.on_configured(&self.cx);
         self.soft.local.configure(&self.cx);

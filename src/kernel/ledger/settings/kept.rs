@@ -9,8 +9,8 @@ use super::cluster::{Cluster, Goals, Group};
 use super::removed::RemovedGroups;
 use super::unproven::Unproven;
 use crate::domain::{GroupName, PlaneName, Reason, ServiceName, WallTime};
-use crate::ledger::limits;
 use crate::ledger::store::store;
+use crate::ledger::{Ledger, limits};
 
 /// The original text of a configuration, with its author.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +42,15 @@ store! {
         pub(super) followers: Arc<Vec<(GroupName, GroupName)>>,
         /// The groups with a `split`. Derived from `config`.
         pub(super) with_split: Arc<Vec<GroupName>>,
+    }
+}
+
+impl Ledger {
+    /// Uses `file` as the active configuration if they are equal, so that it is in memory only once.
+    pub(crate) fn share_config(&mut self, file: &Arc<Cluster>) {
+        if let Some(config) = self.settings.config.as_mut().filter(|config| *config == file) {
+            *config = Arc::clone(file);
+        }
     }
 }
 
