@@ -25,9 +25,18 @@ pub struct ManArgs {
 
 pub(super) fn completions(args: &CompletionsArgs) -> Result<Exit, Failure> {
     let mut text = Vec::new();
-    clap_complete::generate(args.shell, &mut command_line(), "biplane", &mut text);
+    clap_complete::generate(args.shell, &mut visible_commands(), "biplane", &mut text);
     print_exactly(&String::from_utf8_lossy(&text));
     Ok(Exit::Done)
+}
+
+/// Returns the command line without its hidden commands, which `clap_complete` would offer too.
+fn visible_commands() -> clap::Command {
+    let all = command_line();
+    clap::Command::new("biplane")
+        .version(env!("CARGO_PKG_VERSION"))
+        .args(all.get_arguments())
+        .subcommands(all.get_subcommands().filter(|it| !it.is_hide_set()))
 }
 
 pub(super) fn man(args: &ManArgs) -> Result<Exit, Failure> {
@@ -39,4 +48,20 @@ pub(super) fn man(args: &ManArgs) -> Result<Exit, Failure> {
     std::fs::create_dir_all(dir).map_err(failed)?;
     clap_mangen::generate_to(command_line(), dir).map_err(failed)?;
     Ok(Exit::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn completions_offer_no_old_or_internal_command() {
+        let mut text = Vec::new();
+        clap_complete::generate(Shell::Bash, &mut visible_commands(), "biplane", &mut text);
+        let text = String::from_utf8(text).unwrap();
+        assert!(text.contains("biplane,controller)") && text.contains("--dir"));
+        for hidden in ["member", "holder", "demo-plane"] {
+            assert!(!text.contains(&format!("biplane,{hidden})")), "{hidden}");
+        }
+    }
 }

@@ -41,8 +41,7 @@ pub(super) fn read(
         let outage = group.value.drill.as_ref().filter(|it| it.kind.tests_policy());
         if outage.is_some_and(|drill| !drill.overrides.is_empty()) {
             let what =
-                "a drill of kind \"outage\" cannot override rules: the quorum moves the group"
-                    .to_owned();
+                "a drill of this kind cannot override rules: the quorum moves the group".to_owned();
             let path = format!("groups.{name}.drill.override");
             top.fault(&group.place, &path, what, "write kind = \"switch\", or leave it out");
         }

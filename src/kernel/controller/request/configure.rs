@@ -5,7 +5,9 @@ use std::ops::ControlFlow;
 use super::refusals::{refusal, require_ruleset};
 use crate::controller::output::{ConfigPlan, Refusal, RefusalKind, Response};
 use crate::controller::{ConfigRequest, limits};
-use crate::ledger::{Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey};
+use crate::ledger::{
+    Cluster, Command, ConfigCommand, Ledger, Member, RECONFIGURE_SINCE, RequestKey,
+};
 
 /// Returns the command that replaces `config`, or the response if nothing has to be logged.
 pub(crate) fn configure_command(
@@ -41,7 +43,11 @@ pub(crate) fn configure_command(
             changes,
             all,
             removals: Some(effects.removals),
-            notes: effects.notes,
+            notes: effects
+                .notes
+                .into_iter()
+                .chain(ignored_addresses(config, &wish.cluster))
+                .collect(),
             in_force,
             obstacle: obstacle.map(|why| why.to_string()),
         };
@@ -56,6 +62,23 @@ pub(crate) fn configure_command(
         return ControlFlow::Break(Response::Configured { version, changed: false });
     }
     ControlFlow::Continue(command)
+}
+
+/// Returns a note for each controller whose addresses differ, since no change is listed for them.
+fn ignored_addresses(active: &Cluster, new: &Cluster) -> impl Iterator<Item = String> {
+    let differs = |it: &&Member| {
+        active.members.get(&it.id).is_some_and(|was| {
+            was.member_address != it.member_address
+                || was.api_address != it.api_address
+                || was.dns_address != it.dns_address
+        })
+    };
+    new.members.values().filter(differs).map(|Member { name, .. }| {
+        format!(
+            "the file gives controller {name} another address, which `config apply` ignores: each controller reads the \
+             addresses from its own cluster file when it starts"
+        )
+    })
 }
 
 /// Returns why a configuration would be refused in the current state. Used by both the request and

@@ -58,6 +58,19 @@ fn failover_completes_despite_concurrent_configuration_change() {
 }
 
 #[test]
+fn plan_notes_only_a_changed_address() {
+    let mut trio = Trio::steady(Mode::Ask);
+    let mut moved = slower();
+    let member = moved.members.values_mut().next().unwrap();
+    member.member_address = crate::domain::Address::Socket(([192, 0, 2, 9], 7410).into());
+    for (cluster, notes) in [(slower(), 0), (moved, 1)] {
+        let plan = trio.ask_action(3, configure_action(cluster, "new", true));
+        let Response::ConfigPlan(plan) = plan else { panic!("{plan:?}") };
+        assert_eq!(plan.notes.iter().filter(|it| it.contains("another address")).count(), notes);
+    }
+}
+
+#[test]
 fn dry_run_and_identical_text_change_nothing() {
     let mut trio = Trio::steady(Mode::Ask);
     let plan = trio.ask_action(3, configure_action(slower(), "slower", true));
