@@ -125,7 +125,7 @@ async fn open(shared: &GatewayState, route: &CarriedRoute, client: &Client) -> O
         let (first, other) = link::planes(route, &entry, client.address(), None);
         for plane in std::iter::once(first).chain(other) {
             let lane = route.lane(plane);
-            let mut counter = shared.counts.of(&entry, plane);
+            let mut counter = shared.counts.of(&entry, plane, client.address());
             let mut tried = Tried::default();
             let mut refused = false;
             while let Some(to) = Destination::next(&entry, &lane, &mut tried) {

@@ -158,6 +158,7 @@ mod tests {
             exclusive: name == "db",
             share: 0,
             counted: false,
+            relief: false,
             more_servers: BTreeMap::new(),
             down: Vec::new(),
             excluded: Vec::new(),

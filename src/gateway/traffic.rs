@@ -2,12 +2,13 @@
 //! Controllers use the counts to compare the planes and to learn the load.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use biplane_kernel::controller::RouteEntry;
 use biplane_kernel::domain::{Epoch, GroupName, PlaneName};
-use biplane_kernel::shift::{Tally, Traffic};
+use biplane_kernel::shift::{Tally, Traffic, WorstClient};
 use tokio::time::Instant;
 
 use super::limits;
@@ -20,6 +21,10 @@ struct Counted {
     needed: bool,
     /// The final counts of an earlier epoch, until they have been reported.
     closed: Option<Traffic>,
+    /// The plane that users are leaving because it is slow.
+    relieved: Option<PlaneName>,
+    /// The client with the most failures there, in this epoch.
+    worst: WorstClient,
 }
 
 /// The counts of all groups.
@@ -32,10 +37,17 @@ impl Counts {
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let fresh = || Traffic { epoch: entry.epoch, planes: BTreeMap::new() };
         let counted = groups.entry(entry.group.clone());
-        let counted =
-            counted.or_insert_with(|| Counted { traffic: fresh(), needed: false, closed: None });
+        let counted = counted.or_insert_with(|| Counted {
+            traffic: fresh(),
+            needed: false,
+            closed: None,
+            relieved: None,
+            worst: WorstClient::default(),
+        });
         counted.needed = entry.counts();
+        counted.relieved = entry.relief.then(|| entry.plane.clone());
         if counted.traffic.epoch < entry.epoch {
+            counted.worst = WorstClient::default();
             let ended = std::mem::replace(&mut counted.traffic, fresh());
             if !ended.planes.is_empty() {
                 counted.closed = Some(ended);
@@ -68,24 +80,45 @@ impl Counts {
     }
 
     /// Counts an HTTP request to a plane, with its response time or `None` for a failure.
-    pub(super) fn count(&self, entry: &RouteEntry, plane: &PlaneName, wait: Option<Duration>) {
-        self.add((&entry.group, entry.epoch), plane, wait);
+    pub(super) fn count(
+        &self,
+        entry: &RouteEntry,
+        plane: &PlaneName,
+        client: IpAddr,
+        wait: Option<Duration>,
+    ) {
+        self.add((&entry.group, entry.epoch), plane, client, wait);
     }
 
-    fn add(&self, (group, epoch): (&GroupName, Epoch), plane: &PlaneName, wait: Option<Duration>) {
+    fn add(
+        &self,
+        (group, epoch): (&GroupName, Epoch),
+        plane: &PlaneName,
+        client: IpAddr,
+        wait: Option<Duration>,
+    ) {
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let counted = groups.get_mut(group).filter(|counted| counted.traffic.epoch == epoch);
-        if let Some(Counted { traffic, .. }) = counted {
+        let Some(Counted { traffic, relieved, worst, .. }) = counted else { return };
+        let is_left_out =
+            wait.is_none() && relieved.as_ref() == Some(plane) && worst.absorbs(client);
+        if !is_left_out {
             note(traffic.planes.entry(plane.clone()).or_default(), wait);
         }
     }
 
     /// Returns a counter for one connection to a plane.
-    pub(super) fn of(self: &Arc<Self>, entry: &RouteEntry, plane: &PlaneName) -> Counter {
+    pub(super) fn of(
+        self: &Arc<Self>,
+        entry: &RouteEntry,
+        plane: &PlaneName,
+        client: IpAddr,
+    ) -> Counter {
         Counter {
             counts: Arc::clone(self),
             group: entry.group.clone(),
             plane: plane.clone(),
+            client,
             epoch: entry.epoch,
             began: Instant::now(),
             connecting: Duration::ZERO,
@@ -101,6 +134,7 @@ pub(super) struct Counter {
     counts: Arc<Counts>,
     group: GroupName,
     plane: PlaneName,
+    client: IpAddr,
     epoch: Epoch,
     began: Instant,
     /// The time that connecting took.
@@ -138,7 +172,7 @@ impl Counter {
 
     /// Counts a response after `wait`, or a failure for `None`.
     fn count(&self, wait: Option<Duration>) {
-        self.counts.add((&self.group, self.epoch), &self.plane, wait);
+        self.counts.add((&self.group, self.epoch), &self.plane, self.client, wait);
     }
 }
 

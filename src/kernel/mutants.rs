@@ -265,6 +265,10 @@ listed! {
         M142StartAwaitedForEver = 142,
         /// The safety rules count a moving group only on the plane that it leaves.
         M143MovingGroupNotCounted = 143,
+        /// A failover whose hold has ended waits for the rest of the backoff.
+        M144EndOfHoldMissed = 144,
+        /// One client's failures count against the plane that a shift for `when_slow` leaves.
+        M145OneClientRelieves = 145,
     }
 }
 

@@ -81,6 +81,8 @@ const BY_SCENARIO: [(Mutant, &str); 29] = [
     (Mutant::M141SkipAcceptsLoss, "hook-is-skipped"),
     (Mutant::M142StartAwaitedForEver, "exclusive-target-starts-late"),
     (Mutant::M143MovingGroupNotCounted, "rule-two-moves-at-the-same-moment"),
+    (Mutant::M144EndOfHoldMissed, "hold-ends-after-a-long-outage"),
+    (Mutant::M145OneClientRelieves, "users-stay-when-one-client-starts-a-shift"),
 ];
 /// The number of seeds between progress reports for the unmodified kernel.
 const PROGRESS: u64 = 500;

@@ -306,6 +306,7 @@ pub(super) mod tests {
             upstream: upstream.into(),
             share,
             counted: false,
+            relief: false,
             home: None,
             affinity: biplane_kernel::domain::Affinity::default(),
             exclusive: false,

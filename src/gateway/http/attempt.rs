@@ -59,7 +59,7 @@ impl AttemptCounter<'_> {
     fn finish(&mut self, served: Option<RequestOutcome>, now: Instant) {
         self.counted = true;
         let Some(served) = served else { return };
-        let Exchange { session, entry, backend, subject, .. } = self.exchange;
+        let Exchange { session, entry, backend, subject, request, .. } = self.exchange;
         self.lane.served(served, now);
         // Errors during a `delay` drill are real ones, except for the timeouts that it causes.
         let is_of_drill = served == RequestOutcome::Timeout && self.exchange.is_delayed();
@@ -67,7 +67,8 @@ impl AttemptCounter<'_> {
             subject.note(&self.lane.plane, served, &backend.settings.retry_statuses);
         }
         if served != RequestOutcome::Cancelled {
-            session.shared().counts.count(entry, &self.lane.plane, served.wait());
+            let client = request.user.address;
+            session.shared().counts.count(entry, &self.lane.plane, client, served.wait());
         }
         self.exchange.mirror(&self.lane.plane, served);
     }

@@ -9,6 +9,7 @@ mod relief;
 mod table;
 mod tally;
 mod windows;
+mod worst_client;
 
 pub use compare::{ComparisonStage, much_worse, required_answers, worse};
 pub use record::{
@@ -18,6 +19,7 @@ pub use relief::{Relief, judge_relief, relief_steps};
 pub use table::{Event, State, TABLE, picture};
 pub use tally::{BUCKETS, Tally, Traffic, Waits};
 pub use windows::Windows;
+pub use worst_client::WorstClient;
 
 /// In a request for a shift, the last step that stands for the group's configured split. Older
 /// versions refuse it as an invalid step, whereas they would ignore a flag and move all users.

@@ -9,7 +9,7 @@ use biplane_kernel::controller::{CopyCounts, GatewayReport, MirrorReport, RouteE
 use biplane_kernel::domain::{DrillId, GroupName, Moment, PlaneName, lot};
 use biplane_kernel::drill::InjectedFault;
 use biplane_kernel::experiment::{Arm, Experiment, Observation, Outcome, Plan, Request};
-use biplane_kernel::shift::{Tally, Traffic};
+use biplane_kernel::shift::{Tally, Traffic, WorstClient};
 
 use crate::rng::Rng;
 use crate::workload::{GROUP, HttpRequest};
@@ -80,6 +80,7 @@ pub(crate) struct HttpRoute {
     planes: [PlaneName; 2],
     experiments: [Option<Experiment>; 2],
     traffic: Traffic,
+    worst: WorstClient,
     copies: MirrorReport,
     observations: Vec<Observation>,
     timer: FaultTimer,
@@ -111,6 +112,7 @@ impl HttpRoute {
                 *route = Some(Box::new(Self {
                     timer,
                     traffic: Traffic { epoch: entry.epoch, planes: BTreeMap::new() },
+                    worst: WorstClient::default(),
                     copies: no_copies(&entry),
                     entry,
                     applied,
@@ -138,6 +140,7 @@ impl HttpRoute {
         self.timer = FaultTimer::default();
         self.experiments = [None, None];
         self.traffic.planes.clear();
+        self.worst = WorstClient::default();
         self.copies = no_copies(&self.entry);
         self.observations.clear();
     }
@@ -161,7 +164,7 @@ impl HttpRoute {
         mut send: impl FnMut(usize, &mut Rng) -> Attempt,
     ) -> Attempt {
         let usual = self.usual_plane(request);
-        let Self { entry, planes, experiments, traffic, timer, .. } = self;
+        let Self { entry, planes, experiments, traffic, worst, timer, .. } = self;
         let fault = entry.fault.as_ref().filter(|fault| timer.injects(fault, now));
         let mut experiment = entry.max_errors.map(|max_errors| {
             experiments[usual].get_or_insert_with(|| Experiment::new(now, max_errors, rng.draw()))
@@ -186,7 +189,13 @@ impl HttpRoute {
                     failed => failed,
                 },
             };
-            result.count(traffic.planes.entry(planes[plane].clone()).or_default());
+            let is_relieved = entry.relief && entry.plane == planes[plane];
+            let is_left_out = is_relieved
+                && result.outcome() == Outcome::Failed
+                && worst.absorbs(request.address);
+            if !is_left_out {
+                result.count(traffic.planes.entry(planes[plane].clone()).or_default());
+            }
             let slot = match seen.here {
                 _ if plane != usual => &mut seen.there,
                 None => &mut seen.here,

@@ -215,6 +215,7 @@ mod tests {
             exclusive: false,
             share: 0,
             counted: false,
+            relief: false,
             home: None,
             affinity: biplane_kernel::domain::Affinity::default(),
             more_servers: BTreeMap::new(),

@@ -357,6 +357,7 @@ pub(super) fn table(revision: u64, routes: &[(&str, &str, u64)]) -> RouteTable {
             exclusive: false,
             share: 0,
             counted: false,
+            relief: false,
             home: None,
             affinity: Affinity::default(),
             more_servers: BTreeMap::new(),

@@ -153,6 +153,7 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             exclusive: false,
             share: 0,
             counted: false,
+            relief: false,
             home: None,
             affinity: Affinity::default(),
             more_servers: BTreeMap::new(),

@@ -61,3 +61,14 @@ async fn status_that_is_not_retried_starts_no_experiment() {
     let observation = observe(&mut lab, ["503 east"; 2], |it| it.recent.rejected > 5).await;
     assert_eq!((observation.recent.failed, lab.0.west.requests()), (0, 0));
 }
+
+#[tokio::test]
+async fn failures_of_one_client_count_only_against_target_of_relief() {
+    for (relief, expected) in [(false, [1, 1]), (true, [0, 1])] {
+        let (site, mut client) = failing(500, |entry| entry.relief = relief).await;
+        site.west.set(Behaviour::Status(500));
+        client.get().await;
+        let planes = &site.world.gateway().report().traffic["shop"].planes;
+        assert_eq!(["east", "west"].map(|plane| planes[plane].failed), expected);
+    }
+}

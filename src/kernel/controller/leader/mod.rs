@@ -212,6 +212,13 @@ impl Leader {
         self.schedules.watch(cx, out);
         soft.losses.propose(cx, out, &soft.gateways);
         soft.shifting.watch(cx, out, self.office.ledger_now(cx));
+        if self.questions.next_due() < Moment::NEVER
+            && !mutants::active(Mutant::M144EndOfHoldMissed)
+        {
+            // The windows of the budget and the flap limit pass only in ledger time.
+            self.office.tick_slowly(cx, out);
+            self.questions.ask_if_hold_ended(cx);
+        }
         self.approvals.watch(cx, out, &mut self.questions);
         self.reach.watch(cx, &soft.peers);
         if let Some(inspector) =

@@ -100,6 +100,13 @@ impl Office {
         }
     }
 
+    /// Proposes a tick at the slow pace of a cooldown, if the log is idle.
+    pub(super) fn tick_slowly(&self, cx: &Context, out: &mut Sink) {
+        if cx.now.since(self.last_proposal) >= limits::DWELL_TICK && out.commands().is_empty() {
+            out.propose(Command::Tick {});
+        }
+    }
+
     /// Proposes a tick when the ledger's next timer is due, because timers only expire when an
     /// entry is applied.
     pub(super) fn tick_if_timer_due(&self, cx: &Context, out: &mut Sink) {

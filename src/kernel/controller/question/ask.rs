@@ -10,6 +10,7 @@ use super::times::AskTimes;
 use crate::controller::{Context, Sink, limits};
 use crate::domain::{GroupName, HealthState, MemberId, Moment, Reason, ServiceName, reasons};
 use crate::ledger::{Command, Evidence, Ledger};
+use crate::policy::Decision;
 
 /// The backoff between one group's confirmation rounds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -30,6 +31,9 @@ pub(crate) struct Questions {
     suspected: BTreeMap<GroupName, (Moment, Reason)>,
     /// The groups in a round that is proposed and not yet applied.
     asking: BTreeSet<GroupName>,
+    /// The position in `backoff` at which the next search for ended holds begins.
+    #[serde(default)]
+    searched: usize,
 }
 
 impl Questions {
@@ -102,6 +106,23 @@ impl Questions {
     pub(crate) fn on_new_evidence(&mut self, cx: &Context, group: &GroupName) {
         self.cut_backoff(group);
         self.ask_if_suspect(cx, group);
+    }
+
+    /// Schedules a round for groups whose failover is no longer held. No event announces the end of
+    /// a cooldown, for example, and users must not wait for the rest of the backoff. Each call looks
+    /// at a bounded number of groups.
+    pub(crate) fn ask_if_hold_ended(&mut self, cx: &Context) {
+        if self.searched >= self.backoff.len() {
+            self.searched = 0;
+        }
+        let batch = self.backoff.iter().skip(self.searched).take(limits::HELD_LOOKED_AT);
+        let waiting = batch.filter(|(_, it)| it.not_before > cx.now).map(|(group, _)| group);
+        let is_free = |group: &&GroupName| {
+            cx.ledger.decision(group, Evidence::Reports) == Some(Decision::Switch)
+        };
+        let free: Vec<GroupName> = waiting.filter(is_free).cloned().collect();
+        self.searched += limits::HELD_LOOKED_AT;
+        free.iter().for_each(|group| self.on_new_evidence(cx, group));
     }
 
     /// Shortens the backoff to its minimum. New evidence must not be delayed because earlier rounds

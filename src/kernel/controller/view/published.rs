@@ -169,6 +169,10 @@ pub struct RouteEntry {
     /// or for a shift to or from a split.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub counted: bool,
+    /// Whether the share belongs to a shift away from a slow plane. Gateways then leave the client
+    /// with the most failures out of the active plane's counts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub relief: bool,
     /// Whether the group is exclusive. A gateway then forwards to a plane only while it holds a
     /// lease for it, and never falls back to the other plane.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

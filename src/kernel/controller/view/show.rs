@@ -466,6 +466,8 @@ impl View {
                 continue;
             };
             let on_switch = if state.cut { OnSwitch::Cut } else { group.on_switch };
+            let shifts = self.ledger.shifts();
+            let shift = shifts.live.get(&settings.group).and_then(|id| shifts.kept.get(id));
             let entry = RouteEntry {
                 group: settings.group.clone(),
                 plane: route.plane.clone(),
@@ -481,8 +483,8 @@ impl View {
                 home: route.home.clone(),
                 affinity: group.affinity.clone(),
                 counted: self.counted(&settings.group, &route.plane)
-                    || (route.home.is_some()
-                        && self.ledger.shifts().live.contains_key(&settings.group)),
+                    || (route.home.is_some() && shift.is_some()),
+                relief: route.share > 0 && shift.is_some_and(|it| it.relief.is_some()),
                 exclusive: self.ledger.tenure(&settings.group).is_some(),
                 proxy_protocol: settings.proxy_protocol,
                 former_groups: state.former_names.clone(),
