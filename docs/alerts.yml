@@ -225,7 +225,7 @@ groups:
         annotations:
           summary: 'A fencing device did not cut off a host.'
           description: 'The service may still run there, so the other plane waits. With on_loss = "keep" it waits without limit.'
-          action: 'Run `biplane alarms`; it names the host and the reason. Switch the host off, then confirm that: docs/guides/exclusive-groups.md.'
+          action: 'Run `biplane alarms`; it names the host and the reason. Switch the host off, then confirm that: docs/guides/fencing.md.'
       - alert: BiplaneLag
         expr: max by (cluster, kind) (biplane_alarms{kind="lag"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s
@@ -233,7 +233,7 @@ groups:
         annotations:
           summary: 'The standby plane of an exclusive group lags too far behind, or its lag is unknown.'
           description: 'A planned switchover would be rolled back. A failover would wait, with the service stopped.'
-          action: 'Run `biplane alarms`; it names the group and the reason. Repair its replication: docs/guides/exclusive-groups.md.'
+          action: 'Run `biplane alarms`; it names the group and the reason. Repair its replication: docs/guides/switchover-hooks.md.'
       - alert: BiplaneDrillOverdue
         expr: max by (cluster, kind) (biplane_alarms{kind="drill"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s
@@ -578,4 +578,4 @@ groups:
         annotations:
           summary: 'The packet-filter fence of {{ $labels.instance }} fails.'
           description: 'Its lease is not renewed, so the service there stops when the lease ends.'
-          action: 'Read its log; it shows the answer of `nft`: docs/guides/exclusive-groups.md.'
+          action: 'Read its log; it shows the answer of `nft`: docs/guides/fencing.md.'

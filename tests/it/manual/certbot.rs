@@ -15,7 +15,7 @@ pub(super) const TOUR: &[Step] = &[
     Until("redirects"),
     InputOf("#!/bin/sh", "cat > /etc/biplane/deploy-certificate"),
     Run("certbot certonly"),
-    InputOf("0.0.0.0:443", "cat >> /etc/biplane/gateway.toml"),
+    InputOf("shop.pem", "cat >> /etc/biplane/gateway.toml"),
     Until("gets www / 'east web 2' && serves_issue 1"),
     Do("start_users"),
     Until("users_got_more"),

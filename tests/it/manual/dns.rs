@@ -30,7 +30,7 @@ const PROVIDERS: &[Step] = &[
     InputOf("update-policy", "start_bind_provider"),
     Page("dns"),
     Do("create_powerdns_zone"),
-    Run("pdnsutil"),
+    Run("add-record"),
     Do("pdns_server &> pdns.log &"),
 ];
 

@@ -45,7 +45,7 @@ const TRANSFERS: &[Step] = &[
     InputOf("[secondaries.", "add_to_nodes"),
     InputOf("type secondary", "write_named"),
     InputOf("remote:", "write_knot"),
-    Run("pdnsutil"),
+    Run("import-tsig-key"),
 ];
 
 const START: &[Step] = &[

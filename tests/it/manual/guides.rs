@@ -65,7 +65,7 @@ const CONFIGURE: &[Step] = &[
     Page("dns"),
     InputOf("name_servers", "cat prod/cluster.toml - > cluster.toml"),
     Run("config apply"),
-    Await("@192.0.2.10"),
+    Await("+short @192"),
     Page("configuration-changes"),
     Run("> edited.toml"),
     Do("sed -i 's/^interval.*/interval = \"1x\"/' edited.toml"),

@@ -50,7 +50,7 @@ pub(super) const PUBLIC_SITE: &[Step] = &[
     Page("public-sites"),
     InputOf("access_log =", "cat - prod/gateway.toml > logged && mv logged prod/gateway.toml"),
     Page("public-sites"),
-    InputOf("[[listen]]", "cat >> prod/gateway.toml"),
+    InputOf("error_page", "cat >> prod/gateway.toml"),
     InputOf("[upstreams.web]", "cat >> prod/gateway.toml"),
     Do("certify shop www.shop.example"),
     Do("biplane config check prod/gateway.toml 2>&1 | grep 'sorry.html: No such file'"),
