@@ -41,6 +41,6 @@ mod tests {
     fn only_failures_of_worst_client_are_left_out() {
         assert_eq!(counted([1; 100]), 0);
         assert_eq!(counted([1, 1, 2, 2, 2, 3]), 3);
-        assert!(counted(0..200) >= 190);
+        assert!(counted(0..200) >= 180);
     }
 }

@@ -36,7 +36,8 @@ fn copies_find_a_broken_page_on_the_standby_and_slow_pages_on_the_active_plane()
     until(3 * LIMIT, || {
         (site.pages[WEST].requests() > learned).then_some(()).ok_or_else(|| "learning".to_owned())
     });
-    site.pages[EAST].delay_ms.store(100, Ordering::Relaxed);
+    // A busy machine widens the learned range, and the delay must lie beyond it.
+    site.pages[EAST].delay_ms.store(200, Ordering::Relaxed);
     let (_, said) = site.says(&compare, "mirrored traffic of shop is slow on east");
     assert!(said.contains("the active plane east is worse"), "{said}");
 
