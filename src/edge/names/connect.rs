@@ -17,14 +17,19 @@ use super::limits;
 /// As [`race`].
 pub async fn connect(addresses: &[SocketAddr], deadline: Instant) -> io::Result<TcpStream> {
     let attempt = |address: SocketAddr| async move {
-        TcpStream::connect(address).await.map_err(|error| match error.kind() {
-            io::ErrorKind::NetworkUnreachable if address.is_ipv6() && !has_ipv6(ADDRESSES) => {
-                io::Error::from(Errno::AFNOSUPPORT)
-            }
-            _ => error,
-        })
+        TcpStream::connect(address).await.map_err(|error| own_if_no_ipv6(error, address))
     };
     race(addresses, deadline, attempt).await
+}
+
+/// Turns "network unreachable" into an [`own_fault`] if this host cannot use IPv6 at all.
+pub(super) fn own_if_no_ipv6(error: io::Error, address: SocketAddr) -> io::Error {
+    match error.kind() {
+        io::ErrorKind::NetworkUnreachable if address.is_ipv6() && !has_ipv6(ADDRESSES) => {
+            io::Error::from(Errno::AFNOSUPPORT)
+        }
+        _ => error,
+    }
 }
 
 /// The file that lists this host's IPv6 addresses (proc(5)).

@@ -1,5 +1,6 @@
 //! Tests whether an endpoint accepts connections, without the server process seeing one.
 
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use biplane_kernel::domain::Endpoint;
 use tokio::net::TcpSocket;
 use tokio::time::Instant;
 
-use super::connect::race;
+use super::connect::{own_if_no_ipv6, race};
 use super::limits;
 use super::resolver::{Names, Unconnected};
 
@@ -24,13 +25,19 @@ pub async fn knock(
     endpoint: &Endpoint,
     within: Duration,
 ) -> Result<IpAddr, Unconnected> {
+    let addresses = names.addresses(endpoint, Instant::now() + limits::SERVER).await?;
+    Ok(knock_at(&addresses, Instant::now() + within).await?)
+}
+
+/// Like [`knock`], for addresses that are resolved already.
+pub(crate) async fn knock_at(addresses: &[SocketAddr], deadline: Instant) -> io::Result<IpAddr> {
     let attempt = |address: SocketAddr| async move {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         let options = socket2::SockRef::from(&socket);
         options.set_tcp_quickack(false)?;
         options.set_linger(Some(Duration::ZERO))?;
-        socket.connect(address).await.map(|_| address.ip())
+        socket.connect(address).await.map_err(|error| own_if_no_ipv6(error, address))?;
+        Ok(address.ip())
     };
-    let addresses = names.addresses(endpoint, Instant::now() + limits::SERVER).await?;
-    Ok(race(&addresses, Instant::now() + within, attempt).await?)
+    race(addresses, deadline, attempt).await
 }

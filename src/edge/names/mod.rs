@@ -27,6 +27,7 @@ mod sources;
 pub use connect::{connect, own_fault, race};
 pub use exchange::{Octets, exchange};
 pub use knock::knock;
+pub(crate) use knock::knock_at;
 pub use resolver::{NameFault, Names, Unconnected};
 
 #[cfg(test)]

@@ -132,18 +132,18 @@ impl ProbeEnv {
         if let ProbeKind::Dns(probe) = &target.kind {
             return Box::pin(dns::ask(&addresses, probe, deadline, &mut progress.timings)).await;
         }
+        if taken == TcpCriterion::Accepted && target.kind == ProbeKind::Tcp {
+            return check_accepts(&addresses, deadline, progress).await;
+        }
         let call = Call { target, trust: trust.as_ref(), addresses: &addresses, deadline };
-        let outcome = self.call(&call, taken, false, progress).await;
-        if taken == TcpCriterion::StaysOpen
-            && target.kind == ProbeKind::Tcp
-            && matches!(outcome, Err(ProbeFault::Broken(_)))
-        {
+        let outcome = self.call(&call, false, progress).await;
+        if target.kind == ProbeKind::Tcp && matches!(outcome, Err(ProbeFault::Broken(_))) {
             // A web server may close the connection of a silent client, so retry with an HTTP
             // request. A proxy without a backend then closes again or replies 5xx.
             let page =
                 HttpProbe { path: "/".to_owned(), status: (100, 499), ..HttpProbe::default() };
             let target = &ProbeTarget { kind: ProbeKind::Http(page), ..target.clone() };
-            return self.call(&Call { target, ..call }, taken, false, progress).await.or(outcome);
+            return self.call(&Call { target, ..call }, false, progress).await.or(outcome);
         }
         if !progress.in_http2 {
             return outcome;
@@ -153,14 +153,13 @@ impl ProbeEnv {
             let what = "it supports only HTTP/2, but the check has http2 = false".to_owned();
             return Err(ProbeFault::WrongAnswer(what));
         }
-        self.call(&call, taken, true, progress).await
+        self.call(&call, true, progress).await
     }
 
     /// Opens one connection and runs the probe's protocol over it.
     async fn call(
         &self,
         call: &Call<'_>,
-        taken: TcpCriterion,
         http2: bool,
         progress: &mut Progress,
     ) -> Result<(), ProbeFault> {
@@ -179,7 +178,7 @@ impl ProbeEnv {
             let _ = stream.set_nodelay(true);
         }
         let (Some(tls), Some(trust)) = (over_tls(&target.kind), trust) else {
-            if taken == TcpCriterion::StaysOpen && target.kind == ProbeKind::Tcp {
+            if target.kind == ProbeKind::Tcp {
                 return check_stays_open(stream, target).await;
             }
             return run_protocol(Box::new(stream), target, http2, progress).await;
@@ -233,6 +232,21 @@ async fn run_protocol(
         // These kinds exchange nothing over the connection.
         ProbeKind::Tcp | ProbeKind::Tls(_) | ProbeKind::Dns(_) | ProbeKind::Exec(_) => Ok(()),
     }
+}
+
+/// Passes if the port accepts connections. The server's program sees none: MySQL would block this
+/// host after a hundred connections without a login.
+async fn check_accepts(
+    addresses: &[SocketAddr],
+    deadline: Instant,
+    progress: &mut Progress,
+) -> Result<(), ProbeFault> {
+    let connecting = Instant::now();
+    let knocked = names::knock_at(addresses, deadline + progress.travel.allowance()).await;
+    knocked.map_err(|error| fault::of_socket(&error))?;
+    progress.timings.connect = connecting.elapsed();
+    progress.travel.connected(progress.timings.connect, ProbeKind::Tcp.round_trips());
+    Ok(())
 }
 
 /// Passes if the connection is still open after a short wait, or if the server sends data.

@@ -154,6 +154,19 @@ async fn listening_port_passes_and_reports_timings() {
     assert_eq!(probing.tcp(address).await, Err(ProbeFault::Refused));
 }
 
+/// MySQL blocks a host after a hundred connections without a login.
+#[tokio::test]
+async fn tcp_check_opens_no_connection_that_the_server_sees() {
+    let (listener, address) = listen().await;
+    let mut probing = probing();
+    for _ in 0..20 {
+        assert_eq!(probing.tcp(address).await, Ok(()));
+    }
+    let client = TcpStream::connect(address).await.expect("connects");
+    let (_, first) = listener.accept().await.expect("accepts");
+    assert_eq!(first, client.local_addr().expect("an address"));
+}
+
 #[tokio::test]
 async fn port_with_full_accept_queue_times_out() {
     let socket =

@@ -185,7 +185,7 @@ def mysql():
 
     def launch(plane, more="--super-read-only"):
         own = f"--datadir={DIR}/{plane} --socket={DIR}/{plane}.sock --bind-address={HOSTS[plane]} --server-id={HOSTS[plane][-2:]}"
-        processes[plane] = start(f"{server} {own} --gtid-mode=ON --enforce-gtid-consistency --skip-name-resolve {more}")
+        processes[plane] = start(f"{server} {own} --gtid-mode=ON --enforce-gtid-consistency {more}")
         until(lambda: sql(plane, "SELECT 1", ""))
 
     for plane, host in HOSTS.items():

@@ -39,7 +39,7 @@ start_servers() {
     for plane in east west; do
         printf '%s\n' '[client]' socket=/run/mysqld.sock user=root '[mysqld]' socket=/run/mysqld.sock user=root tmpdir=/run \
             datadir=/var/lib/mysql "log_error=$PWD/mysql-$plane.log" server_id=$((++id)) gtid_mode=ON enforce_gtid_consistency=ON \
-            skip_name_resolve=ON mysqlx=OFF innodb_buffer_pool_size=16M innodb_redo_log_capacity=16M innodb_doublewrite=OFF \
+            mysqlx=OFF innodb_buffer_pool_size=16M innodb_redo_log_capacity=16M innodb_doublewrite=OFF \
             innodb_use_native_aio=OFF > $plane/etc/mysql/my.cnf
     done
     # Without auto.cnf, the copy gets a UUID of its own.
