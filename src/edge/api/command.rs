@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use biplane_kernel::controller::{
-    Action, DataPlaneHint, GatewayReport, Response as Reply, SwitchKind, SwitchRequest,
+    Action, DataPlaneHint, GatewayReport, Response as Reply, SwitchKind, SwitchRequest, View,
 };
 use biplane_kernel::domain::{
     AccessRole, AskId, Epoch, GatewayName, GroupName, Incarnation, PlaneName, RuleName, ServiceName,
@@ -20,7 +20,6 @@ use biplane_kernel::shift::Traffic;
 use biplane_kernel::switchover::AcceptedLoss;
 use serde::{Deserialize, Serialize};
 
-use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::{Caller, reply};
 use super::config::configured;
@@ -30,6 +29,7 @@ use super::holder::LeasesBody;
 use super::limits::{BODY_BYTES, REPORT_BYTES, SPAN_MAX_MS};
 use super::problem::{Problem, ProblemKind};
 use super::read::{json_bytes, no_such_group, no_such_plane};
+use super::{ApiState, report_scope};
 
 /// Body of `POST /v1/groups/{name}/switch`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -334,6 +334,7 @@ pub(super) async fn drain(
 /// `PUT /v1/gateways/{name}`.
 pub(super) async fn report(
     State(state): State<Arc<ApiState>>,
+    principal: Caller,
     Named(name): Named,
     payload: Payload,
 ) -> Result<Response, Problem> {
@@ -341,8 +342,10 @@ pub(super) async fn report(
     reports_for_itself(&name, &body.gateway)?;
     let ReportBody { gateway, incarnation, groups, connections_failed, lost, traffic, users } =
         body;
-    let report =
+    let mut report =
         GatewayReport { gateway, incarnation, groups, connections_failed, lost, traffic, users };
+    report_scope::check_name(&principal, &*local_view(&state)?, &report.gateway)?;
+    report_scope::limit_report(&principal, &mut report);
     queued_or_busy(state.backend.gateway(report))
 }
 
@@ -363,9 +366,13 @@ pub(super) async fn remove_gateway(
 /// `POST /v1/hints`.
 pub(super) async fn hint(
     State(state): State<Arc<ApiState>>,
+    principal: Caller,
     payload: Payload,
 ) -> Result<Response, Problem> {
     let HintBody { gateway, route, plane } = payload.json(BODY_BYTES).await?;
+    if !report_scope::covers_route(&principal, &*local_view(&state)?, &route) {
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
     queued_or_busy(state.backend.hint(DataPlaneHint { gateway, route, plane }))
 }
 
@@ -438,6 +445,16 @@ pub(super) fn group_name(state: &ApiState, name: &str) -> Result<GroupName, Prob
 /// Parses the plane name in a request path.
 pub(super) fn plane_name(state: &ApiState, name: &str) -> Result<PlaneName, Problem> {
     PlaneName::new(name).map_err(|_| no_such_plane(name, cluster(state).as_deref()))
+}
+
+/// Returns the state that this node published last, however old.
+pub(super) fn local_view(state: &ApiState) -> Result<Arc<View>, Problem> {
+    state.backend.view().borrow().clone().ok_or_else(just_started)
+}
+
+pub(super) fn just_started() -> Problem {
+    let why = "this node has no configuration yet: it has just started";
+    Problem::new(ProblemKind::Unavailable, why, "ask another node, or try again")
 }
 
 /// Returns the configuration that this node published last.

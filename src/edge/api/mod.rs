@@ -43,6 +43,7 @@ mod read;
 mod reauthorize;
 mod receivers;
 mod relayed;
+mod report_scope;
 mod response_memory;
 mod roles;
 mod route;

@@ -8,12 +8,13 @@ use axum::response::Response;
 use biplane_kernel::controller::CarrierReport;
 use biplane_kernel::domain::GroupName;
 
-use super::ApiState;
-use super::command::{queued_or_busy, rendered, reports_for_itself};
+use super::caller::Caller;
+use super::command::{just_started, local_view, queued_or_busy, rendered, reports_for_itself};
 use super::extract::{Named, Payload};
 use super::limits::REPORT_BYTES;
-use super::problem::{Problem, ProblemKind};
+use super::problem::Problem;
 use super::read::{ReadState, no_such_group};
+use super::{ApiState, report_scope};
 
 /// `GET /v1/readiness`.
 pub(super) async fn all(seen: ReadState) -> Result<Response, Problem> {
@@ -34,16 +35,16 @@ pub(super) async fn one(Named(name): Named, seen: ReadState) -> Result<Response,
 /// `PUT /v1/gateways/{name}/paths`.
 pub(super) async fn report(
     State(state): State<Arc<ApiState>>,
+    principal: Caller,
     Named(name): Named,
     payload: Payload,
 ) -> Result<Response, Problem> {
-    let report: CarrierReport = payload.json(REPORT_BYTES).await?;
+    let mut report: CarrierReport = payload.json(REPORT_BYTES).await?;
     reports_for_itself(&name, &report.gateway)?;
-    let view = state.backend.view().borrow().clone();
-    let checks = view.and_then(|view| view.carrier_checks(&report)).ok_or_else(|| {
-        let why = "this node has no configuration yet: it has just started";
-        Problem::new(ProblemKind::Unavailable, why, "ask another node, or try again")
-    })?;
+    let view = local_view(&state)?;
+    report_scope::check_name(&principal, &view, &report.gateway)?;
+    report_scope::limit_paths(&principal, &view, &mut report);
+    let checks = view.carrier_checks(&report).ok_or_else(just_started)?;
     queued_or_busy(state.backend.paths(report))?;
     rendered(StatusCode::OK, &checks)
 }

@@ -9,11 +9,12 @@ use axum::response::Response;
 use biplane_kernel::controller::{NameTable, Offer};
 use serde::{Deserialize, Serialize};
 
-use super::ApiState;
-use super::command::rendered;
+use super::caller::Caller;
+use super::command::{local_view, rendered};
 use super::extract::Payload;
 use super::limits::REPORT_BYTES;
 use super::problem::Problem;
+use super::{ApiState, report_scope};
 
 /// Body of `PUT /v1/gateways/{name}/names`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,10 +43,15 @@ pub struct NamesWanted {
 /// `PUT /v1/gateways/{name}/names`.
 pub(super) async fn names(
     State(state): State<Arc<ApiState>>,
+    principal: Caller,
     payload: Payload,
 ) -> Result<Response, Problem> {
     let NamesBody { revision, table } = payload.json(REPORT_BYTES).await?;
-    let offer = state.backend.names(revision, table.as_ref());
+    let offer = if report_scope::covers_all_names(&principal, &*local_view(&state)?) {
+        state.backend.names(revision, table.as_ref())
+    } else {
+        Offer::Known
+    };
     rendered(
         StatusCode::OK,
         &NamesWanted { wanted: offer == Offer::Wanted, again: offer == Offer::Later },

@@ -41,6 +41,9 @@ pub(in super::super) struct Node {
     pub(super) replies: Mutex<Vec<Option<Response>>>,
     pub(super) asked: Mutex<Vec<(String, Action)>>,
     pub(super) reports: Mutex<Vec<GatewayReport>>,
+    pub(super) paths: Mutex<Vec<CarrierReport>>,
+    /// The revisions of the name tables that gateways have relayed.
+    pub(super) relayed: Mutex<Vec<u64>>,
     pub(super) hints: Mutex<Vec<DataPlaneHint>>,
     pub(super) queue_full: Mutex<bool>,
     pub(super) not_ready: Mutex<Option<String>>,
@@ -63,6 +66,8 @@ impl Node {
             replies: Mutex::new(vec![Some(Response::Done)]),
             asked: Mutex::default(),
             reports: Mutex::default(),
+            paths: Mutex::default(),
+            relayed: Mutex::default(),
             hints: Mutex::default(),
             queue_full: Mutex::default(),
             not_ready: Mutex::default(),
@@ -146,6 +151,16 @@ impl Backend for Node {
             self.reports.lock().unwrap().push(report);
         }
         room
+    }
+
+    fn paths(&self, report: CarrierReport) -> bool {
+        self.paths.lock().unwrap().push(report);
+        true
+    }
+
+    fn names(&self, revision: u64, _table: Option<&NameTable>) -> Offer {
+        self.relayed.lock().unwrap().push(revision);
+        Offer::Wanted
     }
 
     fn hint(&self, hint: DataPlaneHint) -> bool {
@@ -449,8 +464,8 @@ impl Drop for Server {
     }
 }
 
-/// Accepts `TOKEN` as the admin `ann`, `ROLE-token` as that role, and `shop-token` as an operator
-/// of the group `shop` only.
+/// Accepts `TOKEN` as the admin `ann`, and `ROLE-token` as that role. `shop-token` is an operator
+/// and `shop-gateway-token` a gateway, of the group `shop` only.
 fn check_token(token: &str, _now: WallTime) -> Result<Principal, TokenError> {
     let principal = |name: &str, role, groups: &[&str]| Principal {
         name: PrincipalName::new(name).unwrap(),
@@ -460,6 +475,7 @@ fn check_token(token: &str, _now: WallTime) -> Result<Principal, TokenError> {
     match token.strip_suffix("-token") {
         _ if token == TOKEN => Ok(principal("ann", AccessRole::Admin, &[])),
         Some("shop") => Ok(principal("shop-operator", AccessRole::Operator, &["shop"])),
+        Some("shop-gateway") => Ok(principal("shop-gateway", AccessRole::Gateway, &["shop"])),
         Some(role) => Ok(principal(role, role.parse().map_err(|_| TokenError::Unknown)?, &[])),
         None => Err(TokenError::Unknown),
     }

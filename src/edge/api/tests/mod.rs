@@ -11,5 +11,6 @@ pub(super) mod fixture;
 mod hostile;
 mod largest;
 mod reads;
+mod report_scope;
 mod watching;
 mod wire;
