@@ -23,6 +23,8 @@ mod login;
 mod man_pages;
 mod mcp;
 mod member;
+#[cfg(any(feature = "mutants", debug_assertions))]
+mod mutant;
 mod notify;
 pub mod operate;
 mod output;
@@ -222,8 +224,12 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     let Cli { shared, command } = cli;
     let json = shared.json;
-    let act =
-        || serve::parent::bind(shared.parent).and_then(|()| run(command, &Context { shared }));
+    let act = || {
+        #[cfg(any(feature = "mutants", debug_assertions))]
+        mutant::plant_from_environment()?;
+        serve::parent::bind(shared.parent)?;
+        run(command, &Context { shared })
+    };
     // After a panic only the exit code is needed, so unwind safety does not matter. The panic hook
     // has printed the panic or, in the simulator, recorded it.
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(act)) {

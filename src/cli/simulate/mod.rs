@@ -152,7 +152,7 @@ fn parse_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
 /// Runs scenarios or seeds. Fails if a run does not pass.
 pub(super) fn run(args: &SimulateArgs, context: &Context) -> Result<Exit, Failure> {
     #[cfg(any(feature = "mutants", debug_assertions))]
-    plant(args.mutant.as_deref())?;
+    args.mutant.as_deref().map_or(Ok(()), crate::mutant::plant)?;
     // Record panics instead of printing them: a panic in the kernel is a finding, reported with its
     // seed.
     std::panic::set_hook(Box::new(trace::remember_panic));
@@ -261,18 +261,6 @@ fn shell_word(word: &str) -> String {
 fn build() -> String {
     let commit = option_env!("BIPLANE_COMMIT").map_or("a debug build", |commit| commit);
     format!("biplane {}, commit {commit}", env!("CARGO_PKG_VERSION"))
-}
-
-#[cfg(any(feature = "mutants", debug_assertions))]
-fn plant(name: Option<&str>) -> Result<(), Failure> {
-    use biplane_kernel::mutants::{Mutant, plant};
-    let Some(name) = name else { return Ok(()) };
-    let known = Mutant::ALL.map(|mutant| format!("M{}", mutant as u8)).join(", ");
-    let mutant = Mutant::named(name).ok_or_else(|| {
-        Failure::usage(format!("`{name}` is not a mutant"), format!("one of {known}"))
-    })?;
-    plant(mutant);
-    Ok(())
 }
 
 #[cfg(test)]
