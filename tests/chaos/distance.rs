@@ -12,7 +12,7 @@ use biplane_harness::process::Process;
 
 use super::verdict::until;
 
-const DELAY_LINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/distance/delay.py");
+const DELAY_LINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/pyharness/delay.py");
 const SITES: [(&str, &[Host]); 3] = [
     ("east", &[Host::Node(0), Host::Plane(0)]),
     ("west", &[Host::Node(1), Host::Plane(1)]),

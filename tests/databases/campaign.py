@@ -2,7 +2,6 @@
 
 Run it as `tests/campaign databases`. docs/development/testing.md describes it.
 
-- `sites`: the namespaces, their processes and their faults.
 - `postgresql`, `mysql`, `patroni`: the servers of each engine, and a connection to them.
 - `clients`: the writers.
 - `lab`: the course of a round. `managed` adds Biplane, and `patroni_alone` adds Patroni's own failover.
@@ -14,22 +13,22 @@ Run it as `tests/campaign databases`. docs/development/testing.md describes it.
 import argparse
 import concurrent.futures
 import dataclasses
-import importlib.util
+import importlib
 import itertools
 import json
-import os
 import random
 import shutil
 import subprocess
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 import table
 from judge import Verdict
+from pyharness.namespaces import directory_in_memory, isolated
+from pyharness.sites import PAIRS, TOOLS, Sites
+from pyharness.steps import binary_or_build, exit_unless_installed, run_script
 from scenarios import RANDOM, SCENARIOS
-from steps import Failed
 
 ENGINES = ["postgresql", "mysql", "patroni"]
 # The engines that do not offer `max_loss = "none"`.
@@ -44,12 +43,6 @@ PATRONI = ["psycopg2"], ["pg_ctlcluster", "patroni", "patronictl", "etcd", "curl
 NEEDS = {"postgresql": POSTGRESQL, "mysql": (["pymysql"], ["mysqld", "mysqlbinlog"]), "patroni": PATRONI}
 NEEDS |= dict.fromkeys(RIVALS, (PATRONI[0], [*PATRONI[1], "haproxy"]))
 QUICK = ["planned", "site-cut-off"]
-# The first process of a PID namespace must collect orphans, such as a killed PostgreSQL. A waiting shell does.
-ISOLATED = [
-    *("setpriv", "--pdeathsig", "KILL"),
-    *("unshare", "--net", "--mount", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"),
-    *("bash", "-c", '"$@"; exit', "lab"),
-]
 
 
 @dataclasses.dataclass
@@ -66,9 +59,8 @@ class Plan:
 def open_lab(plan, directory):
     # These modules need the client libraries, which `main` first checks for.
     from managed import ManagedLab
-    from sites import Sites
 
-    sites, chance = Sites(directory, plan.round_trip_ms), random.Random(plan.seed)
+    sites, chance = Sites(directory, dict.fromkeys(PAIRS, plan.round_trip_ms)), random.Random(plan.seed)
     if plan.engine in RIVALS:
         return importlib.import_module("patroni_alone").PatroniLab(sites, chance, plan.engine)
     name, max_loss = plan.rounds[0]
@@ -89,9 +81,7 @@ def play(directory):
 
 def run_lab(plan, keep):
     """Runs a plan in namespaces of its own. Returns a result for each round that began."""
-    # Keep the files in memory. Otherwise all sites would share one disk, and wait for each other's syncs.
-    directory = Path(tempfile.mkdtemp(prefix=f"biplane-{plan.engine}-", dir=os.environ.get("TMPDIR", "/dev/shm")))
-    directory.chmod(0o755)
+    directory = directory_in_memory(plan.engine)
     (directory / "plan.json").write_text(json.dumps(dataclasses.asdict(plan)))
     results, errors = [], directory / "lab.log"
 
@@ -104,12 +94,12 @@ def run_lab(plan, keep):
         results.append(table.Result(plan.engine, name, verdict, error))
         print(table.line(results[-1]), flush=True)
 
-    command = [*ISOLATED, sys.executable, "-B", __file__, "inside", directory]
+    command = isolated("inside", directory)
     with errors.open("w") as log, subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True) as lab:
         for line in lab.stdout:
             record(Verdict(**json.loads(line)))
     if lab.returncode:
-        record(None, errors.read_text().strip() or f"exit code {lab.returncode}")
+        record(None, errors.read_text().strip().removeprefix("FAILED: ") or f"exit code {lab.returncode}")
     if keep or any(result.complaints() for result in results):
         print(f"  logs and data are in {directory}", flush=True)
     else:
@@ -157,7 +147,7 @@ def parse_options():
         it.add_argument("--delay", type=int, default=40, metavar="MS", help="round trip between sites [40]")
         it.add_argument("--seed", type=int, default=random.getrandbits(32), help="repeats the events and their times")
         it.add_argument("--jobs", type=int, default=1, help="labs at the same time [1]")
-        it.add_argument("--binary", type=lambda path: Path(path).resolve(), help="default: a release build")
+        it.add_argument("--binary", help="default: a release build")
         it.add_argument("--keep", action="store_true", help="also keep the files of labs that pass")
         return it
 
@@ -174,32 +164,19 @@ def parse_options():
     return options
 
 
-def missing(engines):
-    modules = {module for engine in engines for module in NEEDS[engine][0]}
-    programs = {"ip", "tc", "nft", "unshare", "setpriv"} | {program for engine in engines for program in NEEDS[engine][1]}
-    lacking = ["root"] if os.geteuid() else []
-    lacking += [f"python3-{module}" for module in sorted(modules) if not importlib.util.find_spec(module)]
-    return lacking + [program for program in sorted(programs) if not shutil.which(program)]
-
-
 def main():
     if sys.argv[1:2] == ["inside"]:
-        try:
-            return play(Path(sys.argv[2]))
-        except Failed as error:
-            sys.exit(str(error))
+        return play(Path(sys.argv[2]))
     options = parse_options()
     engines = {plan.engine for plan in plans(options)}
     if not engines:
         sys.exit("nothing to run: these engines have no synchronous mode")
-    if lacking := missing(engines):
-        print(f"NOT RUN: it needs {', '.join(lacking)}", file=sys.stderr)
-        sys.exit(3)
+    modules = {module for engine in engines for module in NEEDS[engine][0]}
+    exit_unless_installed({*TOOLS, *(program for engine in engines for program in NEEDS[engine][1])}, modules, root=True)
     if not unittest.TextTestRunner(verbosity=0).run(unittest.defaultTestLoader.loadTestsFromName("test_judge")).wasSuccessful():
         sys.exit("the judge fails its own tests")
-    if not options.binary and engines - set(RIVALS):
-        subprocess.run(["cargo", "build", "--release", "--quiet"], check=True)
-        options.binary = Path("target/release/biplane").resolve()
+    if engines - set(RIVALS):
+        options.binary = binary_or_build(options.binary, "release")
     print(f"seed {options.seed}, {options.delay} ms between sites", flush=True)
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         results = [result for lab in pool.map(lambda plan: run_lab(plan, options.keep), plans(options)) for result in lab]
@@ -208,4 +185,4 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    run_script(main)

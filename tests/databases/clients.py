@@ -2,21 +2,18 @@
 
 import contextlib
 import itertools
-import socket
-import threading
 import time
 
-import sites
 from judge import Write
-from sites import ADDRESS, PLANES
-from steps import Failed
+from pyharness.clients import in_background, resolve
+from pyharness.sites import ADDRESS, PLANES, enter
+from pyharness.steps import Failed
 
 GATEWAY_PORT = 6000
 WRITE_EVERY = 0.05
 RETRY_AFTER = 0.1
 # The time limits of a client, in seconds.
 CONNECT_LIMIT, QUERY_LIMIT = 1, 2
-DNS_QUERY = b"\0\1\0\0\0\1\0\0\0\0\0\0\6orders\4shop\4test\0\0\1\0\1"
 
 
 class ReadOnly(Failed):
@@ -38,14 +35,9 @@ class Resolver:
     @staticmethod
     def ask():
         for site in ("third", *PLANES):
-            with contextlib.suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as client:
-                client.settimeout(0.5)
-                client.sendto(DNS_QUERY, (ADDRESS[site], 53))
-                reply = client.recv(512)
-                for plane in PLANES:
-                    # A record ends with its TTL, the length of its data, and the address.
-                    if (at := reply.find(b"\0\4" + socket.inet_aton(ADDRESS[plane]))) > 0:
-                        return ADDRESS[plane], int.from_bytes(reply[at - 4 : at], "big")
+            with contextlib.suppress(Failed):
+                for answer in resolve((ADDRESS[site], 53), "orders.shop.test", {it: ADDRESS[it] for it in PLANES}, seconds=0.5):
+                    return ADDRESS[answer.plane], answer.ttl
         raise Failed("no controller resolves the name")
 
 
@@ -67,10 +59,10 @@ class Clients:
             self.start(plane, plane, lambda plane=plane: (ADDRESS[plane], engine.port))
 
     def start(self, *arguments):
-        threading.Thread(target=self.keep_writing, args=arguments, daemon=True).start()
+        in_background(self.keep_writing, *arguments)
 
     def keep_writing(self, name, site, find_server):
-        sites.enter(site)
+        enter(site)
         while True:
             try:
                 with contextlib.closing(self.engine.connect(*find_server())) as connection:

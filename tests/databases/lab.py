@@ -6,8 +6,8 @@ import time
 
 from clients import Clients
 from judge import Round, judge
-from sites import OTHER
-from steps import require, until
+from pyharness.sites import OTHER
+from pyharness.steps import require, until
 
 # The time for which a new primary serves before the next step, in seconds. It is above the judge's `TERM_GAP`.
 STAY = 2

@@ -1,11 +1,9 @@
 """A lab under Biplane: a controller at each site, an agent beside each server, and a gateway at the third site."""
 
 import contextlib
-import http.client
 import json
 import shutil
 import signal
-import ssl
 import string
 from pathlib import Path
 
@@ -13,8 +11,10 @@ import answers
 from answers import GROUP
 from clients import GATEWAY_PORT
 from lab import Lab
-from sites import ADDRESS, OTHER, PLANES, send
-from steps import Failed, require, run, until
+from pyharness.cluster import Cluster
+from pyharness.processes import send
+from pyharness.sites import ADDRESS, OTHER, PLANES
+from pyharness.steps import Failed, require, until
 
 CLUSTER = string.Template((Path(__file__).parent / "cluster.toml").read_text())
 GATEWAY = f'[[listen]]\naddress = "127.0.0.1:{GATEWAY_PORT}"\nroute = "{GROUP}"\n'
@@ -41,46 +41,41 @@ class ManagedLab(Lab):
         super().__init__(sites, engine, chance)
         self.binary, self.setup = binary, setup
         self.configured_loss, self.earlier = max_loss, {}
-        self.write_cluster_file()
-        run(binary, "init", "cluster", "--cluster-file", "cluster.toml", cwd=self.dir)
+        self.cluster = Cluster(sites, binary, self.cluster_file())
         for site in ADDRESS:
             self.start_controller(site)
         engine.create()
-        self.write_settings("gateway", GATEWAY)
-        sites.start("gateway", "third", binary, "gateway", "cluster/gateway.toml")
+        self.cluster.write_settings("gateway", GATEWAY)
+        self.cluster.start("gateway", "gateway", site="third")
         for plane in PLANES:
             text = AGENT.format(plane=plane, engine=engine.name, keys=engine.agent_keys(plane))
             if setup.packet_filter:
                 text += PACKET_FILTER.format(nft=shutil.which("nft"), address=ADDRESS[plane], port=engine.port)
-            self.write_settings(f"agent-{plane}", text)
+            self.cluster.write_settings(f"agent-{plane}", text)
             self.preflight(plane)
         for plane in PLANES:
             self.start_agent(plane)
         self.start_clients(dns=True)
 
-    def write_cluster_file(self):
+    def cluster_file(self):
         max_loss = f"{self.configured_loss}s" if self.configured_loss else "none"
         words = {"engine": self.engine.name, "port": self.engine.port, "rejoin": self.setup.rejoin, "group": self.setup.group}
-        (self.dir / "cluster.toml").write_text(CLUSTER.substitute(words, max_loss=max_loss))
-
-    def write_settings(self, name, rest):
-        client = (self.dir / "cluster/client.toml").read_text().replace('"token"', '"gateway.token"')
-        (self.dir / f"cluster/{name}.toml").write_text(f'name = "{name}"\ndata_dir = "../{name}"\n{client}{rest}')
+        return CLUSTER.substitute(words, max_loss=max_loss)
 
     def start_controller(self, site):
-        self.sites.start(f"controller-{site}", site, self.binary, "node", f"cluster/{site}/node.toml")
+        self.cluster.start("controller", site, site=site)
 
     def stop_controller(self, site):
-        self.sites.stop(f"controller-{site}")
+        self.sites.stop(site)
 
     def preflight(self, plane):
         """Logs the findings of `biplane database check`, which often explain a failed round."""
         until("the controllers", self.status)
-        self.sites.start(f"check-{plane}", plane, self.binary, "database", "check", f"cluster/agent-{plane}.toml")
-        until("the preflight", lambda: self.sites.started[f"check-{plane}"].poll() is not None)
+        self.sites.start(f"check-{plane}", self.binary, "database", "check", f"cluster/agent-{plane}.toml", site=plane)
+        self.sites.wait(f"check-{plane}")
 
     def start_agent(self, plane):
-        self.sites.start(f"agent-{plane}", plane, self.binary, "agent", f"cluster/agent-{plane}.toml")
+        self.cluster.start("agent", f"agent-{plane}", site=plane)
 
     def stop_agent(self, plane, number=signal.SIGKILL):
         self.note(f"the agent of {plane} gets {number.name}")
@@ -88,7 +83,7 @@ class ManagedLab(Lab):
 
     def kill_agent_and_guard(self, plane):
         self.note(f"the agent of {plane} and its guard are killed")
-        pids = set(self.sites.processes(plane, self.binary.name)) - {self.sites.started[f"controller-{plane}"].pid}
+        pids = set(self.sites.processes(plane, self.binary.name)) - {self.sites.started[plane].pid}
         send(pids, signal.SIGSTOP)
         send(pids, signal.SIGKILL)
         self.sites.stop(f"agent-{plane}")
@@ -98,24 +93,13 @@ class ManagedLab(Lab):
         self.engine.boot(plane)
         self.start_agent(plane)
 
-    def command(self, *words, person="cluster"):
+    def command(self, *words, person=None):
         """Runs a command of the CLI, which must succeed. `person` is the directory with the token."""
         self.note("biplane " + " ".join(words))
-        return run(self.binary, "--dir", person, *words, cwd=self.dir)
+        return self.cluster.command(*words, person=person)
 
     def get(self, path):
-        """Asks the third site's controller. A request costs much less than a run of the CLI."""
-        context = ssl.create_default_context(cafile=self.dir / "cluster/ca.crt")
-        token = (self.dir / "cluster/token").read_text().strip()
-        try:
-            with contextlib.closing(http.client.HTTPSConnection(ADDRESS["third"], 7400, timeout=10, context=context)) as api:
-                api.request("GET", path, headers={"Authorization": f"Bearer {token}"})
-                reply = api.getresponse()
-                body = reply.read()
-        except (OSError, http.client.HTTPException) as error:
-            raise Failed(f"GET {path}: {error!r}") from None
-        require(reply.status == 200, f"GET {path}: {reply.status} {body}")
-        return json.loads(body)
+        return self.cluster.get(ADDRESS["third"], path)
 
     def status(self):
         return answers.Status(self.get("/v1/status"))
@@ -135,7 +119,7 @@ class ManagedLab(Lab):
         second = self.dir / "second"
         second.mkdir(exist_ok=True)
         for name in ("client.toml", "ca.crt"):
-            shutil.copy(self.dir / "cluster" / name, second)
+            shutil.copy(self.cluster.dir / name, second)
         (second / "token").touch(0o600)
         (second / "token").write_text(self.command("token", "create", "second", "--role", "operator"))
         self.command("switch", GROUP, "--certify-fenced", plane, "--no-wait", "--reason", "it has no power")
@@ -157,7 +141,7 @@ class ManagedLab(Lab):
     def begin(self, max_loss):
         if max_loss != self.configured_loss:
             self.configured_loss = max_loss
-            self.write_cluster_file()
+            (self.dir / "cluster.toml").write_text(self.cluster_file())
             self.command("config", "apply", "cluster.toml", "--yes")
         self.settle()
         self.max_loss, self.earlier = max_loss, self.all_reports()

@@ -6,8 +6,9 @@ import shutil
 import pymysql
 
 from clients import CONNECT_LIMIT, QUERY_LIMIT, ReadOnly
-from sites import ADDRESS, PLANES, inside
-from steps import Failed, run, until
+from pyharness.processes import inside
+from pyharness.sites import ADDRESS, PLANES
+from pyharness.steps import Failed, run, until
 
 PORT = 3306
 PASSWORD = "only-for-this-lab"
@@ -23,7 +24,6 @@ log_bin = binlog
 relay_log = relay
 gtid_mode = ON
 enforce_gtid_consistency = ON
-skip_name_resolve = ON
 mysqlx = OFF
 innodb_buffer_pool_size = 32M
 innodb_redo_log_capacity = 16M

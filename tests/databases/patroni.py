@@ -4,8 +4,9 @@ import json
 
 import postgresql
 from postgresql import ACCESS, AS_POSTGRES, PARAMETERS, PASSWORD, PORT, SCHEMA
-from sites import ADDRESS, PLANES, inside
-from steps import run, until
+from pyharness.processes import inside
+from pyharness.sites import ADDRESS, PLANES
+from pyharness.steps import run, until
 
 API_PORT, ETCD_PORT, ETCD_PEER_PORT = 8008, 2379, 2380
 QUICK_RECONNECT = {"wal_retrieve_retry_interval": "500ms"}
@@ -20,10 +21,11 @@ class Members(postgresql.Servers):
         peers = {member: f"http://{ADDRESS[member]}:{ETCD_PEER_PORT}" for member in members}
         clients = f"http://{ADDRESS[site]}:{ETCD_PORT}"
         self.sites.start(
-            f"etcd-{site}", site, "etcd", "--name", site, "--data-dir", f"etcd-{site}",
+            f"etcd-{site}", "etcd", "--name", site, "--data-dir", f"etcd-{site}",
             "--listen-client-urls", clients, "--advertise-client-urls", clients,
             "--listen-peer-urls", peers[site], "--initial-advertise-peer-urls", peers[site],
             "--initial-cluster", ",".join(f"{member}={url}" for member, url in peers.items()),
+            site=site,
         )
 
     def write_settings(self, plane, scope, dynamic):
@@ -58,7 +60,7 @@ class Members(postgresql.Servers):
         (home / "patroni.yml").write_text(json.dumps(settings, indent=1))
 
     def start_patroni(self, plane):
-        self.sites.start(f"patroni-{plane}", plane, *AS_POSTGRES, "patroni", self.home(plane) / "patroni.yml")
+        self.sites.start(f"patroni-{plane}", *AS_POSTGRES, "patroni", self.home(plane) / "patroni.yml", site=plane)
 
     def start_both(self):
         self.start_patroni("east")

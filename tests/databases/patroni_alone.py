@@ -3,16 +3,15 @@
 HAProxy takes the gateway's place. It asks for the primary four times a second, so that it adds little to Patroni's times.
 """
 
-import contextlib
-import http.client
 import json
 
 import patroni
 from clients import GATEWAY_PORT
 from lab import Lab
 from patroni import API_PORT
-from sites import ADDRESS, OTHER, PLANES
-from steps import Failed, require
+from pyharness.clients import fetch
+from pyharness.sites import ADDRESS, OTHER, PLANES
+from pyharness.steps import require
 
 # The least values are those that Patroni's documentation allows.
 TIMERS = {
@@ -40,20 +39,12 @@ class PatroniLab(Lab):
             self.engine.write_settings(plane, "orders", TIMERS[timers])
         self.engine.start_both()
         (self.dir / "haproxy.cfg").write_text(HAPROXY)
-        sites.start("haproxy", "third", "haproxy", "-db", "-f", "haproxy.cfg")
+        sites.start("haproxy", "haproxy", "-db", "-f", "haproxy.cfg", site="third")
         self.start_clients(dns=False)
 
     @staticmethod
     def ask(plane, path, body=None):
-        try:
-            with contextlib.closing(http.client.HTTPConnection(ADDRESS[plane], API_PORT, timeout=60)) as api:
-                api.request("POST" if body else "GET", path, body and json.dumps(body))
-                reply = api.getresponse()
-                text = reply.read().decode()
-        except (OSError, http.client.HTTPException) as error:
-            raise Failed(f"{plane} {path}: {error!r}") from None
-        require(reply.status == 200, f"{plane} {path}: {reply.status} {text}")
-        return text
+        return fetch(ADDRESS[plane], API_PORT, path, body and json.dumps(body), seconds=60)
 
     def switch(self, plane):
         self.ask(OTHER[plane], "/switchover", {"leader": OTHER[plane], "candidate": plane})

@@ -11,8 +11,9 @@ import psycopg2.errors
 from psycopg2.extensions import POLL_OK, POLL_READ
 
 from clients import CONNECT_LIMIT, QUERY_LIMIT, ReadOnly
-from sites import ADDRESS, PLANES, inside
-from steps import Failed, require, run
+from pyharness.processes import inside
+from pyharness.sites import ADDRESS, PLANES
+from pyharness.steps import Failed, require, run
 
 PORT = 5432
 PASSWORD = "only-for-this-lab"

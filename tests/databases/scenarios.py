@@ -11,8 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from answers import GROUP
-from sites import ADDRESS, send
-from steps import Failed, require, until
+from pyharness.processes import send
+from pyharness.sites import ADDRESS
+from pyharness.steps import Failed, require, until
 
 # Longer than a lease and the wait for it, in seconds: what has not happened by then will not happen.
 LONG_ENOUGH = 15

@@ -5,10 +5,7 @@ unlike both, or one that only Biplane passes. Those that are meant are in accept
 """
 import argparse
 import asyncio
-import os
 import resource
-import shutil
-import sys
 import tempfile
 import tomllib
 from fnmatch import fnmatchcase
@@ -22,10 +19,10 @@ import request_cases
 import response_cases
 from plane import Plane
 from proxies import PROXIES
+from pyharness.steps import ROOT, binary_or_build, exit_unless_installed, run_script
 from script import Request, both
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
 GUIDE = ROOT / "docs/guides/http-compatibility.md"
 # The only row of the guide that admits an error response without a text.
 WITHOUT_TEXT = "untidy pipelined request"
@@ -88,15 +85,12 @@ def report(cases, outcomes, all_names):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign differential", description=__doc__)
-    target = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
     parser.add_argument("names", nargs="*", metavar="NAME", help="run only the cases whose names contain this pattern")
-    parser.add_argument("--binary", metavar="FILE", default=target / "debug/biplane", help="default: the debug build")
+    parser.add_argument("--binary", metavar="FILE", help="default: a debug build of this tree")
     parser.add_argument("--show", action="store_true", help="print what arrived through each proxy")
     args = parser.parse_args()
-    binary = os.path.abspath(args.binary)
-    for tool in binary, "nginx", "haproxy":
-        if not shutil.which(tool):
-            parser.exit(3, f"{tool} is missing: run `cargo build` and `apt-get install nginx-light haproxy`\n")
+    exit_unless_installed(["nginx", "haproxy"])
+    binary = binary_or_build(args.binary, "debug")
 
     cases = [*connection_cases.cases(), *response_cases.cases(), *request_cases.cases()]
     all_names = [case.name for case in cases]
@@ -117,4 +111,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_script(main)

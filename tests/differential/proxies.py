@@ -6,10 +6,12 @@ inherits a pooled connection from another, and a request needs no label to be at
 import contextlib
 import os
 import socket
-import subprocess
 import sys
-import time
-from http.client import HTTPConnection
+
+from pyharness.clients import fetch
+from pyharness.cluster import Cluster
+from pyharness.processes import Processes
+from pyharness.steps import until
 
 PROXIES = ("Biplane", "nginx", "HAProxy")
 # The process id keeps simultaneous runs apart.
@@ -49,11 +51,7 @@ def cluster_file(cases):
 
 
 def gateway_file(cases):
-    text = f"""name = "edge"
-        controllers = ["{CONTROL}:{API}"]
-        ca = "cluster/ca.crt"
-        token = "cluster/gateway.token"
-        admin = "{CONTROL}:{ADMIN}"
+    text = f"""admin = "{CONTROL}:{ADMIN}"
         connections = 4000
         connect_timeout = "10s"\n"""
     for n in range(len(cases)):
@@ -109,47 +107,29 @@ def are_ready(cases):
     try:
         for proxy in PROXIES:
             socket.create_connection(listener(proxy, len(cases) - 1), timeout=5).close()
-        with contextlib.closing(HTTPConnection(CONTROL, ADMIN, timeout=5)) as admin:
-            admin.request("GET", "/readyz")
-            return admin.getresponse().status == 200
     except OSError:
         return False
+    fetch(CONTROL, ADMIN, "/readyz")
+    return True
 
 
 @contextlib.contextmanager
 def running(binary, cases, work):
-    (work / "cluster.toml").write_text(cluster_file(cases))
-    (work / "gateway.toml").write_text(gateway_file(cases))
-    (work / "nginx.conf").write_text(nginx_file(cases, work))
-    (work / "haproxy.cfg").write_text(haproxy_file(cases))
-    subprocess.run([binary, "init", "cluster", "--cluster-file", "cluster.toml"], cwd=work, check=True, stdout=subprocess.DEVNULL)
-    commands = {
-        "controller": [binary, "node", "cluster/a/node.toml"],
-        "nginx": ["nginx", "-e", "stderr", "-c", work / "nginx.conf"],
-        "haproxy": ["haproxy", "-db", "-f", "haproxy.cfg"],
-        "gateway": [binary, "gateway", "gateway.toml"],
-    }
-    processes = {}
-
     def check_alive():
-        for name, process in processes.items():
-            log = (work / f"{name}.log").read_text(errors="replace")
+        for name, process in processes.started.items():
+            log = processes.log(name)
             if process.poll() is not None or "panicked at" in log:
                 sys.exit(f"{name} has ended or panicked:\n{log[max(0, log.find('panicked at')):][:3000]}")
 
-    try:
-        for name, command in commands.items():
-            with open(work / f"{name}.log", "w") as log:
-                processes[name] = subprocess.Popen(command, cwd=work, stdout=log, stderr=log)
-        deadline = time.monotonic() + 120
-        while not are_ready(cases):
-            check_alive()
-            if time.monotonic() > deadline:
-                sys.exit("The proxies did not become ready.")
-            time.sleep(0.1)
+    (work / "nginx.conf").write_text(nginx_file(cases, work))
+    (work / "haproxy.cfg").write_text(haproxy_file(cases))
+    with Processes(work) as processes:
+        cluster = Cluster(processes, binary, cluster_file(cases))
+        cluster.write_settings("edge", gateway_file(cases))
+        cluster.start("controller", "a")
+        processes.start("nginx", "nginx", "-e", "stderr", "-c", work / "nginx.conf")
+        processes.start("haproxy", "haproxy", "-db", "-f", "haproxy.cfg")
+        cluster.start("gateway", "edge")
+        until("the proxies", lambda: check_alive() or are_ready(cases))
         yield
         check_alive()
-    finally:
-        for process in processes.values():
-            process.kill()
-            process.wait()

@@ -1,4 +1,4 @@
-"""usage: python3 -B tests/upgrade/record.py OLD_BINARY
+"""usage: PYTHONPATH=tests python3 -B tests/upgrade/record.py OLD_BINARY
 
 Writes tests/data/released with the binary of commit 6d0a95c. The three archives are stages in the life of one cluster. Each
 holds the cluster file, the data directories, and in answers.json what the API answered last. None holds a key or certificate.
@@ -13,7 +13,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import AGENTS, API, HERE, REQUEST_ERRORS, Cluster, isolate, require, say, until
+from lab import AGENTS, API, HERE, Lab, say
+from pyharness.namespaces import isolate
+from pyharness.steps import Failed, require, until
 
 LISTS = "status routes switchovers drills shifts evacuations asks alarms tokens events months config config/1 audit/head"
 # With this many entries, the log has been compacted three times, and some entries follow the last
@@ -32,7 +34,7 @@ def answers_at_rest(cluster):
 def save(cluster, name, by):
     """Stops the cluster with a signal and writes an archive."""
     answers = until("the log to rest", lambda: answers_at_rest(cluster))
-    cluster.stop(*cluster.processes, by=by)
+    cluster.stop(*cluster.processes.started, by=by)
     (cluster.dir / "answers.json").write_text(json.dumps(answers, indent=1))
     listening = [service.listener.getsockname() for service in [*cluster.web, *cluster.mail.values()]]
     (cluster.dir / "services.txt").write_text("".join(f"{host}:{port}\n" for host, port in listening))
@@ -57,28 +59,28 @@ def operate(cluster):
     """
     cluster.switch("shop")
     cluster.switch("db")
-    cluster.cli("drill", "start", "shop", "--kind", "outage", "--stay", "1s", "--reason", "practice")
-    cluster.cli("shift", "start", "shop", "--no-wait")
-    cluster.cli("shift", "abort")
+    cluster.command("drill", "start", "shop", "--kind", "outage", "--stay", "1s", "--reason", "practice")
+    cluster.command("shift", "start", "shop", "--no-wait")
+    cluster.command("shift", "abort")
     cluster.fail_over_mail()
     cluster.change_configuration(refresh=120)
     for name in ["valid", "revoked"]:
         digest = hashlib.sha256(f"test-token-{name}".encode()).hexdigest()
         cluster.api("/v1/tokens", body={"name": name, "role": "viewer", "hash": digest})
-    cluster.cli("token", "revoke", "revoked")
-    cluster.cli("token", "create", "scoped", "--role", "operator", "--group", "shop", "--days", "1")
+    cluster.command("token", "revoke", "revoked")
+    cluster.command("token", "create", "scoped", "--role", "operator", "--group", "shop", "--days", "1")
     cluster.switch("mail")
-    cluster.cli("evacuate", "east", "--reason", "power work")
-    cluster.cli("undrain", "east")
-    cluster.cli("switch", "mail", "--to", "east", "--forced", "--reason", "in a hurry")
+    cluster.command("evacuate", "east", "--reason", "power work")
+    cluster.command("undrain", "east")
+    cluster.command("switch", "mail", "--to", "east", "--forced", "--reason", "in a hurry")
     cluster.switch("shop")
     cluster.break_mail()
-    cluster.cli("freeze", "db", "--reason", "stocktaking")
-    cluster.cli("drain", "east", "--reason", "new cables")
+    cluster.command("freeze", "db", "--reason", "stocktaking")
+    cluster.command("drain", "east", "--reason", "new cables")
 
 
 def write_entries(cluster, member):
-    with cluster.connect(member) as connection:
+    with cluster.connect("127.0.0.1", API[member]) as connection:
         for number in range(10):
             cluster.request(connection, "/v1/groups/spare/freeze", {"on": number % 2 == 0})
 
@@ -88,24 +90,24 @@ def fill_log(cluster):
         while (status := until("a leader", lambda: cluster.api("/v1/status")))["applied"] < LONG_ENTRIES:
             try:
                 list(pool.map(write_entries, [cluster] * 12, [status["leader"]] * 12))
-            except REQUEST_ERRORS as error:
+            except Failed as error:
                 say(f"at entry {status['applied']}: {error}")
 
 
 def record(binary):
-    with Cluster(binary) as cluster:
+    with Lab(binary) as cluster:
         for member in API:
             with open(cluster.dir / member / "node.toml", "a") as settings:
                 settings.write(f"audit_mib = 1\njournal_mib = {int(member == 'a')}\n")
-        cluster.start(binary, *API)
+        cluster.start_serving(binary, *API)
         save(cluster, "fresh", signal.SIGTERM)
 
-        cluster.start(binary, *API, *AGENTS, "edge-1")
+        cluster.start_serving(binary, *API, *AGENTS, "edge-1")
         operate(cluster)
         until("a checkpoint in the journal", lambda: len(list(cluster.dir.glob("a/data/journal/*"))) >= 3, 180)
         save(cluster, "busy", signal.SIGKILL)
 
-        cluster.start(binary, *API, *AGENTS, "edge-1")
+        cluster.start_serving(binary, *API, *AGENTS, "edge-1")
         fill_log(cluster)
         cluster.change_configuration(refresh=180)
         save(cluster, "long", signal.SIGKILL)

@@ -1,8 +1,9 @@
-"""usage: tests/campaign upgrade [ROUNDS] [OLD_BINARY [NEW_BINARY]]
+"""usage: tests/campaign upgrade [ROUNDS | quick] [OLD_BINARY [NEW_BINARY]]
 
 Replaces the processes of a cluster one at a time, under load: half-way, back, and to the end.
 Clients behave as behind a load balancer: they leave a process
 before it stops and return when it serves. They never retry, so every error at any other process fails the run.
+`quick` is one round with a fifth of the load, in which only one controller is upgraded and taken back.
 """
 
 import collections
@@ -16,10 +17,14 @@ import time
 from datetime import datetime
 from pathlib import Path
 
-from cluster import AGENTS, API, GATEWAYS, Cluster, isolate, require, say, through_dns, through_gateway, until
+from lab import AGENTS, API, GATEWAYS, Lab, say, through_dns, through_gateway
+from pyharness.clients import in_background
+from pyharness.namespaces import isolate
+from pyharness.steps import require, run_script, until
 
-# Requests a second, of all kinds together.
-RATE = 500
+Size = collections.namedtuple("Size", "rate first_upgraded")
+# The requests a second of all kinds together, and the controllers that are upgraded and taken back.
+FULL, QUICK = Size(500, ["a", "c"]), Size(100, ["a"])
 # Members compare digests of their states at each multiple of this index.
 DIGEST_ENTRIES = 64
 ALARMING = re.compile("holds another state|not that of a majority|differs from the majority|no part in consensus|cannot read|panicked")
@@ -34,7 +39,7 @@ PAUSE_SECONDS = 0.4
 class Load:
     """Steady requests: one thread for each kind of request and each process."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, total):
         self.answered = collections.Counter()
         self.failures = []
         self.gates = collections.defaultdict(list)
@@ -42,19 +47,18 @@ class Load:
         self.threads = []
         freezes = itertools.cycle([{"on": True}, {"on": False}])
         self.began = time.monotonic()
-        # Each rate is per process. The rates add up to more than RATE, because a process gets no
+        # Each rate is per process. The rates add up to more than `total`, because a process gets no
         # requests while it is being replaced.
         for kind, names, rate, request in [
-            ("gateway", GATEWAYS, 135, through_gateway),
-            ("DNS", API, 90, through_dns),
+            ("gateway", GATEWAYS, 0.27 * total, through_gateway),
+            ("DNS", API, 0.18 * total, through_dns),
             ("API read", API, 4, lambda member: cluster.api("/v1/routes", member)),
             ("API write", API, 4, lambda member: cluster.api("/v1/groups/spare/freeze", member, next(freezes))),
         ]:
             for name in names:
                 gate = threading.Lock()
                 self.gates[name].append(gate)
-                self.threads.append(threading.Thread(target=self.run, args=[kind, name, rate, request, gate], daemon=True))
-                self.threads[-1].start()
+                self.threads.append(in_background(self.run, kind, name, rate, request, gate))
 
     def run(self, kind, name, rate, request, gate):
         due = time.monotonic()
@@ -91,12 +95,15 @@ class Upgrade:
         self.cluster, self.load, self.old, self.new = cluster, load, old, new
         self.ordered = collections.Counter()
         self.rounds = 0
+        self.old_ruleset = cluster.api("/v1/status")["ruleset"]
+        # Until the new program has a ruleset of its own, the controllers cannot tell the two apart.
+        self.has_new_ruleset = self.checked()["knows"] > self.old_ruleset
 
     def replace(self, name, binary):
         say(f"{'upgrading' if binary is self.new else 'taking back'} {name}")
         with self.load.avoiding(name):
             self.cluster.stop(name)
-            self.cluster.start(binary, name)
+            self.cluster.start_serving(binary, name)
 
     def leader(self):
         return until("a leader", lambda: self.cluster.api("/v1/status")["leader"])
@@ -113,7 +120,7 @@ class Upgrade:
             with contextlib.ExitStack() as pauses:
                 for rival in set(API) - members - {leader}:
                     pauses.enter_context(self.load.avoiding(rival))
-                    pauses.enter_context(cluster.paused(rival))
+                    pauses.enter_context(cluster.processes.paused(rival))
                 drill = cluster.api("/v1/drills", leader, {"group": "shop", "kind": "controllers", "stay_ms": 1000})
                 time.sleep(PAUSE_SECONDS)
             until("the drill to end", lambda: cluster.api(drill["url"]).get("ended"))
@@ -132,11 +139,11 @@ class Upgrade:
         until(f"DNS and gateways to lead to {plane}", lambda: {*map(through_dns, API), *map(through_gateway, GATEWAYS)} == {plane})
         self.switch("db")
         cluster.fail_over_mail()
-        cluster.cli("drill", "start", "shop", "--stay", "1s")
+        cluster.command("drill", "start", "shop", "--stay", "1s")
         self.ordered.update(mail=1, shop=2)
-        cluster.cli("switch", "shop", "--to", plane, code=1)
-        cluster.cli("token", "create", f"user-{self.rounds}", "--role", "viewer")
-        cluster.cli("token", "revoke", f"user-{self.rounds}")
+        cluster.command("switch", "shop", "--to", plane, code=1)
+        cluster.command("token", "create", f"user-{self.rounds}", "--role", "viewer")
+        cluster.command("token", "revoke", f"user-{self.rounds}")
         cluster.change_configuration(refresh=100 + self.rounds)
         self.check()
 
@@ -149,7 +156,7 @@ class Upgrade:
             until(f"{member} to apply entry {compared}", lambda: cluster.api("/v1/status", member)["applied"] >= compared)
             roles = {seen["name"]: seen["role"] for seen in cluster.api("/v1/status", member)["members"]}
             require(set(roles.values()) <= {"leader", "follower"}, f"{member} sees {roles}")
-        for name, process in cluster.processes.items():
+        for name, process in cluster.processes.started.items():
             require(process.poll() is None, f"{name} ended with {process.returncode}")
         require(not self.load.failures, f"{len(self.load.failures)} requests failed")
         require(not alarming_lines(cluster), "a process logged a disagreement")
@@ -158,49 +165,57 @@ class Upgrade:
 
     def checked(self):
         """Retries the new binary's `upgrade check` until it passes, and returns its output."""
-        return json.loads(until("upgrade check to pass", lambda: self.cluster.cli("upgrade", "check", "--json", binary=self.new)))
+        return json.loads(until("upgrade check to pass", lambda: self.cluster.command("upgrade", "check", "--json", binary=self.new)))
 
-    def require_old_ruleset(self, ruleset):
-        require(self.cluster.api("/v1/status")["ruleset"] == ruleset, "the ruleset rose before the upgrade was finished")
+    def require_old_ruleset(self):
+        require(self.cluster.api("/v1/status")["ruleset"] == self.old_ruleset, "the ruleset rose before the upgrade was finished")
 
-    def half_way_and_back(self, old_ruleset):
+    def half_way_and_back(self, members):
         self.replace("edge-2", self.new)
         self.switch("shop")
         old, new = set(API), set()
-        for member in ["a", "c"]:
+        for member in members:
             self.replace(member, self.new)
             old.remove(member)
             new.add(member)
-            for version, members in [("new", new), ("old", old)]:
-                self.hand_over_to(members)
+            for version, leaders in [("new", new), ("old", old)]:
+                self.hand_over_to(leaders)
                 self.exercise(f"{len(new)} of 3 upgraded, {version} leader")
             upgraded = {seen["name"] for seen in self.checked()["controllers"] if seen["upgraded"]}
-            require(upgraded == new, f"upgrade check takes {upgraded} for upgraded, not {new}")
-        self.cluster.cli("upgrade", "finish", binary=self.new, code=1)
-        self.require_old_ruleset(old_ruleset)
-        for name in ["c", "a", "edge-2"]:
+            require(upgraded == new or not self.has_new_ruleset, f"upgrade check takes {upgraded} for upgraded, not {new}")
+        if self.has_new_ruleset:
+            self.cluster.command("upgrade", "finish", binary=self.new, code=1)
+        self.require_old_ruleset()
+        for name in [*reversed(members), "edge-2"]:
             self.replace(name, self.old)
         self.exercise("all taken back")
 
-    def run(self):
+    def upgrade_controllers_and_finish(self):
         cluster = self.cluster
-        old_ruleset = cluster.api("/v1/status")["ruleset"]
-        require(self.checked()["knows"] > old_ruleset, "the new program knows no newer ruleset")
-        self.half_way_and_back(old_ruleset)
         for _ in API:
             self.replace(self.checked()["next"], self.new)
         until("the raise to be held", lambda: cluster.api("/v1/upgrade").get("raise_in_ms"))
         self.switch("shop")
-        self.require_old_ruleset(old_ruleset)
+        self.require_old_ruleset()
         # All controllers run the new binary, but a downgrade must work until the ruleset is raised.
         self.replace("b", self.old)
         self.check()
         self.replace("b", self.new)
         until("all to know the ruleset", lambda: all(cluster.api("/v1/upgrade", member).get("ready") for member in API))
-        cluster.cli("upgrade", "finish", "--backup", "before.backup", binary=self.new)
-        require(cluster.api("/v1/status")["ruleset"] > old_ruleset, "the ruleset did not rise")
+        cluster.command("upgrade", "finish", "--backup", "before.backup", binary=self.new)
+        require(cluster.api("/v1/status")["ruleset"] > self.old_ruleset, "the ruleset did not rise")
+
+    def run(self, first_upgraded):
+        cluster = self.cluster
+        self.half_way_and_back(first_upgraded)
+        if self.has_new_ruleset:
+            self.upgrade_controllers_and_finish()
+        else:
+            for member in API:
+                self.replace(member, self.new)
+            cluster.command("backup", "before.backup", binary=self.new)
         self.exercise("finished, with old gateways, agents and command line")
-        cluster.client = self.new
+        cluster.binary = self.new
         for name in GATEWAYS:
             self.replace(name, self.new)
         for _ in AGENTS:
@@ -217,14 +232,14 @@ class Upgrade:
         cluster = self.cluster
         planes = {group["name"]: group["plane"] for group in cluster.api("/v1/status")["groups"]}
         cluster.stop(*API)
-        cluster.cli("restore", "before.backup", "back", "--keep-ruleset", "--look", "a/data", "--routes", "newest")
+        cluster.command("restore", "before.backup", "cluster/back", "--authority", "cluster", "--keep-ruleset", "--look", "cluster/a/data", "--routes", "newest")
         for member in API:
             (cluster.dir / member).rename(cluster.dir / f"{member}.upgraded")
             (cluster.dir / "back" / member).rename(cluster.dir / member)
         (cluster.dir / "back/cluster.toml").replace(cluster.dir / "cluster.toml")
-        cluster.client = self.old
-        cluster.start(self.old, *API)
-        cluster.cli("switch", "db", "--to", planes["db"], "--forced", "--reason", "the old controllers are off")
+        cluster.binary = self.old
+        cluster.start_serving(self.old, *API)
+        cluster.command("switch", "db", "--to", planes["db"], "--forced", "--reason", "the old controllers are off")
         groups = cluster.api("/v1/status")["groups"]
         require({group["name"]: group["plane"] for group in groups} == planes, "the restore moved a group")
         require({*map(through_dns, API), *map(through_gateway, GATEWAYS)} == {planes["shop"]}, "the restore moved users")
@@ -237,7 +252,7 @@ def alarming_lines(cluster):
         return datetime.fromisoformat(line[:26]).timestamp()
 
     found = []
-    for log in sorted(cluster.dir.glob("*.log")):
+    for log in sorted(cluster.processes.dir.glob("*.log")):
         # Tolerate dropped reports until shortly after a restarted controller learns of the leader.
         # It sends no heartbeats before that, and first applies its log, which can take any time.
         starts, joined = 0, None
@@ -252,15 +267,15 @@ def alarming_lines(cluster):
     return found
 
 
-def one_round(old, new):
+def one_round(old, new, size):
     """Returns the number of requests."""
-    with Cluster(old) as cluster:
-        cluster.start(old, *API, *GATEWAYS, *AGENTS)
+    with Lab(old) as cluster:
+        cluster.start_serving(old, *API, *GATEWAYS, *AGENTS)
         noted = cluster.api("/v1/audit/head")["head"]
-        load = Load(cluster)
+        load = Load(cluster, size.rate)
         upgrade = Upgrade(cluster, load, old, new)
         try:
-            upgrade.run()
+            upgrade.run(size.first_upgraded)
         finally:
             rate = load.stop()
             for line in alarming_lines(cluster)[:10]:
@@ -268,25 +283,27 @@ def one_round(old, new):
         for (kind, name), count in sorted(load.answered.items()):
             say(f"{name} answered {count} {kind} requests")
         require(not load.failures, f"{len(load.failures)} requests failed")
-        require(rate >= RATE, f"the load was only {rate:.0f} requests a second: this machine is too busy")
-        cluster.cli("audit", "export", "audit.jsonl")
-        cluster.cli("audit", "verify", "audit.jsonl", "--head", noted)
+        require(rate >= size.rate, f"the load was only {rate:.0f} requests a second: this machine is too busy")
+        cluster.command("audit", "export", "audit.jsonl")
+        cluster.command("audit", "verify", "audit.jsonl", "--head", noted)
         status = cluster.api("/v1/status")
         say(f"{rate:.0f} requests a second, none failed; {status['applied']} entries; ruleset {status['ruleset']}")
         upgrade.go_back_by_restore()
         return sum(load.answered.values())
 
 
-def main(rounds, old, new):
+def main():
+    if len(sys.argv) != 4 or not (sys.argv[1].isdigit() or sys.argv[1] == "quick"):
+        return __doc__
+    isolate()
+    rounds, size = (1, QUICK) if sys.argv[1] == "quick" else (int(sys.argv[1]), FULL)
+    old, new = (Path(binary).resolve() for binary in sys.argv[2:])
     requests = 0
     for number in range(1, rounds + 1):
         say(f"round {number} of {rounds}")
-        requests += one_round(old, new)
+        requests += one_round(old, new, size)
     say(f"ok: {rounds} rounds, {requests} requests, none failed")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 4 or not sys.argv[1].isdigit():
-        sys.exit(__doc__)
-    isolate()
-    main(int(sys.argv[1]), *(Path(binary).resolve() for binary in sys.argv[2:]))
+    run_script(main)

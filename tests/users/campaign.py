@@ -10,11 +10,15 @@ import collections
 import contextlib
 import random
 import statistics
-import subprocess
 import sys
+import tempfile
 import time
+from pathlib import Path
 
 from lab import HOSTS, RATE, Lab
+from pyharness.namespaces import isolate
+from pyharness.processes import Processes
+from pyharness.steps import binary_or_build, run_script
 
 OTHER = {"east": "west", "west": "east"}
 
@@ -98,13 +102,12 @@ def main():
     parser.add_argument("--window", type=int, help="seconds of the comparison's window, to learn sooner")
     parser.add_argument("--binary", help="default: a debug build of this tree")
     given = parser.parse_args()
-    sys.stdout.reconfigure(line_buffering=True)
-    if not given.binary:
-        subprocess.run(["cargo", "build", "--quiet"], check=True)
+    binary = binary_or_build(given.binary, "debug")
+    isolate()
     for part in given.parts:
         with contextlib.ExitStack() as stack:
-            lab = Lab(stack, given.binary or "target/debug/biplane", given.window)
-            print(f"{part}: biplane status --dir {lab.dir}")
+            directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="biplane-users-")))
+            lab = Lab(stack, stack.enter_context(Processes(directory)), binary, given.window)
             lab.until("the cluster starts", 60, lambda: lab.group().get("decision") == "stay" and lab.dns_planes() == {"east"})
             if part == "errors":
                 errors(lab, given.rounds)
@@ -116,4 +119,4 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    run_script(main)

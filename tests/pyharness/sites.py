@@ -7,18 +7,20 @@ import contextlib
 import ctypes
 import itertools
 import os
-import shlex
 import signal
 import subprocess
 import sys
 from pathlib import Path
 
-from steps import require, run, until
+from .processes import Processes, inside, send
+from .steps import require, run, until
 
 ADDRESS = {"east": "10.79.1.2", "west": "10.79.2.2", "third": "10.79.3.2"}
 PLANES = ["east", "west"]
 OTHER = {"east": "west", "west": "east"}
-DELAY_LINE = Path(__file__).resolve().parents[1] / "distance" / "delay.py"
+PAIRS = list(itertools.combinations(sorted(ADDRESS), 2))
+DELAY_LINE = Path(__file__).with_name("delay.py")
+TOOLS = ["ip", "tc", "nft", "nsenter", "unshare", "setpriv"]
 CLONE_NEWNET = 0x40000000
 
 
@@ -28,24 +30,19 @@ def enter(site):
         require(ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0, f"cannot enter the site {site}")
 
 
-def inside(site):
-    """The prefix of a command that runs at a site."""
-    return ["nsenter", f"--net=/run/netns/{site}"]
-
-
-def send(pids, number):
-    for pid in pids:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, number)
-
-
-class Sites:
+class Sites(Processes):
     """Connects the sites through the namespace `hub`, and moves this process to the third site."""
 
-    def __init__(self, directory, round_trip_ms):
-        self.dir, self.started = directory, {}
+    def __init__(self, directory, round_trips):
+        """`round_trips` has the milliseconds for each of PAIRS."""
+        super().__init__(directory)
         os.makedirs("/run/netns", exist_ok=True)
         run("mount", "-t", "tmpfs", "none", "/run/netns")
+        # Servers look up their clients' names, and the machine's name servers are out of reach.
+        hosts = "".join(f"{address} {site}\n" for site, address in ADDRESS.items())
+        for name, text in ("hosts", Path("/etc/hosts").read_text() + "\n" + hosts), ("resolv.conf", "nameserver 127.0.0.1\n"):
+            (directory / name).write_text(text)
+            run("mount", "--bind", directory / name, f"/etc/{name}")
         run("ip", "netns", "add", "hub")
         run(*inside("hub"), "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
         for site, address in ADDRESS.items():
@@ -56,17 +53,19 @@ class Sites:
             run("ip", "-n", "hub", "-batch", "-", input=outer)
             run("ip", "-n", site, "-batch", "-", input=inner)
         self.filter("add table ip faults", "add chain ip faults cuts { type filter hook forward priority 0; }")
-        if round_trip_ms:
-            self.delay(round_trip_ms)
+        if any(round_trips.values()):
+            self.delay(round_trips)
         enter("third")
 
-    def delay(self, round_trip_ms):
-        """Uses netem if the kernel has it, and otherwise a process."""
-        netem = "\n".join(f"qdisc add dev {site} root netem delay {round_trip_ms / 2}ms limit 100000" for site in ADDRESS)
-        if subprocess.run([*inside("hub"), "tc", "-batch", "-"], input=netem, text=True, capture_output=True).returncode:
-            pairs = [f"{one},{other},{round_trip_ms}" for one, other in itertools.combinations(ADDRESS.values(), 2)]
-            self.start("delay", "hub", sys.executable, "-B", DELAY_LINE, *pairs)
-            until("the delay line", lambda: "ready" in (self.dir / "delay.log").read_text())
+    def delay(self, round_trips):
+        """Uses netem if the kernel has it and all round trips are equal, and otherwise a process."""
+        if len(times := set(round_trips.values())) == 1:
+            netem = "\n".join(f"qdisc add dev {site} root netem delay {max(times) / 2}ms limit 100000" for site in ADDRESS)
+            if not subprocess.run([*inside("hub"), "tc", "-batch", "-"], input=netem, text=True, capture_output=True).returncode:
+                return
+        pairs = [f"{ADDRESS[one]},{ADDRESS[other]},{ms}" for (one, other), ms in round_trips.items()]
+        self.start("delay", sys.executable, "-B", DELAY_LINE, *pairs, site="hub")
+        until("the delay line", lambda: "ready" in self.log("delay"))
 
     @staticmethod
     def filter(*commands):
@@ -86,29 +85,6 @@ class Sites:
 
     def heal(self):
         self.filter("flush chain ip faults cuts")
-
-    def start(self, name, site, *command):
-        """Starts a process, whose output goes to NAME.log."""
-        with open(self.dir / f"{name}.log", "a") as log:
-            # Linux divides processor time between sessions, so each process gets its own.
-            self.started[name] = subprocess.Popen(
-                [*inside(site), *command],
-                cwd=self.dir, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
-            )
-
-    def write_starter(self, name, *command):
-        """Writes a script that starts a server in the background, unless it runs. It stands in for `systemctl start`."""
-        words = shlex.join(map(str, ["setsid", "--fork", "flock", "--nonblock", "--close", self.dir / f"{name}.lock", *command]))
-        log = shlex.quote(f"{self.dir}/{name}.log")
-        script = self.dir / f"start-{name}"
-        script.write_text(f"#!/bin/sh\nPATH={shlex.quote(os.environ['PATH'])} {words} </dev/null >>{log} 2>&1\n")
-        script.chmod(0o755)
-        return script
-
-    def stop(self, name, number=signal.SIGKILL):
-        process = self.started[name]
-        process.send_signal(number)
-        until(f"{name} to end", lambda: process.poll() is not None, every=0.02)
 
     @staticmethod
     def processes(site, program=None):

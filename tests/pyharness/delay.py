@@ -61,9 +61,9 @@ def main():
         one, other, round_trip_ms = pair.split(",")
         delays[one, other] = delays[other, one] = float(round_trip_ms) / 2000
     device = divert(delays)
-    # Raise this process's priority. On a busy machine, waiting for a CPU would add to the delay.
+    # On a busy machine, waiting for a CPU would add to the delay. A nice value would count only within this session.
     with contextlib.suppress(PermissionError):
-        os.setpriority(os.PRIO_PROCESS, 0, -10)
+        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
     print("ready", flush=True)
     carry(device, delays)
 

@@ -1,0 +1,86 @@
+"""Biplane's files, processes, command line and API."""
+
+import contextlib
+import functools
+import http.client
+import json
+import ssl
+
+from .steps import Failed, require, run
+
+CONTROLLERS = {"a": "east", "b": "west", "c": "third"}
+# The hosts of the controllers of `loopback_file`.
+LOOPBACK = {"a": "127.0.0.11", "b": "127.0.0.12", "c": "127.0.0.13"}
+API, DNS = 7400, 53
+
+
+def loopback_file(name):
+    """Returns the start of a cluster file: two planes and three controllers. It needs a network namespace of its own."""
+    lines = [f'cluster = "{name}"', 'planes = { east.site = "east", west.site = "west" }']
+    for number, (controller, host) in enumerate(LOOPBACK.items(), 1):
+        addresses = f'member = "{host}:7410", api = "{host}:{API}", dns = "{host}:{DNS}"'
+        lines.append(f'members.{controller} = {{ id = {number}, site = "{CONTROLLERS[controller]}", {addresses} }}')
+    return "\n".join(lines) + "\n"
+
+
+class Cluster:
+    """Runs `biplane init` on a cluster file. It stays in cluster.toml, and the new directory is `cluster`."""
+
+    def __init__(self, processes, binary, cluster_file):
+        self.processes, self.binary, self.dir = processes, binary, processes.dir / "cluster"
+        (processes.dir / "cluster.toml").write_text(cluster_file)
+        run(binary, "init", "cluster", "--cluster-file", "cluster.toml", cwd=processes.dir)
+
+    def write_settings(self, name, rest):
+        """Writes the file of a gateway, agent or driver: its name, its way to the controllers, and `rest`."""
+        client = (self.dir / "client.toml").read_text().replace('"token"', '"gateway.token"')
+        (self.dir / f"{name}.toml").write_text(f'name = "{name}"\ndata_dir = "../{name}"\n{client}{rest}')
+
+    def start(self, role, name, binary=None, **options):
+        """Starts a `controller`, or a `gateway`, `agent` or `driver` of `write_settings`. `options` go to `Processes.start`."""
+        # Released versions know a controller only as `node`.
+        words = ["node", self.dir / name / "node.toml"] if role == "controller" else [role, self.dir / f"{name}.toml"]
+        return self.processes.start(name, binary or self.binary, *words, **options)
+
+    def start_controllers(self):
+        return [self.start("controller", name) for name in CONTROLLERS]
+
+    def command(self, *words, code=0, binary=None, person=None):
+        """Returns the output of a command. `person` is another directory with a token."""
+        return run(binary or self.binary, *words, "--dir", person or self.dir, code=code, cwd=self.processes.dir)
+
+    def status(self):
+        return json.loads(self.command("status", "--json"))
+
+    def events(self, *kinds):
+        """Returns the texts of the events of these kinds."""
+        return [it["text"] for it in map(json.loads, self.command("events", "--json").splitlines()) if it["kind"] in kinds]
+
+    @functools.cached_property
+    def tls(self):
+        context = ssl.create_default_context(cafile=self.dir / "ca.crt")
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        return context
+
+    @functools.cached_property
+    def token(self):
+        return (self.dir / "token").read_text().strip()
+
+    def connect(self, host, port=API):
+        return contextlib.closing(http.client.HTTPSConnection(host, port, context=self.tls, timeout=20))
+
+    def request(self, connection, path, body=None):
+        """Sends a GET, or a POST if there is a body. A request costs much less than a run of the command line."""
+        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
+        try:
+            connection.request("POST" if body else "GET", path, body and json.dumps(body), headers)
+            reply = connection.getresponse()
+            text = reply.read()
+        except (OSError, http.client.HTTPException) as error:
+            raise Failed(f"{path}: {error!r}") from None
+        require(reply.status < 300, f"{path}: {reply.status} {text.decode()}")
+        return json.loads(text) if text else None
+
+    def get(self, host, path):
+        with self.connect(host) as connection:
+            return self.request(connection, path)
