@@ -2,16 +2,17 @@
 //! that accept connections on loopback.
 
 use std::fmt::Write as _;
-use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
-use biplane::config::{Credential, parse_client};
 use biplane::edge::api::client::{ApiClient, ClientTimes};
-use biplane::edge::identity::api_client_tls;
-use biplane_harness::cluster::{NODES, PLANES, file_head, init};
+use biplane_harness::cluster::{NODES, PLANES, file_head};
+use biplane_harness::installation::Installation;
+use biplane_harness::ports::PortBlock;
+use biplane_harness::process::{KilledOnDrop, Process, here, own_program};
 use biplane_harness::wait::{block_on, until};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -25,10 +26,8 @@ pub(crate) const WAIT_LIMIT: Duration = Duration::from_secs(120);
 
 /// Number of ports per cluster. Nodes use the first hundred, and endpoints the second.
 const BLOCK: usize = 200;
-const FIRST: u16 = 8_400;
-const LAST: u16 = 9_800;
-/// Offset of the port that a cluster keeps bound to reserve its block.
-const CLAIM: u16 = 99;
+const PORTS: Range<u16> = 8_400..9_800;
+const FIRST_ENDPOINT: u16 = 100;
 /// The argument that makes the benchmark binary act as a plane.
 pub(crate) const PLAY_PLANE: &str = "play-plane";
 
@@ -49,44 +48,15 @@ pub(crate) struct Size {
 pub(crate) const ALWAYS_MOVES: &str = "mode = \"auto\"\ndwell = \"0s\"\n\
      budget = { switches = 1000, window = \"1s\" }\nflap_limit = { downs = 100, window = \"1s\" }";
 
-/// A child process that is killed on drop.
-#[derive(Debug)]
-pub(crate) struct Process(Child);
-
-impl Process {
-    /// Spawns the command, with its output redirected to a file.
-    pub(crate) fn start(command: &mut Command, output: &Path) -> Self {
-        let output = File::create(output).unwrap();
-        command.stdin(Stdio::null()).stdout(output.try_clone().unwrap()).stderr(output);
-        Self(command.spawn().unwrap())
-    }
-
-    pub(crate) fn id(&self) -> u32 {
-        self.0.id()
-    }
-
-    fn kill(&mut self) {
-        // The process may have exited already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
-
 /// The processes of a cluster, which are killed on drop.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    base: u16,
     size: Size,
-    nodes: [Option<Process>; NODES.len()],
-    planes: [Option<Process>; 2],
-    dir: TempDir,
-    _claim: TcpListener,
+    nodes: [Option<KilledOnDrop>; NODES.len()],
+    planes: [Option<KilledOnDrop>; 2],
+    files: Installation,
+    _dir: TempDir,
+    ports: PortBlock,
 }
 
 impl Cluster {
@@ -115,39 +85,34 @@ impl Cluster {
     /// Writes the cluster's files without starting any process.
     pub(crate) fn laid_out(size: Size) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let claim = |base: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, base + CLAIM)).ok();
-        let (base, claim) = (FIRST..LAST)
-            .step_by(BLOCK)
-            .find_map(|base| Some((base, claim(base)?)))
-            .expect("a free block of ports");
+        let ports = PortBlock::claim(PORTS, BLOCK);
+        let files = Installation::init(BIPLANE, dir.path(), &cluster_file(size, &ports), &[]);
+        let files = files.unwrap_or_else(|faults| {
+            panic!("{}", faults.lines().take(5).collect::<Vec<_>>().join("\n"))
+        });
         let nodes = [const { None }; NODES.len()];
-        let cluster = Self { base, size, nodes, planes: [None, None], dir, _claim: claim };
-        cluster.write_files();
-        cluster
+        Self { size, nodes, planes: [None, None], files, _dir: dir, ports }
     }
 
     /// Starts a node's process.
     pub(crate) fn start_node(&mut self, node: usize) {
-        let file = self.node_file(node);
-        let mut command = Command::new(BIPLANE);
-        command.arg("node").arg(file).args(["--parent", &std::process::id().to_string()]);
-        let log = self.dir.path().join(format!("{}.log", NODES[node]));
-        self.nodes[node] = Some(Process::start(&mut command, &log));
+        let started = self.files.start(here(), &["node"], &self.node_file(node), NODES[node]);
+        self.nodes[node] = Some(KilledOnDrop(started.unwrap()));
     }
 
     /// Kills a node with SIGKILL.
     pub(crate) fn kill_node(&mut self, node: usize) {
-        self.nodes[node].take().expect("it runs").kill();
+        drop(self.nodes[node].take().expect("it runs"));
     }
 
     /// Returns the path of a node's settings file.
     pub(crate) fn node_file(&self, node: usize) -> PathBuf {
-        self.path().join(NODES[node]).join("node.toml")
+        self.files.node_file(node)
     }
 
     /// Returns the address of a node's API.
     pub(crate) fn api(&self, node: usize) -> SocketAddr {
-        self.of_node(0, node)
+        self.ports.api(node)
     }
 
     /// Returns the process id of a plane, if it is running.
@@ -160,27 +125,14 @@ impl Cluster {
         self.nodes[node].as_ref().expect("it runs").0.id()
     }
 
-    fn write_files(&self) {
-        let file = self.dir.path().join("given.toml");
-        std::fs::write(&file, self.cluster_file()).unwrap();
-        if let Err(faults) = init(Command::new(BIPLANE), &self.path(), &file, &[]) {
-            panic!("{}", faults.lines().take(5).collect::<Vec<_>>().join("\n"));
-        }
-    }
-
     /// Returns the directory that `biplane init` wrote.
     pub(crate) fn path(&self) -> PathBuf {
-        self.dir.path().join("cluster")
-    }
-
-    fn of_node(&self, ten: u16, node: usize) -> SocketAddr {
-        let port = self.base + ten + 1 + u16::try_from(node).expect("small");
-        SocketAddr::from((Ipv4Addr::LOCALHOST, port))
+        self.files.cluster()
     }
 
     /// Returns the address of a node's DNS server.
     pub(crate) fn dns(&self, node: usize) -> SocketAddr {
-        self.of_node(20, node)
+        self.ports.dns(node)
     }
 
     /// Returns the DNS name of a group.
@@ -193,55 +145,28 @@ impl Cluster {
         Ipv4Addr::new(127, 0, 0, 21 + u8::try_from(plane).expect("small"))
     }
 
-    fn cluster_file(&self) -> String {
-        let mut text =
-            file_head("bench", |node| [self.of_node(10, node), self.api(node), self.dns(node)]);
-        let _ = writeln!(
-            text,
-            "[zones.\"{ZONE}\"]\nname_servers = {{ \"ns.{ZONE}\" = [\"127.0.0.1\"] }}"
-        );
-        for group in 0..self.size.groups {
-            text.push_str(&self.group_lines(group));
-        }
-        text
-    }
-
     /// Returns the TOML lines of a group, its service and its DNS name.
     pub(crate) fn group_lines(&self, group: usize) -> String {
-        let Size { endpoints, check, policies, .. } = self.size;
-        let offset = u16::try_from(group % usize::from(endpoints)).expect("small");
-        let port = self.first_endpoint() + offset;
-        format!(
-            "[services.s{group}]\nendpoints = {{ east = \"{}:{port}\", west = \"{}:{port}\" }}\n\
-             [services.s{group}.checks.p]\nkind = \"tcp\"\n{check}\n\
-             [groups.g{group}]\nservices = [\"s{group}\"]\n{}\n\
-             [zones.\"{ZONE}\".names.\"{}\"]\ngroup = \"g{group}\"\neast = [\"{}\"]\nwest = [\"{}\"]\n",
-            plane_host(0),
-            plane_host(1),
-            policies[group % policies.len()],
-            Self::name(group),
-            Self::address(0),
-            Self::address(1),
-        )
+        group_lines(self.size, &self.ports, group)
     }
 
     /// Returns the first port of the endpoints on each plane.
     pub(crate) const fn first_endpoint(&self) -> u16 {
-        self.base + 100
+        self.ports.port(FIRST_ENDPOINT)
     }
 
     /// Starts a plane: a process that accepts connections at every endpoint.
     pub(crate) fn start_plane(&mut self, plane: usize) {
         let (first, count) = (self.first_endpoint(), self.size.endpoints);
-        let mut command = Command::new(std::env::current_exe().unwrap());
+        let mut command = Command::new(own_program());
         command.args([PLAY_PLANE, &plane_host(plane), &first.to_string(), &count.to_string()]);
-        let log = self.dir.path().join(PLANES[plane]);
-        self.planes[plane] = Some(Process::start(&mut command, &log));
+        let started = Process::start(&mut command, &self.files.log(PLANES[plane]));
+        self.planes[plane] = Some(KilledOnDrop(started.unwrap()));
     }
 
     /// Kills a plane with SIGKILL.
     pub(crate) fn kill_plane(&mut self, plane: usize) {
-        self.planes[plane].take().expect("it runs").kill();
+        drop(self.planes[plane].take().expect("it runs"));
     }
 
     /// Fetches a JSON resource from one node's API.
@@ -261,18 +186,12 @@ impl Cluster {
 
     /// Returns the paths of the CA certificate and the operators' token.
     pub(crate) fn credentials(&self) -> (PathBuf, PathBuf) {
-        let file = self.path().join("client.toml");
-        let settings = parse_client(&file, &std::fs::read_to_string(&file).unwrap()).unwrap();
-        let Credential::Token(file) = settings.credential else { panic!("init gives a token") };
-        (settings.ca, file)
+        (self.path().join("ca.crt"), self.path().join("token"))
     }
 
     fn client(&self, node: usize) -> ApiClient {
-        let (ca, file) = self.credentials();
-        let token = std::fs::read_to_string(file).unwrap().trim().to_owned();
-        let tls = api_client_tls(&ca).unwrap();
         let times = ClientTimes { answer: Duration::from_secs(20), ..ClientTimes::default() };
-        ApiClient::new(vec![self.of_node(0, node)], Some(tls), token).with_times(times)
+        self.files.client(vec![self.api(node)], times).unwrap()
     }
 
     /// Succeeds if all observers report every service up on both planes, and no switchover is in
@@ -313,8 +232,36 @@ impl Cluster {
 
     /// Returns the directory that holds the nodes' data.
     pub(crate) fn disk(&self) -> &Path {
-        self.dir.path()
+        self.files.root()
     }
+}
+
+fn cluster_file(size: Size, ports: &PortBlock) -> String {
+    let mut text = file_head("bench", |node| ports.on_loopback(node));
+    let _ =
+        writeln!(text, "[zones.\"{ZONE}\"]\nname_servers = {{ \"ns.{ZONE}\" = [\"127.0.0.1\"] }}");
+    for group in 0..size.groups {
+        text.push_str(&group_lines(size, ports, group));
+    }
+    text
+}
+
+fn group_lines(size: Size, ports: &PortBlock, group: usize) -> String {
+    let Size { endpoints, check, policies, .. } = size;
+    let offset = u16::try_from(group % usize::from(endpoints)).expect("small");
+    let port = ports.port(FIRST_ENDPOINT + offset);
+    format!(
+        "[services.s{group}]\nendpoints = {{ east = \"{}:{port}\", west = \"{}:{port}\" }}\n\
+             [services.s{group}.checks.p]\nkind = \"tcp\"\n{check}\n\
+             [groups.g{group}]\nservices = [\"s{group}\"]\n{}\n\
+             [zones.\"{ZONE}\".names.\"{}\"]\ngroup = \"g{group}\"\neast = [\"{}\"]\nwest = [\"{}\"]\n",
+        plane_host(0),
+        plane_host(1),
+        policies[group % policies.len()],
+        Cluster::name(group),
+        Cluster::address(0),
+        Cluster::address(1),
+    )
 }
 
 /// Returns the host of a plane's endpoints.

@@ -19,11 +19,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use biplane_harness::cluster::{NODES, PLANES};
+use biplane_harness::process::{KilledOnDrop, Process};
 use biplane_harness::wait::until;
 use rustix::process::Pid;
 use rustix::thread::{CpuSet, sched_setaffinity};
 
-use super::cluster::{ALWAYS_MOVES, Cluster, Process, Size, WAIT_LIMIT, ZONE};
+use super::cluster::{ALWAYS_MOVES, Cluster, Size, WAIT_LIMIT, ZONE};
 use super::crowd::PLAY_CROWD;
 use super::decision;
 use super::figure;
@@ -167,7 +168,7 @@ fn threads(process: u32) -> Vec<i32> {
 
 /// The load generators, which are killed on drop.
 struct LoadGenerators {
-    _processes: Vec<Process>,
+    _processes: Vec<KilledOnDrop>,
     output: PathBuf,
     load: Load,
 }
@@ -197,7 +198,7 @@ fn start_load(cluster: &Cluster, load: Load, node: usize) -> LoadGenerators {
             let first = start("5", &dnsperf(cluster, node), &output);
             // A second `dnsperf` uses up the idle time on the node's own CPU.
             let second = start("19", &dnsperf(cluster, node), &output.with_extension("own"));
-            pin(second.id(), &[0]);
+            pin(second.0.id(), &[0]);
             vec![first, second]
         }
         Load::Api => {
@@ -215,8 +216,12 @@ fn start_load(cluster: &Cluster, load: Load, node: usize) -> LoadGenerators {
 }
 
 /// Starts a program with a lower priority.
-fn start(nice: &str, words: &[String], output: &Path) -> Process {
-    Process::start(Command::new("nice").args(["-n", nice]).args(words), output)
+fn start(nice: &str, words: &[String], output: &Path) -> KilledOnDrop {
+    // Each load has its own figures, and the log is appended to.
+    let _ = std::fs::remove_file(output);
+    KilledOnDrop(
+        Process::start(Command::new("nice").args(["-n", nice]).args(words), output).unwrap(),
+    )
 }
 
 fn dnsperf(cluster: &Cluster, node: usize) -> Vec<String> {

@@ -1,12 +1,11 @@
 //! A blocking client of the admin API, for one node and one token.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use biplane::edge::api::client::{ApiClient, ApiError, ClientTimes};
 use biplane::edge::api::{AcceptedBody, ConfigWish, ConfiguredBody, NewToken, SwitchBody};
-use biplane::edge::identity::{api_client_tls, new_token};
+use biplane::edge::identity::new_token;
 use biplane::kernel::controller::SwitchKind;
 use biplane::kernel::domain::{AccessRole, PlaneName, PrincipalName};
 use biplane_harness::cluster::PLANES;
@@ -19,11 +18,6 @@ use super::world::api;
 
 /// The TLS configuration of the cluster's clients.
 pub(crate) type Tls = Arc<rustls::ClientConfig>;
-
-/// Builds the TLS configuration from the cluster's CA certificate.
-pub(crate) fn tls(cluster: &Path) -> Result<Tls, String> {
-    api_client_tls(&cluster.join("ca.crt")).map_err(|error| error.to_string())
-}
 
 /// A client of one node's API.
 #[derive(Debug)]

@@ -45,7 +45,7 @@ pub(crate) fn take(world: &World, apis: &[Api]) -> Result<(), String> {
             );
         }
     }
-    write(&world.files.dir.join("diagnosis"), &text)
+    write(&world.files.root().join("diagnosis"), &text)
 }
 
 fn command_output(command: &mut Command) -> String {

@@ -3,10 +3,10 @@
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use biplane::edge::identity::Authority;
-use biplane_harness::cluster::{NODES, PLANES, file_head, init, on_host, write};
+use biplane_harness::cluster::{NODES, PLANES, file_head, on_host, write};
+use biplane_harness::installation::Installation;
 use biplane_harness::network::Host;
 use biplane_harness::process::run_words;
 
@@ -35,113 +35,79 @@ pub(crate) fn port(service: &str) -> u16 {
     9_001 + u16::try_from(all.take_while(|name| **name != service).count()).expect("few services")
 }
 
-/// The paths of a run's files.
-#[derive(Clone, Debug)]
-pub(crate) struct Files {
-    pub(crate) dir: PathBuf,
+/// Creates the cluster's files with `biplane init`, and gives each node the webhook's secret.
+pub(crate) fn make(dir: &Path, biplane: &Path) -> Result<Installation, String> {
+    let files = Installation::init(biplane, dir, &cluster_file(), &[])?;
+    let secret = dir.join("secret");
+    write(&secret, "of the suite's own webhook")?;
+    let pager = format!("\n[notify.pager]\nsecret = \"{}\"\n", secret.display());
+    for node in 0..NODES.len() {
+        Installation::edit(&files.node_file(node), |text| text + &pager)?;
+    }
+    Ok(files)
 }
 
-impl Files {
-    /// Creates the cluster's files with `biplane init`, and gives each node the webhook's secret.
-    pub(crate) fn make(dir: &Path, biplane: &Path) -> Result<Self, String> {
-        let files = Self { dir: dir.to_owned() };
-        let given = dir.join("given.toml");
-        write(&given, &cluster_file())?;
-        init(Command::new(biplane), &files.cluster(), &given, &[])?;
-        write(&dir.join("secret"), "of the suite's own webhook")?;
-        for node in 0..NODES.len() {
-            let file = files.node(node).join("node.toml");
-            let text = std::fs::read_to_string(&file).map_err(|error| error.to_string())?;
-            let secret = dir.join("secret").display().to_string();
-            write(&file, &format!("{text}\n[notify.pager]\nsecret = \"{secret}\"\n"))?;
-        }
-        Ok(files)
-    }
+/// Puts the gateway's listener for a group into `http` mode.
+pub(crate) fn use_http_mode(files: &Installation, group: usize) -> Result<(), String> {
+    let route = format!("\nroute = \"{}\"\n", GROUPS[group].0);
+    let in_http_mode = format!("{route}mode = \"http\"\n");
+    Installation::edit(&files.settings("gateway"), |text| text.replace(&route, &in_http_mode))
+}
 
-    /// Puts the gateway's listener for a group into `http` mode.
-    pub(crate) fn use_http_mode(&self, group: usize) -> Result<(), String> {
-        let file = self.cluster().join("gateway.toml");
-        let text = std::fs::read_to_string(&file).map_err(|error| error.to_string())?;
-        let route = format!("\nroute = \"{}\"\n", GROUPS[group].0);
-        write(&file, &text.replace(&route, &format!("{route}mode = \"http\"\n")))
+/// Replaces a node's certificate with an expired one, and sets the valid one aside.
+pub(crate) fn end_certificate(files: &Installation, node: usize) -> Result<(), String> {
+    let read = |path: PathBuf| {
+        std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))
+    };
+    let (own, cluster) = (files.node(node), files.cluster());
+    let authority = Authority::open(&read(cluster.join("ca.crt"))?, &read(cluster.join("ca.key"))?);
+    let authority = authority.map_err(|error| error.to_string())?;
+    let address = [Host::Node(node).address().to_string()];
+    // This expiry date is in the past on any machine.
+    let issued = authority.issue_member("chaos", NODES[node], &address, (2024, 1, 1));
+    let issued = issued.map_err(|error| error.to_string())?;
+    for (file, text) in [("member.crt", issued.certificate), ("member.key", issued.key)] {
+        let good = own.join(format!("{file}.good"));
+        std::fs::rename(own.join(file), &good).map_err(|error| error.to_string())?;
+        write(&own.join(file), &text)?;
     }
+    Ok(())
+}
 
-    /// Returns the directory that `biplane init` created.
-    pub(crate) fn cluster(&self) -> PathBuf {
-        self.dir.join("cluster")
-    }
+/// Restores the node's valid certificate.
+pub(crate) fn mend_certificate(files: &Installation, node: usize) -> Result<(), String> {
+    let own = files.node(node);
+    ["member.crt", "member.key"].iter().try_for_each(|file| {
+        let good = own.join(format!("{file}.good"));
+        std::fs::rename(&good, own.join(file)).map_err(|error| error.to_string())
+    })
+}
 
-    /// Returns a node's directory.
-    pub(crate) fn node(&self, node: usize) -> PathBuf {
-        self.cluster().join(NODES[node])
-    }
-
-    /// Returns a node's data directory.
-    pub(crate) fn data(&self, node: usize) -> PathBuf {
-        self.node(node).join("data")
-    }
-
-    /// Returns the log file of a process. Restarts append to the same file.
-    pub(crate) fn log(&self, name: &str) -> PathBuf {
-        self.dir.join(format!("{name}.log"))
-    }
-
-    /// Replaces a node's certificate with an expired one, and sets the valid one aside.
-    pub(crate) fn end_certificate(&self, node: usize) -> Result<(), String> {
-        let read = |path: PathBuf| {
-            std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))
-        };
-        let (own, cluster) = (self.node(node), self.cluster());
-        let authority =
-            Authority::open(&read(cluster.join("ca.crt"))?, &read(cluster.join("ca.key"))?);
-        let authority = authority.map_err(|error| error.to_string())?;
-        let address = [Host::Node(node).address().to_string()];
-        // This expiry date is in the past on any machine.
-        let issued = authority.issue_member("chaos", NODES[node], &address, (2024, 1, 1));
-        let issued = issued.map_err(|error| error.to_string())?;
-        for (file, text) in [("member.crt", issued.certificate), ("member.key", issued.key)] {
-            let good = own.join(format!("{file}.good"));
-            std::fs::rename(own.join(file), &good).map_err(|error| error.to_string())?;
-            write(&own.join(file), &text)?;
-        }
-        Ok(())
-    }
-
-    /// Restores the node's valid certificate.
-    pub(crate) fn mend_certificate(&self, node: usize) -> Result<(), String> {
-        let own = self.node(node);
-        ["member.crt", "member.key"].iter().try_for_each(|file| {
-            let good = own.join(format!("{file}.good"));
-            std::fs::rename(&good, own.join(file)).map_err(|error| error.to_string())
-        })
-    }
-
-    /// Writes the name server's settings and returns their path. Each plane's name has both an A
-    /// and an AAAA record.
-    pub(crate) fn name_server(&self) -> Result<PathBuf, String> {
-        let mut text = format!(
-            "server:\n  username: \"\"\n  chroot: \"\"\n  directory: \"{}\"\n  pidfile: \"\"\n  use-syslog: no\n  interface: {}\n  \
+/// Writes the name server's settings and returns their path. Each plane's name has both an A
+/// and an AAAA record.
+pub(crate) fn name_server(files: &Installation) -> Result<PathBuf, String> {
+    let mut text = format!(
+        "server:\n  username: \"\"\n  chroot: \"\"\n  directory: \"{}\"\n  pidfile: \"\"\n  use-syslog: no\n  interface: {}\n  \
              access-control: 10.77.0.0/16 allow\n  local-zone: \"planes.test.\" static\n",
-            self.dir.display(),
-            Host::Plane(NAMES).address(),
-        );
-        for (plane, name) in PLANES.iter().enumerate() {
-            let (four, six) = (Host::Plane(plane).address(), plane + 1);
-            for record in [format!("A {four}"), format!("AAAA fd77::{six}")] {
-                let _ = writeln!(text, "  local-data: \"{name}.planes.test. 1 IN {record}\"");
-            }
+        files.root().display(),
+        Host::Plane(NAMES).address(),
+    );
+    for (plane, name) in PLANES.iter().enumerate() {
+        let (four, six) = (Host::Plane(plane).address(), plane + 1);
+        for record in [format!("A {four}"), format!("AAAA fd77::{six}")] {
+            let _ = writeln!(text, "  local-data: \"{name}.planes.test. 1 IN {record}\"");
         }
-        let file = self.dir.join("names.conf");
-        write(&file, &text)?;
-        Ok(file)
     }
+    let file = files.root().join("names.conf");
+    write(&file, &text)?;
+    Ok(file)
+}
 
-    /// Makes all hosts use `server` as their name server.
-    pub(crate) fn resolve_by(&self, server: Host) -> Result<(), String> {
-        let file = self.dir.join("resolv.conf");
-        write(&file, &format!("nameserver {}\noptions timeout:1 attempts:1\n", server.address()))?;
-        run_words(&["mount", "--bind", &file.display().to_string(), "/etc/resolv.conf"])
-    }
+/// Makes all hosts use `server` as their name server.
+pub(crate) fn resolve_by(files: &Installation, server: Host) -> Result<(), String> {
+    let file = files.root().join("resolv.conf");
+    write(&file, &format!("nameserver {}\noptions timeout:1 attempts:1\n", server.address()))?;
+    run_words(&["mount", "--bind", &file.display().to_string(), "/etc/resolv.conf"])
 }
 
 /// Returns a cluster file with three sites, automatic failover, frequent health checks, and policy

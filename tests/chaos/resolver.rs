@@ -20,7 +20,7 @@ use biplane_harness::round::Isolation;
 use biplane_harness::wait::block_on;
 
 use super::api::{Api, Tls};
-use super::files::{Files, address, name};
+use super::files::{self, address, name};
 use super::history::{AdminRequest, AdminResponse};
 use super::strike::fill;
 use super::verdict::until;
@@ -73,12 +73,11 @@ struct Run {
 
 /// Runs the campaign inside the namespace, and returns the findings.
 pub(crate) fn inside(seconds: u64, dir: PathBuf, biplane: PathBuf) -> Result<Vec<String>, String> {
-    let files = Files::make(&dir, &biplane)?;
-    let mut world = World::build(files, biplane, 0)?;
+    let files = files::make(&dir, &biplane)?;
+    let mut world = World::build(files, 0)?;
     super::round::start_all(&mut world)?;
-    let tls: Tls = super::api::tls(&world.files.cluster())?;
-    let token = std::fs::read_to_string(world.files.cluster().join("token"));
-    let token = token.map_err(|error| error.to_string())?.trim().to_owned();
+    let tls: Tls = world.files.tls()?;
+    let token = world.files.token()?;
     let apis: Vec<Api> = (0..NODES.len()).map(|node| Api::new(node, &tls, &token)).collect();
     until(LIMIT, || super::round::check_healthy(&apis[0]))?;
     let mut resolver = unbound(&dir)?;

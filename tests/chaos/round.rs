@@ -17,7 +17,7 @@ use super::admins::{self, ADMINS};
 use super::api::Api;
 use super::books::tally;
 use super::distance::Distance;
-use super::files::{Files, GROUPS};
+use super::files::{self, GROUPS};
 use super::history::{AdminRequest, AdminResponse, History};
 use super::receiver::Receiver;
 use super::schedule::Schedule;
@@ -46,19 +46,18 @@ pub(crate) struct Plan {
 pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
     let length = u64::try_from(plan.length.as_millis()).unwrap_or(u64::MAX);
     let schedule = Schedule::draw(plan.seed, length);
-    let files = Files::make(&plan.dir, &plan.biplane)?;
+    let files = files::make(&plan.dir, &plan.biplane)?;
     // One listener of each mode, in turns, so that the same faults and checks apply to both.
-    files.use_http_mode(usize::from(plan.seed % 2 == 1))?;
+    files::use_http_mode(&files, usize::from(plan.seed % 2 == 1))?;
     let words: Vec<String> = schedule.troubles.iter().map(ToString::to_string).collect();
     write(&plan.dir.join("schedule"), &(words.join("\n") + "\n"))?;
-    let mut world = World::build(files, plan.biplane.clone(), schedule.odd)?;
+    let mut world = World::build(files, schedule.odd)?;
     let distance = Distance::draw(plan.seed);
     let _delay_line = distance.map(|it| it.start(&world.files.log("distance"))).transpose()?;
     start_all(&mut world)?;
     let receiver = Receiver::start(plan.seed)?;
-    let tls = super::api::tls(&world.files.cluster())?;
-    let admin = std::fs::read_to_string(world.files.cluster().join("token"));
-    let admin = admin.map_err(|error| error.to_string())?.trim().to_owned();
+    let tls = world.files.tls()?;
+    let admin = world.files.token()?;
     let first_apis: Vec<Api> = (0..NODES.len()).map(|node| Api::new(node, &tls, &admin)).collect();
     until(START, || check_healthy(&first_apis[0]))?;
     let tokens = (0..ADMINS)
@@ -225,7 +224,7 @@ fn written(operations: &[super::history::Operation]) -> String {
 /// process.
 fn keep_data(world: &World) {
     for (node, name) in NODES.iter().enumerate() {
-        let (from, to) = (world.files.data(node), world.files.dir.join(format!("data-{name}")));
+        let (from, to) = (world.files.data(node), world.files.root().join(format!("data-{name}")));
         let copied = run_words(&["cp", "-a", path(&from), path(&to)]);
         if let Err(why) = copied {
             eprintln!("{why}");

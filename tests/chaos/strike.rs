@@ -13,7 +13,7 @@ use biplane_harness::network::Network;
 use super::api::{Api, Tls, told_group};
 use super::bulk::{self, Configured};
 use super::cuts::{cuts, ways_to_planes};
-use super::files::GROUPS;
+use super::files::{self, GROUPS};
 use super::history::{AdminRequest, AdminResponse, History, Operation};
 use super::revoke::{self, Revoked};
 use super::schedule::{Kind, Trouble};
@@ -160,7 +160,7 @@ impl FaultInjector {
             Kind::EndedCertificate => {
                 let log = self.log_length(node);
                 self.world.kill_node(node);
-                self.world.files.end_certificate(node)?;
+                files::end_certificate(&self.world.files, node)?;
                 self.world.start_node(node)?;
                 return Ok(FaultState::Log(log));
             }
@@ -257,7 +257,7 @@ impl FaultInjector {
                 let log = if let FaultState::Log(log) = held { log } else { 0 };
                 seen = self.said_since(node, log).to_lowercase().contains("certificate");
                 self.world.kill_node(node);
-                self.world.files.mend_certificate(node)?;
+                files::mend_certificate(&self.world.files, node)?;
                 self.world.start_node(node)?;
             }
             Kind::RevokeToken => {

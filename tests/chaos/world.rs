@@ -1,19 +1,19 @@
 //! Starts, stops and kills the processes of a run, each in the network namespace of its host.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use biplane_harness::cluster::{API, DNS, NODES, PLANES, nginx};
+use biplane_harness::installation::Installation;
 use biplane_harness::network::{Host, Network};
 use biplane_harness::preload::{self, Preload};
 use biplane_harness::process::{Process, run_words};
 use rustix::process::Signal;
 
 use super::blame::InjectedFaults;
-use super::files::{Files, GROUPS, port};
+use super::files::{self, GROUPS, port};
 
 /// The index of the plane on which the name server runs. All hosts use that name server.
 pub(crate) const NAMES: usize = 0;
@@ -28,7 +28,7 @@ const DISK: &str = "size=256m";
 pub(crate) struct World {
     /// The start of the run, from which all times are measured.
     pub(crate) began: Instant,
-    pub(crate) files: Files,
+    pub(crate) files: Installation,
     pub(crate) network: Network,
     /// The record of faults on the planes and on the links to them.
     pub(crate) harm: InjectedFaults,
@@ -45,7 +45,6 @@ pub(crate) struct World {
     pub(crate) lives: KillCounts,
     /// The only node whose clocks are manipulated.
     odd: usize,
-    biplane: PathBuf,
 }
 
 /// How often each node was killed, followed by the count for the gateway.
@@ -71,14 +70,14 @@ pub(crate) fn front_door(group: usize) -> SocketAddr {
 impl World {
     /// Sets up the network and the disks without starting a process, and moves the calling thread
     /// to the clients' host.
-    pub(crate) fn build(files: Files, biplane: PathBuf, odd: usize) -> Result<Self, String> {
+    pub(crate) fn build(files: Installation, odd: usize) -> Result<Self, String> {
         let network = Network::build()?;
         Network::enter(Host::Client)?;
-        files.resolve_by(Host::Plane(NAMES))?;
-        let library = preload::compile(&files.dir)?;
+        files::resolve_by(&files, Host::Plane(NAMES))?;
+        let library = preload::compile(files.root())?;
         let mut preloads = Vec::new();
         for (node, name) in NODES.iter().enumerate() {
-            preloads.push(Preload::new(&library, &files.dir, name)?);
+            preloads.push(Preload::new(&library, files.root(), name)?);
             // Move the data from `biplane init` onto a tmpfs of its own.
             let data = files.data(node);
             let (place, aside) = (data.display().to_string(), format!("{}.aside", data.display()));
@@ -100,7 +99,6 @@ impl World {
             preloads,
             lives: Arc::default(),
             odd,
-            biplane,
         })
     }
 
@@ -110,10 +108,9 @@ impl World {
     }
 
     pub(crate) fn start_node(&mut self, node: usize) -> Result<(), String> {
-        let mut command = self.preloads[node].command(Host::Node(node), node == self.odd);
-        command.arg(&self.biplane).arg("node").arg(self.files.node(node).join("node.toml"));
-        command.args(["--parent", &std::process::id().to_string()]);
-        self.nodes[node] = Some(Process::start(&mut command, &self.files.log(NODES[node]))?);
+        let launcher = self.preloads[node].command(Host::Node(node), node == self.odd);
+        let file = self.files.node_file(node);
+        self.nodes[node] = Some(self.files.start(launcher, &["node"], &file, NODES[node])?);
         Ok(())
     }
 
@@ -125,21 +122,19 @@ impl World {
     }
 
     pub(crate) fn start_gateway(&mut self) -> Result<(), String> {
-        self.gateway = Some(self.begin_gateway(&[])?);
+        self.gateway = Some(self.begin_gateway(&["gateway"])?);
         Ok(())
     }
 
-    fn begin_gateway(&self, more: &[&str]) -> Result<Process, String> {
-        let mut command = Network::command(Host::Gateway);
-        command.arg(&self.biplane).arg("gateway").arg(self.files.cluster().join("gateway.toml"));
-        command.args(["--parent", &std::process::id().to_string()]).args(more);
-        Process::start(&mut command, &self.files.log("gateway"))
+    fn begin_gateway(&self, words: &[&str]) -> Result<Process, String> {
+        let file = self.files.settings("gateway");
+        self.files.start(Network::command(Host::Gateway), words, &file, "gateway")
     }
 
     /// Starts a new gateway process that takes over the sockets of the current one. Users see no
     /// difference.
     pub(crate) fn replace_gateway(&mut self) -> Result<(), String> {
-        let next = self.begin_gateway(&["--takeover"])?;
+        let next = self.begin_gateway(&["gateway", "--takeover"])?;
         self.former.extend(self.gateway.replace(next));
         Ok(())
     }
@@ -162,12 +157,12 @@ impl World {
         let (host, services) = (Host::Plane(plane), GROUPS.iter().flat_map(|group| group.1));
         let addresses: Vec<_> = services.map(|name| (host.address(), port(name)).into()).collect();
         let mut command = Network::command(host);
-        nginx(command.arg("setpriv"), plane, &addresses, &self.files.dir)?;
+        nginx(command.arg("setpriv"), plane, &addresses, self.files.root())?;
         self.planes[plane] = Some(Process::start(&mut command, &self.files.log(PLANES[plane]))?);
         if plane == NAMES {
             let mut command = Network::command(Host::Plane(NAMES));
             command.args(["setpriv", "--pdeathsig", "KILL", "unbound", "-d", "-c"]);
-            command.arg(self.files.name_server()?);
+            command.arg(files::name_server(&self.files)?);
             self.name_server = Some(Process::start(&mut command, &self.files.log("names"))?);
         }
         Ok(())

@@ -6,9 +6,9 @@
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use biplane_harness::cluster::{API, PLANES, file_head, init, on_host, write};
+use biplane_harness::cluster::{PLANES, file_head, on_host};
+use biplane_harness::installation::Installation;
 use biplane_harness::network::Host;
 use biplane_harness::process::own_program;
 
@@ -43,112 +43,85 @@ pub(crate) struct Shape {
     pub(crate) timing: &'static str,
 }
 
-/// The paths of a round's files.
-#[derive(Clone, Debug)]
-pub(crate) struct Files {
-    pub(crate) dir: PathBuf,
+/// Creates the cluster's files with `biplane init`, and the files of the agents and gateways.
+pub(crate) fn make(dir: &Path, shape: &Shape) -> Result<Installation, String> {
+    let files = Installation::init(BIPLANE, dir, &cluster_file(shape), &[])?;
+    for plane in 0..2 {
+        files.write_settings(&agent(plane), &agent_file(&files, plane, shape))?;
+    }
+    for (number, host) in GATEWAYS.iter().enumerate() {
+        files.write_settings(&gateway(number), &gateway_file(*host, shape))?;
+    }
+    Ok(files)
 }
 
-impl Files {
-    /// Creates the cluster's files with `biplane init`, and the files of the agents and gateways.
-    pub(crate) fn make(dir: &Path, shape: &Shape) -> Result<Self, String> {
-        let files = Self { dir: dir.to_owned() };
-        let given = dir.join("given.toml");
-        write(&given, &cluster_file(shape))?;
-        init(Command::new(BIPLANE), &files.cluster(), &given, &[])?;
-        for plane in 0..2 {
-            write(&files.agent(plane), &files.agent_file(plane, shape))?;
-        }
-        for (number, host) in GATEWAYS.iter().enumerate() {
-            write(&files.gateway(number), &gateway_file(number, *host, shape))?;
-        }
-        Ok(files)
-    }
+/// Returns the name of a plane's agent.
+pub(crate) fn agent(plane: usize) -> String {
+    format!("agent-{}", PLANES[plane])
+}
 
-    /// Returns the directory that `biplane init` created.
-    pub(crate) fn cluster(&self) -> PathBuf {
-        self.dir.join("cluster")
-    }
+/// Returns the name of a gateway.
+pub(crate) fn gateway(number: usize) -> String {
+    format!("edge-{}", number + 1)
+}
 
-    pub(crate) fn agent(&self, plane: usize) -> PathBuf {
-        self.cluster().join(format!("agent-{}.toml", PLANES[plane]))
-    }
+/// Returns the Unix socket on which a plane's agent serves applications.
+pub(crate) fn socket(files: &Installation, plane: usize) -> PathBuf {
+    files.cluster().join(format!("{}.sock", PLANES[plane]))
+}
 
-    /// Returns the Unix socket on which a plane's agent serves applications.
-    pub(crate) fn socket(&self, plane: usize) -> PathBuf {
-        self.cluster().join(format!("{}.sock", PLANES[plane]))
-    }
+/// Returns the pid file of the writer that a plane's `activate` hook started.
+pub(crate) fn writer_pid(files: &Installation, plane: usize) -> PathBuf {
+    files.root().join(format!("{}.pid", PLANES[plane]))
+}
 
-    pub(crate) fn gateway(&self, number: usize) -> PathBuf {
-        self.cluster().join(format!("edge-{}.toml", number + 1))
-    }
+/// Returns the store's log of writes. In gateway rounds, each plane's store appends its plane's
+/// name to this path.
+pub(crate) fn taken(files: &Installation) -> PathBuf {
+    files.root().join("taken")
+}
 
-    /// Returns the pid file of the writer that a plane's `activate` hook started.
-    pub(crate) fn writer_pid(&self, plane: usize) -> PathBuf {
-        self.dir.join(format!("{}.pid", PLANES[plane]))
-    }
-
-    /// Returns the store's log of writes. In gateway rounds, each plane's store appends its plane's
-    /// name to this path.
-    pub(crate) fn taken(&self) -> PathBuf {
-        self.dir.join("taken")
-    }
-
-    pub(crate) fn log(&self, name: &str) -> PathBuf {
-        self.dir.join(format!("{name}.log"))
-    }
-
-    /// Returns the configuration of an agent whose hooks start and stop a writer.
-    fn agent_file(&self, plane: usize, shape: &Shape) -> String {
-        let (name, pid) = (PLANES[plane], self.writer_pid(plane));
-        let (pid, own) = (pid.display(), own_program());
-        let store = Host::Store.address();
-        let log = self.log(&format!("writer-{name}"));
-        let activate = format!(
-            "{} write {name} $BIPLANE_EPOCH {store}:{STORE} >>{} 2>&1 & echo $! > {pid}",
-            own.display(),
-            log.display()
-        );
-        // `ss -K` discards the data that the killed writer left in its sockets.
-        let fence = format!(
-            "test -f {pid} || exit 0; p=$(cat {pid}); kill -9 $p 2>/dev/null; \
+/// Returns the configuration of an agent whose hooks start and stop a writer.
+fn agent_file(files: &Installation, plane: usize, shape: &Shape) -> String {
+    let (name, pid) = (PLANES[plane], writer_pid(files, plane));
+    let (pid, own) = (pid.display(), own_program());
+    let store = Host::Store.address();
+    let log = files.log(&format!("writer-{name}"));
+    let activate = format!(
+        "{} write {name} $BIPLANE_EPOCH {store}:{STORE} >>{} 2>&1 & echo $! > {pid}",
+        own.display(),
+        log.display()
+    );
+    // `ss -K` discards the data that the killed writer left in its sockets.
+    let fence = format!(
+        "test -f {pid} || exit 0; p=$(cat {pid}); kill -9 $p 2>/dev/null; \
              while test -d /proc/$p && ! grep -q ') Z' /proc/$p/stat; do sleep 0.002; done; \
              ss -K dst {store} >/dev/null 2>&1; rm -f {pid}"
-        );
-        let shell = |script: &str| format!("[\"/bin/sh\", \"-c\", {script:?}]");
-        let mut text = format!(
-            "name = \"agent-{name}\"\nplane = \"{name}\"\ncontrollers = {}\nca = \"ca.crt\"\ntoken = \"gateway.token\"\n\
-             data_dir = \"agent-{name}\"\nsocket = \"{name}.sock\"\nkill_hooks_by = \"process-group\"\n\
-             [groups.db]\nactivate = {}\nfence = {}\n",
-            controllers(),
-            shell(&activate),
-            shell(&fence),
-        );
-        if let Some(nft) = &shape.gate {
-            let _ = writeln!(text, "[kernel_gate]\nnft = \"{}\"", nft.display());
-            for protocol in ["tcp", "udp"] {
-                let _ = writeln!(
-                    text,
-                    "[[kernel_gate.passes]]\ngroup = \"db\"\nprotocol = \"{protocol}\"\naddress = \"{store}\"\nport = {STORE}"
-                );
-            }
-        }
-        text
-    }
-}
-
-fn controllers() -> String {
-    let all = [0, 1, 2].map(|node| format!("\"{}:{API}\"", Host::Node(node).address()));
-    format!("[{}]", all.join(", "))
-}
-
-fn gateway_file(number: usize, host: Host, shape: &Shape) -> String {
+    );
+    let shell = |script: &str| format!("[\"/bin/sh\", \"-c\", {script:?}]");
     let mut text = format!(
-        "name = \"edge-{}\"\ncontrollers = {}\nca = \"ca.crt\"\ntoken = \"gateway.token\"\nadmin = \"127.0.0.1:7460\"\n\
+        "plane = \"{name}\"\ndata_dir = \"agent-{name}\"\nsocket = \"{name}.sock\"\nkill_hooks_by = \"process-group\"\n\
+             [groups.db]\nactivate = {}\nfence = {}\n",
+        shell(&activate),
+        shell(&fence),
+    );
+    if let Some(nft) = &shape.gate {
+        let _ = writeln!(text, "[kernel_gate]\nnft = \"{}\"", nft.display());
+        for protocol in ["tcp", "udp"] {
+            let _ = writeln!(
+                text,
+                "[[kernel_gate.passes]]\ngroup = \"db\"\nprotocol = \"{protocol}\"\naddress = \"{store}\"\nport = {STORE}"
+            );
+        }
+    }
+    text
+}
+
+fn gateway_file(host: Host, shape: &Shape) -> String {
+    let mut text = format!(
+        "admin = \"127.0.0.1:7460\"\n\
          [[listen]]\naddress = \"{address}:{FRONT}\"\nroute = \"db\"\n\
          [[listen]]\naddress = \"{address}:{HTTP_FRONT}\"\nroute = \"db\"\nmode = \"http\"\n",
-        number + 1,
-        controllers(),
         address = host.address()
     );
     if let Some(nft) = &shape.gate {

@@ -12,12 +12,12 @@ use super::round::LEASE;
 use super::world::{LIMIT, World};
 
 fn path(world: &World, name: &str) -> String {
-    world.files.dir.join(name).display().to_string()
+    world.files.root().join(name).display().to_string()
 }
 
 /// Retries a command until it succeeds, because the cluster may briefly have no leader.
 fn retry_command(world: &World, args: &[&str]) -> Result<String, String> {
-    try_until(LIMIT, || world.biplane(args))
+    try_until(LIMIT, || world.files.run(args))
 }
 
 fn lose_disk(world: &mut World, node: usize) -> Result<(), String> {
@@ -29,7 +29,7 @@ fn lose_disk(world: &mut World, node: usize) -> Result<(), String> {
 /// Waits until `member list` shows a controller in this state.
 fn is_listed(world: &World, node: usize, state: &str) -> Result<(), String> {
     try_until(LIMIT, || {
-        let list = world.biplane(&["member", "list"])?;
+        let list = world.files.run(&["member", "list"])?;
         let is_it = |line: &str| {
             let mut words = line.split_whitespace();
             words.next() == Some(NODES[node]) && words.any(|word| word.starts_with(state))
@@ -57,7 +57,7 @@ pub(crate) fn promote(world: &World, node: usize) -> Result<(), String> {
 
 /// Creates a token for a second operator, and then a backup that includes it.
 pub(crate) fn back_up(world: &World) -> Result<(), String> {
-    let ann = world.files.dir.join("ann");
+    let ann = world.files.root().join("ann");
     std::fs::create_dir(&ann).map_err(|error| format!("{}: {error}", ann.display()))?;
     for file in ["ca.crt", "client.toml"] {
         let copied = std::fs::copy(world.files.cluster().join(file), ann.join(file));
@@ -76,8 +76,8 @@ pub(crate) fn restore(world: &mut World, to: usize) -> Result<(), String> {
     (0..NODES.len()).try_for_each(|node| lose_disk(world, node))?;
     let (out, authority) = (path(world, "restored"), world.files.cluster().display().to_string());
     let (backup, route) = (path(world, "backup"), format!("db={}", PLANES[to]));
-    world.biplane(&["restore", &backup, &out, "--authority", &authority, "--route", &route])?;
-    world.homes = NODES.map(|name| world.files.dir.join("restored").join(name));
+    world.files.run(&["restore", &backup, &out, "--authority", &authority, "--route", &route])?;
+    world.homes = NODES.map(|name| world.files.root().join("restored").join(name));
     (0..NODES.len()).try_for_each(|node| world.start_node(node))
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn reopen(world: &World, to: usize, known: usize) -> Result<(), Strin
     let certify = ["switch", "db", "--certify-fenced", PLANES[1 - to], "--no-wait"];
     retry_command(world, &[&certify[..], &["--reason", "their disks are gone"]].concat())?;
     let ask = try_until(LIMIT, || {
-        let pending = world.json(&["pending"])?;
+        let pending = world.files.json(&["pending"])?;
         pending[0]["id"].as_str().map(str::to_owned).ok_or_else(|| pending.to_string())
     })?;
     let approved = now();

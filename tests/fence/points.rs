@@ -17,7 +17,7 @@ use biplane_harness::wait::try_until;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::files::{Files, STORE, Shape};
+use super::files::{self, STORE, Shape};
 use super::judge::Write;
 use super::nft::{NftCommand, NftWrapper, Stop};
 use super::parts::now;
@@ -117,7 +117,7 @@ pub(crate) fn one(number: u64, dir: &Path) -> Result<Value, String> {
         gate: Some(program),
         timing: TIMING,
     };
-    let files = Files::make(dir, &shape)?;
+    let files = files::make(dir, &shape)?;
     let mut trial =
         Trial { world: World::start(files, shape, "takes")?, nft, nearest_us: u64::MAX };
     let (mut late, mut held_back, mut findings) = (0, 0, Vec::new());

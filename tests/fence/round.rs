@@ -9,7 +9,7 @@ use biplane_harness::cluster::PLANES;
 use biplane_harness::network::Host;
 use serde_json::{Value, json};
 
-use super::files::{Files, Shape};
+use super::files::{self, Shape};
 use super::http::{POSTS, UPLOAD};
 use super::judge::{Late, Write, late};
 use super::trouble::{DRIFT_PPM, Trouble, strike};
@@ -81,11 +81,11 @@ impl Enforcement {
 pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
     let way = Enforcement::ALL[usize::try_from(number % 4).expect("less than four")];
     let shape = way.shape();
-    let files = Files::make(dir, &shape)?;
+    let files = files::make(dir, &shape)?;
     let mode = if way == Enforcement::StoreRefuses { "refuses" } else { "takes" };
     let mut world = World::start(files, shape, mode)?;
     let mut findings = Vec::new();
-    let says = world.status()?["groups"][0]["lease"]["enforcement"].clone();
+    let says = world.files.status()?["groups"][0]["lease"]["enforcement"].clone();
     if says != way.enforcement() {
         findings.push(format!("status says {says}, and not {}", way.enforcement()));
     }

@@ -12,7 +12,7 @@ use biplane_harness::process::{Process, signal_to};
 use biplane_harness::wait::try_until;
 use serde_json::{Value, json};
 
-use super::files::{Files, Shape};
+use super::files::{self, Shape};
 use super::parts::now;
 use super::run_isolated;
 use super::trouble::wait_until_stopped;
@@ -131,7 +131,7 @@ pub(crate) fn one(number: u64, dir: &Path) -> Result<Value, String> {
     let timing = "tick = \"10ms\"\nheartbeat = \"40ms\"\nelection_min = \"150ms\"\nelection_max = \"300ms\"\n\
                   observer_silence = \"1500ms\"\nrequest_timeout = \"2s\"";
     let shape = Shape { lease, mode: "auto", agents: true, gateway: false, gate: None, timing };
-    let files = Files::make(dir, &shape)?;
+    let files = files::make(dir, &shape)?;
     let mut world = World::start(files, shape, "takes")?;
     let mut result = json!({ "findings": [] });
     for death in DEATHS {
@@ -177,7 +177,7 @@ fn one_death(world: &mut World, death: Death, length: u64) -> Result<Value, Stri
     }
     if death == Death::ThenLeader {
         try_until(LIMIT, || {
-            let status = world.status()?;
+            let status = world.files.status()?;
             let fence = &status["groups"][0]["lease"]["fence"];
             if fence.is_null() { Err("it is not fenced".to_owned()) } else { Ok(()) }
         })?;
@@ -210,7 +210,7 @@ fn one_death(world: &mut World, death: Death, length: u64) -> Result<Value, Stri
 }
 
 fn ended(world: &World) -> Result<Value, String> {
-    let record: Value = serde_json::from_str(&world.biplane(&["explain", "last", "--json"])?)
+    let record: Value = serde_json::from_str(&world.files.run(&["explain", "last", "--json"])?)
         .map_err(|error| error.to_string())?;
     let last = &record["switchover"];
     let last = if last.is_null() { &record } else { last };

@@ -10,6 +10,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use biplane_harness::cluster::{NODES, PLANES, is_up, leader};
+use biplane_harness::installation::Installation;
 use biplane_harness::network::{Host, Network};
 use biplane_harness::preload::{self, Preload};
 use biplane_harness::process::{Process, own_program};
@@ -17,8 +18,7 @@ use biplane_harness::wait::try_until;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::BIPLANE;
-use super::files::{CHECKED, FRONT, Files, GATEWAYS, HTTP_FRONT, STORE, Shape};
+use super::files::{self, CHECKED, FRONT, GATEWAYS, HTTP_FRONT, STORE, Shape};
 use super::http::{POSTS, UPLOAD};
 use super::judge::{Write, writes};
 
@@ -32,7 +32,7 @@ pub(crate) const GATEWAY_CLOCK: usize = NODES.len() + PLANES.len();
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) shape: Shape,
-    pub(crate) files: Files,
+    pub(crate) files: Installation,
     pub(crate) network: Network,
     pub(crate) nodes: [Option<Process>; 3],
     /// The directory of each node. It changes after a replacement or a restore.
@@ -50,12 +50,12 @@ pub(crate) struct World {
 impl World {
     /// Starts all processes and waits for the first writes. Moves the calling thread to the
     /// clients' host.
-    pub(crate) fn start(files: Files, shape: Shape, store: &str) -> Result<Self, String> {
+    pub(crate) fn start(files: Installation, shape: Shape, store: &str) -> Result<Self, String> {
         let network = Network::build()?;
         Network::enter(Host::Client)?;
-        let library = preload::compile(&files.dir)?;
+        let library = preload::compile(files.root())?;
         let names = NODES.iter().chain(&PLANES).chain(&["edge-1"]);
-        let preloads = names.map(|name| Preload::new(&library, &files.dir, name));
+        let preloads = names.map(|name| Preload::new(&library, files.root(), name));
         let preloads = preloads.collect::<Result<_, _>>()?;
         let mut world = Self {
             shape,
@@ -101,8 +101,8 @@ impl World {
             let mut command = Network::command(host);
             command.arg(own_program()).args(["store", &format!("{}:{STORE}", host.address())]);
             let file = match host {
-                Host::Plane(plane) => self.files.taken().with_extension(PLANES[plane]),
-                _ => self.files.taken(),
+                Host::Plane(plane) => files::taken(&self.files).with_extension(PLANES[plane]),
+                _ => files::taken(&self.files),
             };
             command.arg(file).arg(mode);
             let process = Process::start(&mut command, &self.files.log("store"))?;
@@ -113,7 +113,7 @@ impl World {
 
     /// Starts the clients that write through a gateway, without knowing which plane they reach.
     fn start_users(&mut self, gateway: usize) -> Result<(), String> {
-        let name = format!("edge-{}", gateway + 1);
+        let name = files::gateway(gateway);
         let [tcp, http] =
             [FRONT, HTTP_FRONT].map(|port| format!("{}:{port}", GATEWAYS[gateway].address()));
         for args in [
@@ -136,18 +136,17 @@ impl World {
     }
 
     pub(crate) fn start_node(&mut self, node: usize) -> Result<(), String> {
-        let mut command = self.preloads[node].command(Host::Node(node), true);
-        command.arg(BIPLANE).arg("node");
-        command.arg(self.homes[node].join("node.toml"));
-        self.nodes[node] = Some(Process::start(&mut command, &self.files.log(NODES[node]))?);
+        let launcher = self.preloads[node].command(Host::Node(node), true);
+        let file = self.homes[node].join("node.toml");
+        self.nodes[node] = Some(self.files.start(launcher, &["node"], &file, NODES[node])?);
         Ok(())
     }
 
     pub(crate) fn start_agent(&mut self, plane: usize) -> Result<(), String> {
-        let mut command = self.preloads[NODES.len() + plane].command(Host::Plane(plane), true);
-        command.arg(BIPLANE).arg("agent").arg(self.files.agent(plane));
-        let log = self.files.log(&format!("agent-{}", PLANES[plane]));
-        self.agents[plane] = Some(Process::start(&mut command, &log)?);
+        let launcher = self.preloads[NODES.len() + plane].command(Host::Plane(plane), true);
+        let name = files::agent(plane);
+        let file = self.files.settings(&name);
+        self.agents[plane] = Some(self.files.start(launcher, &["agent"], &file, &name)?);
         Ok(())
     }
 
@@ -159,50 +158,29 @@ impl World {
     fn gateway_process(&self, number: usize) -> Result<Process, String> {
         let host = GATEWAYS[number];
         // Faults affect only the first gateway, so only it needs the preloaded library.
-        let mut command = if number == 0 {
+        let launcher = if number == 0 {
             self.preloads[GATEWAY_CLOCK].command(host, true)
         } else {
             Network::command(host)
         };
-        command.arg(BIPLANE).arg("gateway").arg(self.files.gateway(number));
-        Process::start(&mut command, &self.files.log(&format!("edge-{}", number + 1)))
-    }
-
-    /// Runs a `biplane` command on the clients' host, and returns its standard output.
-    pub(crate) fn biplane(&self, args: &[&str]) -> Result<String, String> {
-        let mut command = Command::new(BIPLANE);
-        let ended = command.args(args).env("BIPLANE_DIR", self.files.cluster()).output();
-        let ended = ended.map_err(|error| format!("{BIPLANE}: {error}"))?;
-        let said = String::from_utf8_lossy(&ended.stdout).into_owned();
-        if ended.status.success() {
-            return Ok(said);
-        }
-        Err(format!("{args:?}: {said}{}", String::from_utf8_lossy(&ended.stderr)))
-    }
-
-    pub(crate) fn json(&self, args: &[&str]) -> Result<Value, String> {
-        let said = self.biplane(&[args, &["--json"]].concat())?;
-        serde_json::from_str(&said).map_err(|error| format!("{args:?}: {error}: {said}"))
-    }
-
-    pub(crate) fn status(&self) -> Result<Value, String> {
-        self.json(&["status"])
+        let name = files::gateway(number);
+        self.files.start(launcher, &["gateway"], &self.files.settings(&name), &name)
     }
 
     /// Checks that every observer sees both planes up.
     pub(crate) fn is_up(&self) -> Result<(), String> {
-        is_up(&self.status()?)
+        is_up(&self.files.status()?)
     }
 
     /// Returns the leader's index.
     pub(crate) fn leader(&self) -> Result<usize, String> {
-        try_until(LIMIT, || leader(&self.status()?))
+        try_until(LIMIT, || leader(&self.files.status()?))
     }
 
     /// Returns the active plane.
     pub(crate) fn active(&self) -> Result<usize, String> {
         try_until(LIMIT, || {
-            let status = self.status()?;
+            let status = self.files.status()?;
             let plane = &status["groups"][0]["plane"];
             let found = PLANES.iter().position(|name| plane.as_str() == Some(*name));
             found.ok_or_else(|| format!("the plane is {plane}"))
@@ -213,19 +191,25 @@ impl World {
     /// no leader.
     pub(crate) fn order(&self, to: usize) -> Result<(), String> {
         try_until(LIMIT, || {
-            self.biplane(&["switch", "db", "--to", PLANES[to], "--forced", "--no-wait"]).map(|_| ())
+            self.files
+                .run(&["switch", "db", "--to", PLANES[to], "--forced", "--no-wait"])
+                .map(|_| ())
         })
     }
 
     /// Returns the log that holds a plane's writes.
     fn log_of(&self, plane: usize) -> PathBuf {
-        self.files.taken().with_extension(if self.shape.gateway { PLANES[plane] } else { "" })
+        files::taken(&self.files).with_extension(if self.shape.gateway {
+            PLANES[plane]
+        } else {
+            ""
+        })
     }
 
     /// Returns all writes that reached the stores, including refused ones, in order of arrival.
     pub(crate) fn taken(&self) -> Vec<Write> {
         if !self.shape.gateway {
-            return writes(&self.files.taken(), 0);
+            return writes(&files::taken(&self.files), 0);
         }
         let of = |plane: usize| {
             let mut all = writes(&self.log_of(plane), 0);
@@ -281,7 +265,7 @@ impl World {
 
     /// Returns the pid of the writer that a plane's hook started.
     pub(crate) fn writer(&self, plane: usize) -> Option<u32> {
-        std::fs::read_to_string(self.files.writer_pid(plane)).ok()?.trim().parse().ok()
+        std::fs::read_to_string(files::writer_pid(&self.files, plane)).ok()?.trim().parse().ok()
     }
 
     pub(crate) fn signal_agent(&self, plane: usize, signal: Signal) {
@@ -293,7 +277,7 @@ impl World {
     /// Returns the status that a plane's agent serves on its socket.
     pub(crate) fn agent_status(&self, plane: usize) -> Result<Value, String> {
         let fault = |error: std::io::Error| error.to_string();
-        let mut stream = UnixStream::connect(self.files.socket(plane)).map_err(fault)?;
+        let mut stream = UnixStream::connect(files::socket(&self.files, plane)).map_err(fault)?;
         stream.write_all(b"GET /status HTTP/1.1\r\nHost: agent\r\n\r\n").map_err(fault)?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer).map_err(fault)?;

@@ -1,5 +1,6 @@
 //! Helpers with which tests and campaigns (the long suites of `tests/campaign`) run real clusters.
-//! This crate depends on none of the product's crates, so changes to them do not rebuild it.
+//! A campaign adds only its servers, its faults and its judge. `tests/pyharness` is the same for
+//! Python.
 
 #![allow(
     clippy::disallowed_types,
@@ -13,9 +14,12 @@
 
 pub mod chromium;
 pub mod cluster;
+pub mod installation;
 pub mod namespace;
 pub mod network;
+pub mod ports;
 pub mod preload;
 pub mod process;
+pub mod retry;
 pub mod round;
 pub mod wait;

@@ -49,6 +49,23 @@ impl Process {
     }
 }
 
+/// A process that is killed when its handle is dropped.
+#[derive(Debug)]
+pub struct KilledOnDrop(pub Process);
+
+impl Drop for KilledOnDrop {
+    fn drop(&mut self) {
+        // The process may have exited already.
+        let _ = self.0.0.kill();
+        let _ = self.0.0.wait();
+    }
+}
+
+/// Returns a launcher that runs its arguments on this host, in the launcher's own process.
+pub fn here() -> Command {
+    Command::new("env")
+}
+
 /// Sends a signal. Does nothing if the process has exited.
 pub fn signal_to(pid: u32, signal: Signal) {
     if let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw) {

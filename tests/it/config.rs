@@ -175,11 +175,11 @@ fn twenty_rules_over_fifty_groups_are_checked_within_two_seconds() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("cluster.toml");
     std::fs::write(&file, ruled(50, 20)).unwrap();
-    let began = Instant::now();
-    let ended = check(&[file.to_str().expect("ASCII")], false);
-    let took = began.elapsed();
+    // The limit is on processor time, which a busy machine does not lengthen.
+    let mut limited = Command::new("sh");
+    limited.args(["-c", "ulimit -t 2 && exec \"$@\"", "sh", env!("CARGO_BIN_EXE_biplane")]);
+    let ended = limited.args(["config", "check"]).arg(&file).output().unwrap();
     assert_eq!(ended.status.code(), Some(0), "{ended:?}");
-    assert!(took < Duration::from_secs(2), "{took:?}");
 }
 
 /// Writes `files` to a directory and checks the file `checked`, which must be valid. Returns the

@@ -3,7 +3,6 @@
 mod database;
 
 use std::process::Command;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
@@ -33,16 +32,8 @@ const STEPS: [&str; 14] = [
     "cart-back",
 ];
 
-/// Takes the lock that serializes the demos. Two at once on two cores would distort each other's
-/// timings.
-pub(crate) fn alone() -> MutexGuard<'static, ()> {
-    static TURN: Mutex<()> = Mutex::new(());
-    TURN.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Runs the scenario and returns the summary that `--json` printed.
 fn story(args: &[&str]) -> Value {
-    let _turn = alone();
     let keep = tempfile::tempdir().unwrap();
     let began = Instant::now();
     let mut command = Command::new(BIPLANE);
@@ -193,7 +184,6 @@ fn demo_fails_over_from_blackholed_plane() {
 
 #[test]
 fn killed_demo_leaves_no_child_processes() {
-    let _turn = alone();
     let keep = tempfile::tempdir().unwrap();
     let dir = keep.path().to_str().unwrap();
     let mut demo = Running::biplane(&["demo", "--stay", "--keep", dir]);
@@ -211,7 +201,6 @@ fn killed_demo_leaves_no_child_processes() {
 #[ignore = "needs dig and curl"]
 fn commands_printed_by_demo_work_verbatim() {
     crate::process::require_programs(&["dig", "curl"]);
-    let _turn = alone();
     let keep = tempfile::tempdir().unwrap();
     let dir = keep.path().to_str().unwrap();
     let mut demo = Running::biplane(&["demo", "--stay", "--profile", "fast", "--keep", dir]);

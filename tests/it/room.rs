@@ -5,6 +5,8 @@
 use std::any::type_name_of_val;
 use std::process::Command;
 
+use biplane_harness::retry;
+
 /// The environment variable that is set for the process inside the namespaces.
 const INSIDE: &str = "BIPLANE_TEST_ROOM";
 
@@ -38,6 +40,7 @@ pub(crate) fn in_own_namespaces(body: impl FnOnce()) {
         .unwrap();
     let said = String::from_utf8_lossy(&ended.stdout) + String::from_utf8_lossy(&ended.stderr);
     assert!(ended.status.success() && said.contains("1 passed"), "in the room of {name}:\n{said}");
+    retry::pass_on_reports(&said);
 }
 
 /// Replaces the contents of the file at `path`, inside the namespaces only. A second call rewrites

@@ -6,8 +6,9 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
 
-use biplane_harness::cluster::{API, NODES, file_head, init, is_up, leader, on_host, write};
-use biplane_harness::process::{Process, run};
+use biplane_harness::cluster::{NODES, PLANES, file_head, is_up, leader, on_host};
+use biplane_harness::installation::Installation;
+use biplane_harness::process::run;
 use biplane_harness::wait::try_until;
 use serde_json::Value;
 
@@ -43,52 +44,38 @@ fn cluster_file() -> String {
 }
 
 fn gateway_file(edge: u8) -> String {
+    let address = Host::Edge(edge).address();
     format!(
-        "name = \"edge-{edge}\"\ncontrollers = {}\nca = \"ca.crt\"\ntoken = \"gateway.token\"\nadmin = \"127.0.0.1:7460\"\n\
-         [[listen]]\naddress = \"{}:{PORT}\"\nroute = \"shop\"\n",
-        controllers(),
-        Host::Edge(edge).address()
+        "admin = \"127.0.0.1:7460\"\n[[listen]]\naddress = \"{address}:{PORT}\"\nroute = \"shop\"\n"
     )
 }
 
 /// Returns an agent's configuration. Its hooks do nothing, because the service runs on both planes,
 /// as it does for the other compared tools.
-fn agent_file(plane: u8) -> String {
-    let name = ["east", "west"][usize::from(plane)];
+fn agent_file(plane: &str) -> String {
     format!(
-        "name = \"agent-{name}\"\nplane = \"{name}\"\ncontrollers = {}\nca = \"ca.crt\"\ntoken = \"gateway.token\"\n\
-         data_dir = \"agent-{name}\"\n[groups.shop]\nactivate = [\"/bin/true\"]\nfence = [\"/bin/true\"]\n",
-        controllers()
+        "plane = \"{plane}\"\ndata_dir = \"agent-{plane}\"\n[groups.shop]\nactivate = [\"/bin/true\"]\nfence = [\"/bin/true\"]\n"
     )
 }
 
-fn controllers() -> String {
-    let all = [0, 1, 2].map(|node| format!("\"{}:{API}\"", Host::Node(node).address()));
-    format!("[{}]", all.join(", "))
-}
-
 pub(crate) fn start(fault: Fault, dir: &Path) -> Result<Running, String> {
-    let (given, cluster) = (dir.join("given.toml"), dir.join(DATA).join("cluster"));
-    write(&given, &cluster_file())?;
-    let mut biplane = Host::Client(0).command();
-    biplane.arg(BIPLANE);
-    init(biplane, &cluster, &given, &[])?;
-    for (number, name) in (0..).zip(NODES) {
-        let file = cluster.join(name).join("node.toml");
-        program(Host::Node(number), "node", &file, dir)?;
+    let files = Installation::init(BIPLANE, &dir.join(DATA), &cluster_file(), &[])?;
+    let files = files.with_logs_in(dir);
+    for (node, name) in NODES.iter().enumerate() {
+        files.start(HOSTS[node].command(), &["node"], &files.node_file(node), name)?;
     }
     // Slow down polling, because each check starts a process.
-    let look = || is_up(&status(&cluster)?);
+    let look = || is_up(&status(&files)?);
     try_until(LIMIT, || look().inspect_err(|_| sleep(Duration::from_millis(100))))?;
-    let gateway = |edge: u8| {
-        let file = cluster.join(format!("edge-{edge}.toml"));
-        write(&file, &gateway_file(edge))?;
-        program(Host::Edge(edge), "gateway", &file, dir)
+    let start = |host: Host, role: &str, name: &str, settings: &str| {
+        files.write_settings(name, settings)?;
+        files.start(host.command(), &[role], &files.settings(name), name)
     };
+    let gateway =
+        |edge: u8| start(Host::Edge(edge), "gateway", &format!("edge-{edge}"), &gateway_file(edge));
     let agent = |plane: u8| {
-        let file = cluster.join(format!("agent-{plane}.toml"));
-        write(&file, &agent_file(plane))?;
-        program(Host::Plane(plane), "agent", &file, dir)
+        let name = PLANES[usize::from(plane)];
+        start(Host::Plane(plane), "agent", &format!("agent-{name}"), &agent_file(name))
     };
     let mut holder = gateway(0)?;
     gateway(1)?;
@@ -96,7 +83,7 @@ pub(crate) fn start(fault: Fault, dir: &Path) -> Result<Running, String> {
         holder = agent(0)?;
         agent(1)?;
     }
-    let leader = HOSTS[leader(&status(&cluster)?)?];
+    let leader = HOSTS[leader(&status(&files)?)?];
     // Choose the worst case: every cut affects the leader, and a partition puts the first gateway
     // on the leader's side.
     let members: Vec<Host> = HOSTS.into_iter().filter(|node| *node != leader).collect();
@@ -110,14 +97,9 @@ pub(crate) fn start(fault: Fault, dir: &Path) -> Result<Running, String> {
     })
 }
 
-fn program(host: Host, part: &str, file: &Path, dir: &Path) -> Result<Process, String> {
-    let mut command = host.command();
-    command.arg(BIPLANE).arg(part).arg(file);
-    Process::start(&mut command, &dir.join(format!("{part}-{}.log", host.address())))
-}
-
-fn status(cluster: &Path) -> Result<Value, String> {
+fn status(files: &Installation) -> Result<Value, String> {
     let mut command = Host::Client(0).command();
-    let said = run(command.arg(BIPLANE).args(["status", "--json"]).env("BIPLANE_DIR", cluster))?;
+    let said =
+        run(command.arg(BIPLANE).args(["status", "--json"]).env("BIPLANE_DIR", files.cluster()))?;
     serde_json::from_str(&said).map_err(|error| format!("{error}: {said}"))
 }

@@ -22,7 +22,7 @@ async fn started() -> (World, SocketAddr) {
 #[tokio::test]
 async fn admin_connection_over_limit_is_closed() {
     let ask = format!("{HEALTH}\r\n");
-    loop {
+    for attempt in 1..=3 {
         let (_world, admin) = started().await;
         let connect = async || in_time(TcpStream::connect(admin)).await.expect("connects");
         let began = Instant::now();
@@ -35,17 +35,24 @@ async fn admin_connection_over_limit_is_closed() {
         // If the machine was so slow that the idle connections timed out and freed their slots, try
         // again.
         if began.elapsed() >= ADMIN_TIMEOUT {
+            println!("RETRY: filling the admin port: attempt {attempt} took {:?}", began.elapsed());
             continue;
         }
         assert_eq!(beyond, "");
         assert!(last.starts_with("HTTP/1.1 200 "), "{last}");
-        let mut answer = String::new();
-        while answer.is_empty() {
-            answer = send_and_read(connect().await, &ask).await;
-        }
+        let answer = in_time(async {
+            loop {
+                let answer = send_and_read(connect().await, &ask).await;
+                if !answer.is_empty() {
+                    break answer;
+                }
+            }
+        })
+        .await;
         assert!(answer.starts_with("HTTP/1.1 200 "), "there is room again: {answer}");
         return;
     }
+    panic!("the idle connections timed out in every attempt");
 }
 
 #[tokio::test]

@@ -41,6 +41,14 @@ mod tests {
     fn only_failures_of_worst_client_are_left_out() {
         assert_eq!(counted([1; 100]), 0);
         assert_eq!(counted([1, 1, 2, 2, 2, 3]), 3);
-        assert!(counted(0..200) >= 180);
+    }
+
+    #[test]
+    fn clients_in_one_bucket_count_as_one() {
+        let mut buckets = [0; CLIENT_BUCKETS as usize];
+        for host in 0..200 {
+            buckets[(lot([192, 0, 2, host].into(), b"") % CLIENT_BUCKETS) as usize] += 1;
+        }
+        assert_eq!(counted(0..200), 200 - buckets.into_iter().max().unwrap());
     }
 }

@@ -1,7 +1,6 @@
 //! Tests a drill whose abort condition is a query to a real Prometheus.
 
 use super::prometheus::{Prometheus, free_address};
-use crate::cluster::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
@@ -9,7 +8,6 @@ use crate::world::{EAST, LIMIT, World};
 #[ignore = "needs prometheus"]
 fn drill_fails_and_returns_when_prometheus_abort_check_fails() {
     crate::process::require_programs(&["prometheus"]);
-    let _turn = alone();
     let address = free_address();
     // The switchover raises the epoch to 2, so the abort check fails as soon as the group has
     // moved.

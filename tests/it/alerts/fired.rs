@@ -14,7 +14,6 @@ use serde_json::json;
 use super::fake::{FAKED, FakeExporter};
 use super::prometheus::Prometheus;
 use super::rules::rules;
-use crate::cluster::alone;
 use crate::hostile::wire::{connect, connect_tls, exchange, idle};
 use crate::process::{BIPLANE, Running, until};
 use crate::world::{EAST, LIMIT, NODES, WEST, World};
@@ -269,7 +268,6 @@ fn each_alert_is_covered_by_the_firing_test() {
 #[ignore = "needs prometheus, and takes 90 s"]
 fn each_alert_fires_in_a_real_prometheus() {
     crate::process::require_programs(&["prometheus"]);
-    let _turn = alone();
     let mut world = world();
     let fake = FakeExporter::start();
     let mut prometheus = Prometheus::start(&world, fake.address);

@@ -9,7 +9,6 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::cluster::alone;
 use crate::process::{Running, require_programs, until};
 use crate::room::in_own_namespaces;
 use crate::world::{EAST, LIMIT, NODES, WEST, World};
@@ -112,7 +111,6 @@ fn check_driver(world: &World, ca: &str) {
 #[test]
 #[ignore = "needs tinyproxy, python3, openssl and namespaces"]
 fn alarms_arrive_through_a_proxy_that_is_the_only_way_out() {
-    let _turn = alone();
     in_own_namespaces(|| {
         require_programs(&["tinyproxy", "python3", "openssl", "nsenter"]);
         let mut outside = Outside::start();

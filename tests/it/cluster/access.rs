@@ -4,7 +4,6 @@ use std::process::Command;
 
 use super::super::process::{BIPLANE, Running, until};
 use super::super::world::{EAST, LIMIT, World};
-use super::alone;
 
 /// A CLI client with its own configuration directory.
 pub(super) struct Client {
@@ -56,7 +55,6 @@ pub(super) fn admin(world: &World, args: &[&str]) -> String {
 
 #[test]
 fn token_is_limited_by_role_and_revoked_on_every_node() {
-    let _turn = alone();
     let mut world = World::steady();
     let viewer = admin(&world, &["token", "create", "watcher", "--role", "viewer"]);
     let operator =
@@ -145,7 +143,6 @@ fn operator_with_certificate(world: &World) -> Client {
 
 #[test]
 fn client_certificate_authenticates_until_its_name_is_revoked() {
-    let _turn = alone();
     let world = World::steady();
     let client = operator_with_certificate(&world);
     let (code, said) = client.run(&["status"]);
@@ -170,7 +167,6 @@ fn client_certificate_authenticates_until_its_name_is_revoked() {
 #[ignore = "needs curl"]
 fn cross_site_request_with_client_certificate_is_refused() {
     crate::process::require_programs(&["curl"]);
-    let _turn = alone();
     let world = World::steady();
     let client = operator_with_certificate(&world);
     let evacuate = |headers: &[&str]| {
@@ -192,7 +188,6 @@ fn cross_site_request_with_client_certificate_is_refused() {
 /// login.
 #[test]
 fn certificate_from_foreign_ca_counts_as_failed_login() {
-    let _turn = alone();
     let world = World::steady();
     let client = Client::of(&world, "certificate = \"eve.crt\"\nkey = \"eve.key\"\n");
     let here = |args: &[&str]| {
@@ -212,7 +207,6 @@ fn certificate_from_foreign_ca_counts_as_failed_login() {
 
 #[test]
 fn status_shows_days_of_fresh_short_lived_certificates_without_warning() {
-    let _turn = alone();
     let world = World::steady_with(&["--certificate-days", "20"]);
     until(LIMIT, || {
         let status = world.api_of(1).get("/v1/status")?;

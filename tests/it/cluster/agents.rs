@@ -18,7 +18,6 @@ use serde_json::Value;
 
 use super::super::process::{Running, until};
 use super::super::world::{EAST, LIMIT, WEST, World};
-use super::alone;
 
 /// How long the cluster waits for a silent lease holder (an agent or a gateway) in these tests: the
 /// 4 s lease, plus clock drift and margin.
@@ -168,7 +167,6 @@ pub(super) fn waited(record: &Value) -> u64 {
 
 #[test]
 fn old_plane_stops_writing_before_new_plane_starts() {
-    let _turn = alone();
     let (world, storage, mut agents) = with_agents();
     let east = may_act(&world, "east");
     assert!(east["may_act"] == true && east["epoch"] == "1.1", "{east}");
@@ -197,7 +195,6 @@ fn old_plane_stops_writing_before_new_plane_starts() {
 
 #[test]
 fn failover_from_dead_host_waits_for_lease_to_expire() {
-    let _turn = alone();
     let (mut world, storage, mut agents) = with_agents();
     agents[0].kill();
     let pid = std::fs::read_to_string(world.file("east.pid")).unwrap();
@@ -213,7 +210,6 @@ fn failover_from_dead_host_waits_for_lease_to_expire() {
 
 #[test]
 fn restarted_agent_first_stops_leftover_service() {
-    let _turn = alone();
     let (world, storage, mut agents) = with_agents();
     let pid = || std::fs::read_to_string(world.file("east.pid")).unwrap_or_default();
     let left = pid();
@@ -235,7 +231,6 @@ fn restarted_agent_first_stops_leftover_service() {
 
 #[test]
 fn agent_stops_service_without_controllers_and_resumes_with_them() {
-    let _turn = alone();
     let (mut world, storage, _agents) = with_agents();
     for node in 0..3 {
         world.signal_node(node, Signal::STOP);
@@ -269,7 +264,6 @@ fn agent_stops_service_without_controllers_and_resumes_with_them() {
 /// manager could restart the agent for ever while the service keeps running without a lease.
 #[test]
 fn agent_that_fails_to_start_still_stops_leftover_service() {
-    let _turn = alone();
     let (world, storage, mut agents) = with_agents();
     agents[0].kill();
     storage.wait_for_writes("east");

@@ -11,7 +11,6 @@ use serde_json::Value;
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
-use super::alone;
 use super::config::{in_force, run_ok, written};
 
 const SECRET: &str = "a secret of more than sixteen bytes";
@@ -135,7 +134,6 @@ fn asking(pager: &Pager) -> World {
 
 #[test]
 fn group_fails_over_after_notified_operator_approves() {
-    let _turn = alone();
     let pager = Pager::start();
     let mut world = asking(&pager);
     pager.wait_for_message("alive", "");
@@ -172,7 +170,6 @@ fn group_fails_over_after_notified_operator_approves() {
 
 #[test]
 fn new_leader_raises_member_lost_and_clears_it_on_return() {
-    let _turn = alone();
     let pager = Pager::start();
     let mut world = asking(&pager);
     let leader = world.leader();
@@ -192,7 +189,6 @@ fn new_leader_raises_member_lost_and_clears_it_on_return() {
 
 #[test]
 fn timed_freeze_expires_and_shows_its_author() {
-    let _turn = alone();
     let world = World::steady();
     let said = until(LIMIT, || match world.biplane(&["freeze", "shop", "--for", "3s"]) {
         (Some(0), said) => Ok(said),
@@ -220,7 +216,6 @@ fn timed_freeze_expires_and_shows_its_author() {
 
 #[test]
 fn failed_logins_are_logged_and_raise_alarm() {
-    let _turn = alone();
     let world = World::steady();
     run_ok(&world, &["status"]);
     let bad = tempfile::tempdir().unwrap();
@@ -247,7 +242,6 @@ fn failed_logins_are_logged_and_raise_alarm() {
 
 #[test]
 fn outage_that_ends_before_approval_is_reported_with_its_cause() {
-    let _turn = alone();
     let pager = Pager::start();
     let mut world = asking(&pager);
     world.kill_plane(EAST);

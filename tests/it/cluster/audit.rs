@@ -3,12 +3,10 @@
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, World};
-use super::alone;
 use super::config::run_ok;
 
 #[test]
 fn audit_export_is_complete_and_verify_detects_tampering() {
-    let _turn = alone();
     let mut world = World::steady();
     run_ok(&world, &["switch", "shop", "--reason", "for the auditor"]);
     let noted = run_ok(&world, &["audit", "head"]);

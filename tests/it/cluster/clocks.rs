@@ -7,7 +7,6 @@ use biplane_harness::preload::faketime;
 
 use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, NODES, World};
-use super::alone;
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -27,7 +26,6 @@ fn with_clock(world: &World, clock: &str) -> Command {
 #[test]
 #[ignore = "needs libfaketime"]
 fn wrong_clock_of_leader_affects_neither_token_dates_nor_cluster_time() {
-    let _turn = alone();
     let mut world = World::steady();
     for (node, name) in NODES.into_iter().enumerate() {
         let clock = format!("{name}.clock");

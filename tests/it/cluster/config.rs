@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
-use super::alone;
 
 pub(super) fn run_ok(world: &World, args: &[&str]) -> String {
     let (code, said) = world.biplane(args);
@@ -61,7 +60,6 @@ fn version(world: &World) -> Value {
 
 #[test]
 fn running_cluster_applies_and_rolls_back_configuration() {
-    let _turn = alone();
     let mut world = World::steady();
     let first = in_force(&world);
     let own = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
@@ -134,7 +132,6 @@ fn resolves(world: &World, node: usize, name: &str, plane: usize) -> Result<(), 
 
 #[test]
 fn invalid_configuration_is_refused_and_differing_file_only_warns() {
-    let _turn = alone();
     let mut world = World::steady();
     let first = in_force(&world);
     let refused = |args: &[&str], words: &str| {

@@ -2,11 +2,9 @@
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
-use super::alone;
 
 #[test]
 fn node_with_full_disk_leaves_consensus_and_rejoins_after_restart() {
-    let _turn = alone();
     let mut world = World::steady();
     let full = world.leader();
     world.kill_node(full);

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::alone;
 use super::metrics::metrics;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, UserOutcome, WEST, World, get};
@@ -22,7 +21,6 @@ fn drill_is(world: &World, field: &str, value: &str) -> Value {
 
 #[test]
 fn drill_switches_there_and_back_without_failed_requests() {
-    let _turn = alone();
     let world = World::steady();
     let (code, said) = world.biplane(&["drill", "plan", "shop"]);
     assert!(code == Some(0) && said.contains("\nno obstacles now\n"), "{said}");
@@ -71,7 +69,6 @@ fn drill_switches_there_and_back_without_failed_requests() {
 
 #[test]
 fn aborted_drill_switches_back_and_freeze_blocks_new_drill() {
-    let _turn = alone();
     let world = World::steady();
     let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1h", "--no-wait"]);
     assert_eq!(code, Some(0), "{said}");
@@ -96,7 +93,6 @@ fn aborted_drill_switches_back_and_freeze_blocks_new_drill() {
 
 #[test]
 fn scheduled_drill_runs_and_is_recorded_as_scheduled() {
-    let _turn = alone();
     let regular = "[groups.shop.drill]\nat = \"* * * * *\"\nstay = \"1s\"\n";
     let world = World::steady_of(|text| format!("{text}\n{regular}"));
     let (_, said) = world.biplane(&["drill", "list"]);
@@ -111,7 +107,6 @@ fn scheduled_drill_runs_and_is_recorded_as_scheduled() {
 
 #[test]
 fn controller_drill_changes_leader_without_switchover() {
-    let _turn = alone();
     let world = World::steady();
     let before = world.leader();
     let args = ["drill", "start", "shop", "--kind", "controllers", "--stay", "500ms"];
@@ -125,7 +120,6 @@ fn controller_drill_changes_leader_without_switchover() {
 
 #[test]
 fn plane_failure_during_drill_moves_users_back_immediately() {
-    let _turn = alone();
     let mut world = World::steady();
     let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1h", "--no-wait"]);
     assert_eq!(code, Some(0), "{said}");
@@ -140,7 +134,6 @@ fn plane_failure_during_drill_moves_users_back_immediately() {
 
 #[test]
 fn outage_drill_causes_failover_recorded_as_simulated() {
-    let _turn = alone();
     let world = World::steady();
     let args = ["drill", "start", "shop", "--kind", "outage", "--stay", "1s"];
     let (code, said) = world.biplane(&args);

@@ -10,7 +10,6 @@ use biplane::kernel::domain::EventId;
 
 use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, NODES, World};
-use super::alone;
 
 /// The number of events to generate, and the number of node kills among them.
 const EVENTS: usize = 1_000;
@@ -41,7 +40,6 @@ fn follow(world: &World, stop: Arc<AtomicBool>) -> std::thread::JoinHandle<(Vec<
 
 #[test]
 fn event_stream_has_no_gaps_or_duplicates_across_reconnects() {
-    let _turn = alone();
     let mut world = World::steady();
     let stop = Arc::new(AtomicBool::new(false));
     let watcher = follow(&world, Arc::clone(&stop));
@@ -95,7 +93,6 @@ fn event_stream_has_no_gaps_or_duplicates_across_reconnects() {
 
 #[test]
 fn events_follow_exits_when_its_pipe_is_closed() {
-    let _turn = alone();
     let world = World::steady();
     let freeze = |on| {
         world.api().post(

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, UserOutcome, WEST, World};
-use super::{alone, assert_last_was_failover};
+use super::assert_last_was_failover;
 
 /// Sends requests for `span`, and asserts that each one leads to `plane`.
 fn all_good(span: Duration, mut ask: impl FnMut() -> UserOutcome, plane: usize) {
@@ -16,7 +16,6 @@ fn all_good(span: Duration, mut ask: impl FnMut() -> UserOutcome, plane: usize) 
 
 #[test]
 fn last_node_keeps_serving_dns_but_cannot_switch() {
-    let _turn = alone();
     let mut world = World::steady();
     world.kill_node(0);
     world.kill_node(1);
@@ -84,7 +83,6 @@ fn assert_cli_reports_lost_quorum(world: &World) {
 
 #[test]
 fn gateway_avoids_dead_plane_without_controllers_and_failover_follows_later() {
-    let _turn = alone();
     let mut world = World::steady();
     (0..3).for_each(|node| world.kill_node(node));
     all_good(Duration::from_secs(2), || world.through_gateway(), EAST);

@@ -1,6 +1,5 @@
 //! Drills in which two gateways fail or delay real requests.
 
-use super::alone;
 use super::config::run_ok;
 use super::storefront::{Storefront, request};
 use crate::process::until;
@@ -20,7 +19,6 @@ fn injects(site: &Storefront, gateway: usize) -> bool {
 
 #[test]
 fn injected_errors_are_noticed_and_marked_and_end_without_controllers() {
-    let _turn = alone();
     let mut site = Storefront::start(SETTINGS, "");
     let (code, said) = site.says(&words("drill start shop --kind delay"), "set `mirror`");
     assert_eq!(code, Some(1), "{said}");
@@ -77,7 +75,6 @@ fn injected_errors_are_noticed_and_marked_and_end_without_controllers() {
 
 #[test]
 fn injected_delay_is_noticed_through_mirroring_and_cured_by_a_shift() {
-    let _turn = alone();
     let site = Storefront::start(SETTINGS, "mirror = { paths = [\"/api\"], percent = 50 }");
     let _users = site.users(REQUESTS);
     // The load varies from window to window, and each level of it needs a baseline.

@@ -12,7 +12,6 @@ use rustix::process::Signal;
 
 use super::super::process::{Running, until};
 use super::super::world::{EAST, LIMIT, WEST, World};
-use super::alone;
 
 const PLANES: [&str; 2] = ["east", "west"];
 
@@ -153,7 +152,6 @@ fn residue(arrived: &[(usize, usize)], old: usize) -> usize {
 
 #[test]
 fn making_group_exclusive_cuts_connections_opened_while_shared() {
-    let _turn = alone();
     let (world, stores, _gateway, writer) = with_stores();
     let apply = |text: &str| {
         let file = world.file("wanted.toml");
@@ -188,7 +186,6 @@ fn making_group_exclusive_cuts_connections_opened_while_shared() {
 
 #[test]
 fn lease_holding_gateway_forwards_to_one_plane_at_a_time() {
-    let _turn = alone();
     let (world, stores, mut gateway, writer) = with_stores();
     for (old, new) in [(EAST, WEST), (WEST, EAST)] {
         let (before, cuts) = (stores.all().len(), writer.cuts());
@@ -217,7 +214,6 @@ fn lease_holding_gateway_forwards_to_one_plane_at_a_time() {
 
 #[test]
 fn gateway_paused_beyond_its_lease_forwards_at_most_one_buffer() {
-    let _turn = alone();
     let (world, stores, gateway, writer) = with_stores();
     gateway.signal(Signal::STOP);
     let (code, said) = world.biplane(&["switch", "shop", "--to", "west", "--forced"]);
@@ -236,7 +232,6 @@ fn gateway_paused_beyond_its_lease_forwards_at_most_one_buffer() {
 
 #[test]
 fn gateway_without_controllers_stops_forwarding_when_lease_ends() {
-    let _turn = alone();
     let (world, stores, _gateway, writer) = with_stores();
     for node in 0..3 {
         world.signal_node(node, Signal::STOP);

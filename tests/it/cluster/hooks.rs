@@ -9,7 +9,6 @@ use serde_json::Value;
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
-use super::alone;
 
 /// Installs a script at the path that the cluster file calls `/HOOKS/NAME`, and allows every node
 /// to run it.
@@ -71,7 +70,6 @@ fn last_is(world: &World, state: &str) {
 
 #[test]
 fn hooks_run_around_switchover_and_can_be_paused_or_skipped() {
-    let _turn = alone();
     let world = hooked();
     let manner = |words: &str| fs::write(world.file("manner"), words).unwrap();
     // The hook fails: the route stays, and the command says why.

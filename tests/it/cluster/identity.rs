@@ -7,7 +7,6 @@ use std::process::{Command, Stdio};
 
 use super::super::process::{BIPLANE, Running, until};
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
-use super::alone;
 use super::certificates::{
     done, east_is_active, read, start_agent, start_driver, with_tolerant_timers,
 };
@@ -40,7 +39,6 @@ fn retried(world: &World, args: &[&str]) -> String {
 
 #[test]
 fn cloned_controller_and_moved_data_directory_are_alarms_until_undone() {
-    let _turn = alone();
     let mut world = World::steady();
     world.kill_node(2);
     let copied = Command::new("cp").arg("-a").args([world.file("c"), world.file("clone")]).status();
@@ -63,7 +61,6 @@ fn cloned_controller_and_moved_data_directory_are_alarms_until_undone() {
 
 #[test]
 fn gateway_agent_and_client_follow_moved_controllers_also_after_restart() {
-    let _turn = alone();
     let mut world = World::steady_of(with_tolerant_timers);
     let mut agents = ["east", "west"].map(|plane| start_agent(&world, plane));
     let mut driver = start_driver(&world, &[]);
@@ -113,7 +110,6 @@ fn gateway_agent_and_client_follow_moved_controllers_also_after_restart() {
 
 #[test]
 fn stopped_driver_is_not_hidden_by_another_of_its_name() {
-    let _turn = alone();
     let world = World::steady();
     let client = read(&world, "client.toml");
     let controllers = client.lines().next().unwrap();
@@ -145,7 +141,6 @@ fn stopped_driver_is_not_hidden_by_another_of_its_name() {
 
 #[test]
 fn backup_is_written_to_stdout_and_checked_from_stdin() {
-    let _turn = alone();
     let world = World::steady();
     let biplane = |args: &[&str]| {
         let mut command = Command::new(BIPLANE);

@@ -7,7 +7,6 @@ use std::path::Path;
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, World};
-use super::alone;
 
 /// Returns a large, incompressible comment for a cluster file.
 fn comment(seed: u64) -> String {
@@ -33,7 +32,6 @@ fn bytes(dir: &Path) -> u64 {
 
 #[test]
 fn journal_has_contiguous_segments_and_replay_detects_corruption() {
-    let _turn = alone();
     let mut world = World::steady();
     let given = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
     let wanted = world.file("wanted.toml");

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::super::hostile::wire::{Tls, connect_tls, exchange};
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, PLANES, WEST, World};
-use super::{alone, assert_last_was_failover};
+use super::assert_last_was_failover;
 
 /// Starts a switchover that stays in `verifying`, because the gateway is paused. Returns its id.
 fn in_mid_switch(world: &World) -> String {
@@ -52,7 +52,6 @@ fn is_carried_out(world: &World, id: &str) {
 
 #[test]
 fn new_leader_completes_switchover_after_leader_crash() {
-    let _turn = alone();
     let mut world = World::steady();
     let leader = world.leader();
     let id = in_mid_switch(&world);
@@ -66,7 +65,6 @@ fn new_leader_completes_switchover_after_leader_crash() {
 
 #[test]
 fn switchover_completes_after_restart_of_all_nodes() {
-    let _turn = alone();
     let mut world = World::steady();
     let id = in_mid_switch(&world);
     (0..NODES.len()).for_each(|node| world.kill_node(node));
@@ -78,7 +76,6 @@ fn switchover_completes_after_restart_of_all_nodes() {
 
 #[test]
 fn failover_succeeds_when_leader_dies_with_active_plane() {
-    let _turn = alone();
     let mut world = World::steady();
     let leader = world.leader();
     world.kill_node(leader);
@@ -92,7 +89,6 @@ fn failover_succeeds_when_leader_dies_with_active_plane() {
 
 #[test]
 fn leader_transfers_leadership_on_sigterm() {
-    let _turn = alone();
     let mut world = World::steady();
     let leader = world.leader();
     let term = world.api().get("/v1/status").unwrap()["term"].clone();
@@ -176,7 +172,6 @@ impl Asker {
 
 #[test]
 fn resumed_leader_never_serves_stale_route() {
-    let _turn = alone();
     let world = World::steady();
     let (mut on, mut answered) = (EAST, 0);
     for round in 0..rounds() {
@@ -220,7 +215,6 @@ fn resumed_leader_never_serves_stale_route() {
 
 #[test]
 fn idempotency_key_survives_leader_crash_and_rejects_different_request() {
-    let _turn = alone();
     let mut world = World::steady();
     let leader = world.leader();
     let moved = world.api_of(leader).switch(WEST, "key").unwrap();

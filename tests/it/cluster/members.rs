@@ -7,7 +7,6 @@ use serde_json::Value;
 
 use super::super::process::{Running, until};
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
-use super::alone;
 use super::certificates::{
     done, east_is_active, read, start_agent, with_observer, with_tolerant_timers,
 };
@@ -67,7 +66,6 @@ fn replace_with_empty_disk(world: &mut World, node: usize) {
 /// `tests/campaign replace` runs more rounds.
 #[test]
 fn controller_with_lost_disk_is_replaced_without_failed_requests() {
-    let _turn = alone();
     let rounds = std::env::var("BIPLANE_REPLACEMENTS").map_or(1, |rounds| rounds.parse().unwrap());
     let mut world = World::steady_of(with_tolerant_timers);
     let _agents = ["east", "west"].map(|plane| start_agent(&world, plane));
@@ -105,7 +103,6 @@ fn controller_with_lost_disk_is_replaced_without_failed_requests() {
 
 #[test]
 fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
-    let _turn = alone();
     let mut world = World::steady_of(with_observer);
     world.start_observer("probe");
     let first_file = read(&world, "cluster.toml");
@@ -155,7 +152,6 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
 
 #[test]
 fn live_controllers_can_be_replaced_under_new_name_or_moved() {
-    let _turn = alone();
     let mut world = World::steady();
     let out = path(&world, "d");
     let replace = [

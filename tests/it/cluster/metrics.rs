@@ -7,7 +7,6 @@ use biplane::edge::identity::api_client_tls;
 use super::super::hostile::wire::{connect, connect_tls, exchange};
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
-use super::alone;
 
 pub(super) fn metrics(world: &World, node: usize) -> String {
     let dir = world.cluster_dir();
@@ -69,7 +68,6 @@ fn listed() -> BTreeSet<String> {
 
 #[test]
 fn exported_metrics_match_the_reference_page() {
-    let _turn = alone();
     let mut world = World::steady();
     world.kill_plane(EAST);
     world.wait_for_users_on(WEST);

@@ -3,7 +3,6 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::alone;
 use super::config::run_ok;
 use super::storefront::Storefront;
 use crate::process::until;
@@ -11,7 +10,6 @@ use crate::world::{EAST, LIMIT, WEST};
 
 #[test]
 fn copies_find_a_broken_page_on_the_standby_and_slow_pages_on_the_active_plane() {
-    let _turn = alone();
     let site = Storefront::start("", "mirror = { paths = [\"/api\"], percent = 50 }");
     let (ready, compare) = (["ready", "shop"], ["compare", "shop"]);
     site.says(&ready, "no request has been copied to west");
@@ -36,8 +34,8 @@ fn copies_find_a_broken_page_on_the_standby_and_slow_pages_on_the_active_plane()
     until(3 * LIMIT, || {
         (site.pages[WEST].requests() > learned).then_some(()).ok_or_else(|| "learning".to_owned())
     });
-    // A busy machine widens the learned range, and the delay must lie beyond it.
-    site.pages[EAST].delay_ms.store(200, Ordering::Relaxed);
+    // A busy machine widens the learned range, so `tests/run` runs nothing beside this test.
+    site.pages[EAST].delay_ms.store(100, Ordering::Relaxed);
     let (_, said) = site.says(&compare, "mirrored traffic of shop is slow on east");
     assert!(said.contains("the active plane east is worse"), "{said}");
 

@@ -42,19 +42,11 @@ mod what_if;
 mod witness;
 
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rustix::process::Signal;
 use serde_json::Value;
 
 use super::world::{EAST, WEST, World};
-
-/// Takes the lock that serializes the cluster tests. Two clusters on two cores would disturb each
-/// other's elections.
-pub(crate) fn alone() -> MutexGuard<'static, ()> {
-    static TURN: Mutex<()> = Mutex::new(());
-    TURN.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Asserts that there were exactly `count` switchovers, and that the last was automatic, completed
 /// and backed by at least two health votes. Returns its record.
@@ -69,7 +61,6 @@ fn assert_last_was_failover(world: &World, count: usize) -> Value {
 
 #[test]
 fn killed_plane_causes_failover_without_failback() {
-    let _turn = alone();
     let mut world = World::steady();
     world.kill_plane(EAST);
     world.wait_for_users_on(WEST);
@@ -80,7 +71,6 @@ fn killed_plane_causes_failover_without_failback() {
 
 #[test]
 fn paused_plane_causes_failover() {
-    let _turn = alone();
     let world = World::steady();
     world.signal_plane(EAST, Signal::STOP);
     world.wait_for_users_on(WEST);
@@ -91,7 +81,6 @@ fn paused_plane_causes_failover() {
 
 #[test]
 fn cli_distinguishes_wrong_port_ca_and_token() {
-    let _turn = alone();
     let world = World::steady();
     let dir = world.cluster_dir();
     let said = |words: &str| {
@@ -126,7 +115,6 @@ fn cli_distinguishes_wrong_port_ca_and_token() {
 
 #[test]
 fn operator_freezes_drains_and_switches_with_the_cli() {
-    let _turn = alone();
     let world = World::steady();
     let biplane = |args: &[&str]| world.biplane(args);
     let guards = [
@@ -173,7 +161,6 @@ fn operator_freezes_drains_and_switches_with_the_cli() {
 
 #[test]
 fn acknowledged_switchover_survives_killing_all_nodes() {
-    let _turn = alone();
     let mut world = World::steady();
     let moved = world.api().switch(WEST, "first").unwrap();
     assert_eq!(world.last_ended()["id"], moved.as_str());

@@ -6,7 +6,6 @@ use std::process::Command;
 
 use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, NODES, World};
-use super::alone;
 
 /// Returns the permission bits of `dir` and of everything below it.
 fn modes(dir: &Path) -> Vec<(PathBuf, u32)> {
@@ -31,7 +30,6 @@ fn is_public(path: &Path) -> bool {
 
 #[test]
 fn secrets_and_node_data_are_owner_only_regardless_of_umask() {
-    let _turn = alone();
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path().join("new");
     let made = Command::new("sh")

@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, WEST, World};
+use super::assert_last_was_failover;
 use super::config::{in_force, run_ok, written};
-use super::{alone, assert_last_was_failover};
 
 const OBSERVERS: [&str; 2] = ["probe-1", "probe-2"];
 
@@ -56,7 +56,6 @@ fn wait_for_observer(world: &World, name: &str, role: &str, report: &str) {
 
 #[test]
 fn failover_quorum_forms_with_or_without_standalone_observers() {
-    let _turn = alone();
     let mut world = watched();
     assert!(run_ok(&world, &["status"]).contains("probe-1"));
     for name in OBSERVERS {
@@ -94,7 +93,6 @@ fn failover_quorum_forms_with_or_without_standalone_observers() {
 
 #[test]
 fn observer_needs_own_certificate_and_entry_in_configuration() {
-    let _turn = alone();
     let mut world = watched();
     // Another observer's certificate and a member's are refused. One from `biplane certificate` is
     // accepted.

@@ -5,11 +5,9 @@ use std::fs;
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
-use super::alone;
 
 #[test]
 fn node_refuses_to_start_if_cluster_file_lacks_members() {
-    let _turn = alone();
     let mut world = World::steady();
     let file = world.file("cluster.toml");
     let whole = fs::read_to_string(&file).unwrap();
@@ -41,7 +39,6 @@ fn node_refuses_to_start_if_cluster_file_lacks_members() {
 
 #[test]
 fn differing_cluster_file_is_reported_in_log_and_status() {
-    let _turn = alone();
     let mut world = World::steady();
     let file = world.file("cluster.toml");
     let whole = fs::read_to_string(&file).unwrap();
@@ -62,7 +59,6 @@ fn differing_cluster_file_is_reported_in_log_and_status() {
 /// keep serving as if nothing had happened.
 #[test]
 fn member_with_newer_log_leaves_rolled_back_majority() {
-    let _turn = alone();
     let mut world = World::steady();
     (0..3).for_each(|node| world.kill_node(node));
     let data =

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use super::alone;
 use super::config::{in_force, run_ok, written};
 use super::metrics::metrics;
 use crate::process::until;
@@ -66,7 +65,6 @@ fn with_user(world: &World, args: &[&str]) -> (Option<i32>, String, Vec<UserOutc
 
 #[test]
 fn wrong_upstream_blocks_readiness_and_planned_switchovers_until_fixed() {
-    let _turn = alone();
     let world = World::steady();
     ready_says(&world, 0, "reaches west");
     for (host, fault) in
@@ -100,7 +98,6 @@ fn wrong_upstream_blocks_readiness_and_planned_switchovers_until_fixed() {
 
 #[test]
 fn failover_to_unreachable_upstream_is_unverified_and_raises_alarm() {
-    let _turn = alone();
     let mut world = with_gateway_only();
     set_west_upstream(&world, "127.0.0.13");
     ready_says(&world, 1, "cannot reach west");
@@ -138,7 +135,6 @@ fn failover_to_unreachable_upstream_is_unverified_and_raises_alarm() {
 
 #[test]
 fn forced_switchover_to_wrong_upstream_exits_1_and_is_reversible() {
-    let _turn = alone();
     let world = with_gateway_only();
     set_west_upstream(&world, "127.0.0.11");
     ready_says(&world, 1, "leads to east");
@@ -152,7 +148,6 @@ fn forced_switchover_to_wrong_upstream_exits_1_and_is_reversible() {
 
 #[test]
 fn drill_of_group_without_paths_exits_0_but_is_unverified() {
-    let _turn = alone();
     let world = World::steady_of(|text| {
         let services = text.replace("[\"web\", \"cart\", \"pay\"]", "[\"web\", \"cart\"]");
         services + "[groups.batch]\nservices = [\"pay\"]\nmode = \"auto\"\ndwell = \"0s\"\n"
@@ -170,7 +165,6 @@ fn drill_of_group_without_paths_exits_0_but_is_unverified() {
 
 #[test]
 fn gateway_restarted_with_wrong_token_is_reported_and_prevents_verification() {
-    let _turn = alone();
     let mut world = with_gateway_only();
     ready_says(&world, 0, "reaches west");
     world.gateway_process().signal(Signal::TERM);

@@ -12,7 +12,6 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::alone;
 use crate::process::{BIPLANE, Running, until};
 use crate::room::in_own_namespaces;
 
@@ -238,21 +237,18 @@ fn opens(name: &str, more: impl FnOnce(&Released)) {
 #[test]
 #[ignore = "needs namespaces, curl and xz"]
 fn opens_released_data_of_fresh_cluster() {
-    let _turn = alone();
     in_own_namespaces(|| opens("fresh", |_| {}));
 }
 
 #[test]
 #[ignore = "needs namespaces, curl and xz"]
 fn opens_released_data_of_killed_busy_cluster() {
-    let _turn = alone();
     in_own_namespaces(|| opens("busy", Released::check_tokens));
 }
 
 #[test]
 #[ignore = "needs namespaces, curl and xz"]
 fn opens_released_data_with_snapshot_after_ten_thousand_entries() {
-    let _turn = alone();
     in_own_namespaces(|| {
         opens("long", |released| {
             assert!(released.answers["/v1/audit/head"]["count"].as_u64() > Some(10_000));

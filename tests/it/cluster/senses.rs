@@ -15,7 +15,6 @@ use tonic_health::server::{HealthReporter, health_reporter};
 
 use super::super::process::{Running, until};
 use super::super::world::{EAST, LIMIT, NAME, World};
-use super::alone;
 
 /// The service that has all these checks. It is not critical, so its checks never cause a failover.
 const SERVICE: &str = "senses";
@@ -177,7 +176,6 @@ fn prometheus_check_follows_a_real_server() {
 }
 
 fn exercise_checks(with_prometheus: bool) {
-    let _turn = alone();
     let mut world = World::steady_prepared(&[], |world| {
         write_program(world);
         allow(world);

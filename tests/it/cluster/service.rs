@@ -8,11 +8,9 @@ use rustix::process::Signal;
 
 use super::super::process::{BIPLANE, Running};
 use super::super::world::{EAST, LIMIT, NODES, World};
-use super::alone;
 
 #[test]
 fn node_sends_ready_watchdog_and_stopping_notifications() {
-    let _turn = alone();
     let mut world = World::steady();
     world.kill_node(0);
     let dir = tempfile::tempdir().unwrap();

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use super::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, WEST, World};
 
@@ -117,7 +116,6 @@ fn share(shift: &Value) -> u64 {
 
 #[test]
 fn repeated_switchovers_lose_none_of_ten_thousand_requests() {
-    let _turn = alone();
     let world = World::steady();
     let (gateway, users) = (world.gateway(), Users::default());
     let asked = || users.seen().iter().sum::<usize>();
@@ -144,7 +142,6 @@ fn repeated_switchovers_lose_none_of_ten_thousand_requests() {
 
 #[test]
 fn shift_rolls_back_on_errors_and_completes_on_healthy_plane() {
-    let _turn = alone();
     let door = WestUpstream::open();
     let world = World::steady_of(|text| {
         let line = text.lines().find(|line| line.starts_with("upstream")).expect("a route");

@@ -8,7 +8,6 @@ use rustix::process::getuid;
 
 use super::super::process::{BIPLANE, Running, until};
 use super::super::world::{LIMIT, World};
-use super::alone;
 
 /// Timeout for the restart of a hung unit. It covers `WatchdogSec`, `RestartSec` and the startup.
 const HANGS: Duration = Duration::from_secs(60);
@@ -112,7 +111,6 @@ fn require_systemd() {
 #[ignore = "needs root, systemd and overlayfs"]
 fn node_unit_is_sandboxed_and_restarts_after_hang() {
     require_systemd();
-    let _turn = alone();
     let mut world = World::steady();
     world.kill_node(0);
     let prod = tempfile::tempdir().unwrap();
@@ -157,7 +155,6 @@ const WRITER: &str = "[Service]\nExecStart=/bin/sleep infinity\n";
 #[ignore = "needs root, systemd and overlayfs"]
 fn agent_unit_controls_another_unit_and_restarts_after_hang() {
     require_systemd();
-    let _turn = alone();
     let world = World::steady_of(super::agents::exclusive);
     let hook = |does: &str| format!("[\"/usr/bin/systemctl\", \"{does}\", \"writer\"]");
     let text = format!(
@@ -205,7 +202,6 @@ fn agent_unit_controls_another_unit_and_restarts_after_hang() {
 #[ignore = "needs root, systemd and overlayfs"]
 fn driver_unit_writes_files_only_where_drop_in_allows() {
     require_systemd();
-    let _turn = alone();
     let world = World::steady();
     let seed = tempfile::tempdir().unwrap();
     let file = seed.path().join("driver.toml");

@@ -6,7 +6,6 @@ use serde_json::Value;
 
 use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, WEST, World};
-use super::alone;
 use super::config::run_ok;
 
 const COLUMNS: usize = 80;
@@ -38,7 +37,6 @@ fn assert_fit(world: &World, commands: &[&str]) {
 #[test]
 #[ignore = "needs script"]
 fn output_during_an_outage_fits_a_terminal_and_stays_one_line_for_each_row_in_a_pipe() {
-    let _turn = alone();
     let mut world = World::steady_of(|text| text.replace("mode = \"auto\"", "mode = \"ask\""));
     world.kill_plane(EAST);
     until(LIMIT, || match world.biplane(&["alarms"]) {

@@ -4,12 +4,10 @@
 //! A safety rule limits which groups may be on a plane, or the order in which they move.
 
 use super::access::{Client, admin};
-use super::alone;
 use crate::world::{EAST, WEST, World};
 
 #[test]
 fn evacuation_moves_groups_and_records_author_and_reason() {
-    let _turn = alone();
     let world = World::steady();
     let (code, said) = world.biplane(&["evacuate", "east", "--reason", "fire"]);
     assert!(
@@ -31,7 +29,6 @@ fn evacuation_moves_groups_and_records_author_and_reason() {
 
 #[test]
 fn group_fails_back_when_preferred_plane_recovers() {
-    let _turn = alone();
     let home = "[groups.shop]\nfailback = { after = \"2s\" }\n";
     let mut world = World::steady_of(|text| text.replacen("[groups.shop]\n", home, 1));
     world.kill_plane(EAST);
@@ -45,7 +42,6 @@ fn group_fails_back_when_preferred_plane_recovers() {
 
 #[test]
 fn switch_that_breaks_safety_rule_requires_override() {
-    let _turn = alone();
     let rule = "[rules.stays]\nat_least = 1\nof = [\"shop\"]\non = \"east\"\n";
     let world = World::steady_of(|text| format!("{text}\n{rule}"));
     let (code, said) = world.biplane(&["switch", "shop"]);
@@ -66,7 +62,6 @@ fn switch_that_breaks_safety_rule_requires_override() {
 
 #[test]
 fn two_person_group_switches_only_after_second_approval() {
-    let _turn = alone();
     let two = "[groups.shop]\ntwo_persons = true\n";
     let world = World::steady_of(|text| text.replacen("[groups.shop]\n", two, 1));
     let (code, said) = world.biplane(&["switch", "shop"]);
@@ -87,7 +82,6 @@ fn two_person_group_switches_only_after_second_approval() {
 
 #[test]
 fn outage_report_is_rendered_in_every_format() {
-    let _turn = alone();
     let mut world = World::steady();
     world.kill_plane(EAST);
     world.wait_for_users_on(WEST);

@@ -3,7 +3,6 @@
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, WEST, World};
-use super::alone;
 use super::config::{in_force, run_ok, written};
 
 const OFF: &str = "automation is off: ";
@@ -15,7 +14,6 @@ fn at_two_sites(text: String) -> String {
 
 #[test]
 fn two_sites_disable_automatic_failover_but_allow_switch_and_approval() {
-    let _turn = alone();
     let mut world = World::steady_of(at_two_sites);
     let file = world.file("cluster.toml");
     let checked = run_ok(&world, &["config", "check", file.to_str().expect("ASCII")]);

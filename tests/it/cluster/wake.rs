@@ -6,8 +6,8 @@ use std::fs;
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, WEST, World};
+use super::assert_last_was_failover;
 use super::hooks::install;
-use super::{alone, assert_last_was_failover};
 
 /// Starts a cluster whose group has these hooks, of which `/HOOKS/hook.sh` is `script`, and stops
 /// west.
@@ -54,7 +54,6 @@ fn wait_for_words(world: &World, command: &[&str], words: &str) -> Option<i32> {
 
 #[test]
 fn failover_wakes_the_standby_across_a_change_of_leader_and_so_does_the_next() {
-    let _turn = alone();
     let mut world = sleeping_with_stub();
     assert_eq!(wait_for_words(&world, &["ready", "shop"], "has never woken west"), Some(0));
     let plan = ["switch", "shop", "--to", "west", "--dry-run"];
@@ -83,7 +82,6 @@ fn failover_wakes_the_standby_across_a_change_of_leader_and_so_does_the_next() {
 
 #[test]
 fn planned_moves_keep_users_on_the_active_plane_until_the_standby_is_awake() {
-    let _turn = alone();
     let mut world = sleeping_with_stub();
     fs::write(world.file("broken"), "").unwrap();
     let (exit, said) = world.biplane(&["switch", "shop", "--to", "west"]);

@@ -11,7 +11,6 @@ use serde_json::Value;
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, WEST, World};
-use super::alone;
 
 /// The tolerance between a replay and the recording. Health checks run late on a busy machine, but
 /// not in the simulator.
@@ -67,7 +66,6 @@ fn refused(world: &World, args: &[&str], why: &str) {
 
 #[test]
 fn recorded_failover_replays_under_same_and_different_policies() {
-    let _turn = alone();
     let mut world = world("auto");
     let (file, live) = (world.file("cluster.toml"), world.journal("a"));
     let file = file.to_str().expect("ASCII");
@@ -152,7 +150,6 @@ fn assert_truncated_journal_is_reported(world: &World, journal: &Path) {
 
 #[test]
 fn replay_reproduces_freeze_approval_and_manual_switch() {
-    let _turn = alone();
     let mut world = world("ask");
     let run = |world: &World, args: &[&str]| {
         let (code, said) = world.biplane(args);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, UserOutcome, WEST, World};
+use super::assert_last_was_failover;
 use super::config::run_ok;
-use super::{alone, assert_last_was_failover};
 
 /// The witness's index in [`NODES`].
 const WITNESS: usize = 2;
@@ -23,7 +23,6 @@ fn with_witness(text: String) -> String {
 
 #[test]
 fn cluster_with_witness_fails_over_even_after_losing_a_controller() {
-    let _turn = alone();
     let mut world = World::steady_of(with_witness);
     let made = std::fs::read_to_string(world.file("client.toml")).unwrap();
     assert!(!made.contains(&world.api_address(WITNESS).to_string()), "{made}");
@@ -57,7 +56,6 @@ fn cluster_with_witness_fails_over_even_after_losing_a_controller() {
 
 #[test]
 fn witness_can_lead_but_refuses_api_listener() {
-    let _turn = alone();
     let mut world = World::steady_of(with_witness);
     // Restart each leader until the witness is elected.
     until(LIMIT * 3, || {

@@ -168,7 +168,6 @@ fn picture_shows_a_split_a_broken_path_and_totals_of_unlisted_groups() {
 #[test]
 #[ignore = "needs PostgreSQL, chromium and BIPLANE_AXE"]
 fn picture_follows_a_database_failover() {
-    let _turn = crate::demo::alone();
     let keep = tempfile::tempdir().unwrap();
     let dir = keep.path().to_str().unwrap();
     let mut demo = Running::biplane(&["demo", "--database", "--stay", "--keep", dir]);

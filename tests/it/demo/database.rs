@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::{alone, logs, replays, shell};
+use super::{logs, replays, shell};
 use crate::process::{BIPLANE, Running, until};
 use crate::room::in_own_namespaces;
 
@@ -34,7 +34,6 @@ fn processes_in(dir: &Path) -> Vec<String> {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn client_confirms_what_biplane_reports_as_lost() {
-    let _turn = alone();
     let keep = tempfile::tempdir().unwrap();
     let mut demo = start(keep.path(), &["--once", "--json"]);
     let status = demo.ended(STORY);
@@ -71,7 +70,6 @@ fn client_confirms_what_biplane_reports_as_lost() {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn killed_demo_leaves_no_server_agent_or_guard() {
-    let _turn = alone();
     let keep = tempfile::tempdir().unwrap();
     let mut demo = start(keep.path(), &["--once"]);
     demo.wait_for_line("ok  start", STORY);
@@ -87,7 +85,6 @@ fn killed_demo_leaves_no_server_agent_or_guard() {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn printed_commands_work_verbatim_and_ctrl_c_ends_everything() {
-    let _turn = alone();
     let keep = tempfile::tempdir().unwrap();
     let mut demo = start(keep.path(), &["--stay"]);
     demo.wait_for_line("Try it, in another terminal", STORY);

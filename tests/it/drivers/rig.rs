@@ -8,6 +8,7 @@ use biplane::config::parse_driver;
 use biplane::edge::actuate::{Target, Wanted};
 use biplane::edge::names::Names;
 use biplane::kernel::controller::RouteTable;
+use biplane_harness::retry::retried;
 use serde_json::Value;
 
 use super::server::{Daemon, LIMIT, Server, http, write};
@@ -80,7 +81,7 @@ impl Rig {
     /// Runs `biplane driver --check`, and returns its exit code and the state of each target.
     /// Retries after a timeout, which a busy machine can cause.
     pub(super) fn check(&self) -> (Option<i32>, Vec<String>) {
-        until(LIMIT, || {
+        retried("driver --check", || {
             let arguments = ["driver", "--check", "--json", &self.file()];
             let ended = Command::new(BIPLANE).args(arguments).output().unwrap();
             let all: Vec<Value> = serde_json::from_slice(&ended.stdout).unwrap_or_default();
@@ -97,7 +98,7 @@ impl Rig {
     pub(super) fn begin_switch(&self, plane: usize) {
         let key = self.next_key();
         // The idempotency key makes it safe to retry when the cluster is busy.
-        until(LIMIT, || {
+        retried("switch", || {
             let mut switch = self.request_switch(plane, &key);
             if switch.ended(LIMIT).success() { Ok(()) } else { Err(switch.said.join("\n")) }
         });

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use super::super::cluster::alone;
 use super::super::process::until;
 use super::super::room::in_own_namespaces;
 use super::super::world::{Block, EAST, LIMIT, NODES, World};
@@ -45,7 +44,6 @@ fn prepend(world: &World, node: usize, lines: &str) -> String {
 /// but they cannot reach it.
 #[test]
 fn controller_reachable_in_one_direction_only_raises_alarm() {
-    let _turn = alone();
     let mut world = World::steady();
     let away = (0..NODES.len()).find(|node| *node != world.leader()).unwrap();
     world.kill_node(away);
@@ -73,7 +71,6 @@ fn controller_reachable_in_one_direction_only_raises_alarm() {
 /// No node is allowed to run the check's program, so the service's health is unknown.
 #[test]
 fn check_that_no_observer_can_run_raises_alarm() {
-    let _turn = alone();
     let world = World::steady();
     let text = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
     let services = text.replace("\"pay\"]", "\"pay\", \"books\"]");
@@ -99,7 +96,6 @@ fn check_that_no_observer_can_run_raises_alarm() {
 
 #[test]
 fn dead_gateway_raises_alarm_until_operator_removes_it() {
-    let _turn = alone();
     let world = World::steady();
     let status = until(LIMIT, || world.api().get("/v1/status"));
     let name = status["gateways"][0]["name"].as_str().expect("it is heard").to_owned();

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use super::super::cluster::alone;
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, UserOutcome, WEST, World};
 
@@ -124,7 +123,6 @@ fn never_back(world: &World, node: usize, to: usize) {
 
 #[test]
 fn dns_of_partitioned_controller_follows_the_majority() {
-    let _turn = alone();
     let (world, ways) = world_with_links();
     ways.iter().for_each(|way| way.cut(true));
     for to in [WEST, EAST] {
@@ -139,7 +137,6 @@ fn dns_of_partitioned_controller_follows_the_majority() {
 
 #[test]
 fn dns_follows_majority_with_full_disk_and_after_restart() {
-    let _turn = alone();
     let mut world = World::steady();
     let full = (world.leader() + 1) % NODES.len();
     let others: Vec<usize> = (0..NODES.len()).filter(|node| *node != full).collect();
@@ -166,7 +163,6 @@ fn dns_follows_majority_with_full_disk_and_after_restart() {
 
 #[test]
 fn controller_that_missed_switchover_never_answers_with_old_plane() {
-    let _turn = alone();
     let mut world = World::steady();
     world.kill_node(2);
     moved(&world, WEST);

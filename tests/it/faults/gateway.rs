@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::cluster::alone;
 use crate::process::{Running, until};
 use crate::world::{EAST, LIMIT, World, get};
 
@@ -160,7 +159,6 @@ fn gateway(world: &World, more: &[&str]) -> Running {
 #[test]
 fn takeovers_and_reloads_fail_no_request_or_download() {
     let wanted = std::env::var("BIPLANE_REQUESTS").map_or(2_000, |many| many.parse().unwrap());
-    let _turn = alone();
     let mut world = world();
     let at = world.gateway();
     until(LIMIT, || ask(at, "/"));
@@ -194,7 +192,6 @@ fn takeovers_and_reloads_fail_no_request_or_download() {
 
 #[test]
 fn gateway_starts_with_stored_routes_when_no_controller_responds() {
-    let _turn = alone();
     let mut world = World::steady();
     until(LIMIT, || {
         std::fs::metadata(world.file("gateway-1/routes.json")).map_err(|e| e.to_string())
@@ -223,7 +220,6 @@ fn gateway_starts_with_stored_routes_when_no_controller_responds() {
 
 #[test]
 fn gateway_reloads_changed_file_and_ignores_invalid_one() {
-    let _turn = alone();
     let mut world = World::steady();
     let file = world.file("gateway.toml");
     let text = std::fs::read_to_string(&file).unwrap();

@@ -10,7 +10,6 @@ use std::time::Instant;
 
 use serde_json::Value;
 
-use crate::cluster::alone;
 use crate::hostile::wire::{connect, exchange};
 use crate::process::{Running, until};
 use crate::world::{EAST, LIMIT, NODES, WEST, World};
@@ -102,7 +101,6 @@ fn cluster_with_webhooks(hooks: &[(&str, String)], mode: &str) -> World {
 
 #[test]
 fn rejected_webhook_message_does_not_block_later_ones() {
-    let _turn = alone();
     let receivers = Receivers::start(|_, message| message["kind"] != "held");
     let mut world =
         cluster_with_webhooks(&[("pager", format!("http://{}/", receivers.address))], "auto");
@@ -123,7 +121,6 @@ fn rejected_webhook_message_does_not_block_later_ones() {
 
 #[test]
 fn failover_notifies_start_and_end_and_chat_formats_are_accepted() {
-    let _turn = alone();
     let receivers = Receivers::start(|path, message| match path {
         "/slack" => message["text"].is_string(),
         "/discord" => message["content"].is_string(),
@@ -201,7 +198,6 @@ fn alertmanager(dir: &Path, web_settings: &str) -> (Running, SocketAddr) {
 fn real_alertmanager_with_basic_authentication_accepts_only_the_right_password() {
     // The bcrypt hash of "open sesame".
     const USERS: &str = "basic_auth_users: { biplane: '$2b$04$lD7DbqZvxUUZEAyg64DrgubDGbKwaohexf6XxG13vNMlb/gmmgqFe' }";
-    let _turn = alone();
     let dir = tempfile::tempdir().unwrap();
     let (_alertmanager, address) = alertmanager(dir.path(), USERS);
     let receiver = format!("\n[notify.am]\nwebhook = 'http://{address}/api/v2/alerts'\n");
@@ -220,7 +216,6 @@ fn real_alertmanager_with_basic_authentication_accepts_only_the_right_password()
 #[test]
 #[ignore = "needs prometheus-alertmanager"]
 fn real_alertmanager_receives_alarm_and_its_resolution() {
-    let _turn = alone();
     let dir = tempfile::tempdir().unwrap();
     let (_alertmanager, address) = alertmanager(dir.path(), "{}");
     until(LIMIT, || active(address).map(drop));

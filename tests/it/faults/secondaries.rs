@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use domain::base::Header;
 use domain::base::iana::Opcode;
 
-use crate::cluster::alone;
 use crate::process::until;
 use crate::world::{LIMIT, World};
 
@@ -40,7 +39,6 @@ fn secondary(blocked: Arc<AtomicBool>) -> SocketAddr {
 
 #[test]
 fn secondary_that_misses_notify_is_reported_until_it_follows() {
-    let _turn = alone();
     let blocked = Arc::new(AtomicBool::new(false));
     let address = secondary(Arc::clone(&blocked));
     let world = World::steady_prepared(&[], |world| {

@@ -10,7 +10,6 @@ use rustls::ClientConfig;
 
 use super::health::ResourceBaseline;
 use super::wire::{connect, connect_tls, exchange, exchange_plain, idle, noise};
-use crate::cluster::alone;
 use crate::world::{EAST, World};
 
 /// A raw client for one node's API.
@@ -183,7 +182,6 @@ fn send_invalid_http(door: &RawApiClient) {
 
 #[test]
 fn malformed_requests_get_clear_errors_and_slow_clients_leak_nothing() {
-    let _turn = alone();
     let mut world = World::steady();
     let door = RawApiClient::of(&world, 0);
     let told = |world: &World| {

@@ -5,13 +5,11 @@ use std::time::Duration;
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 
 use super::wire::idle;
-use crate::cluster::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
 #[test]
 fn descriptor_exhaustion_is_logged_once_and_causes_no_failover() {
-    let _turn = alone();
     let mut world = World::steady();
     let victim = world.leader();
     let pid = world.node(victim).pid();

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use super::health::ResourceBaseline;
 use super::wire::{ATTACKER, connect, idle, noise};
-use crate::cluster::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
@@ -187,7 +186,6 @@ fn answers(to: SocketAddr) {
 
 #[test]
 fn hostile_queries_get_error_code_or_silence_and_leak_nothing() {
-    let _turn = alone();
     let mut world = World::steady();
     let to = world.dns(0);
     let before = ResourceBaseline::of(world.node(0));
@@ -264,7 +262,6 @@ fn forged_transfer() -> Vec<u8> {
 #[test]
 fn forged_and_damaged_transfer_requests_get_no_zone() {
     const NOTAUTH: u8 = 9;
-    let _turn = alone();
     let mut world = World::steady_prepared(&[], |world| {
         std::fs::write(world.file("a/key"), format!("key:{}", "A".repeat(44))).unwrap();
         let file = std::fs::File::options().append(true).open(world.file("a/node.toml"));

@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 
 use super::health::ResourceBaseline;
 use super::wire::{connect, exchange_plain, idle, noise};
-use crate::cluster::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
@@ -41,7 +40,6 @@ fn admin_requests() -> Vec<Vec<u8>> {
 
 #[test]
 fn hostile_gateway_clients_leak_no_resources() {
-    let _turn = alone();
     let mut world = World::steady();
     let (to, admin) = (world.gateway(), world.gateway_admin());
     let before = ResourceBaseline::of(world.gateway_process());

@@ -10,7 +10,6 @@ use rustls::ClientConfig;
 
 use super::health::ResourceBaseline;
 use super::wire::{Tls, connect, connect_tls, exchange, exchange_plain, idle, noise};
-use crate::cluster::alone;
 use crate::world::{EAST, NODES, World};
 
 /// Returns a TLS client with node b's real certificate, as an attacker who stole it would have.
@@ -86,7 +85,6 @@ fn frames() -> Vec<Vec<u8>> {
 
 #[test]
 fn hostile_members_are_refused_and_leak_no_resources() {
-    let _turn = alone();
     let mut world = World::steady();
     let to = world.member(0);
     let before = ResourceBaseline::of(world.node(0));

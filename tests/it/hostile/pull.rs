@@ -5,7 +5,6 @@ use std::net::{SocketAddr, TcpStream};
 
 use super::health::ResourceBaseline;
 use super::wire::{connect, exchange_plain, idle, noise};
-use crate::cluster::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
@@ -57,7 +56,6 @@ fn requests() -> Vec<(Vec<u8>, &'static str)> {
 
 #[test]
 fn hostile_pull_clients_leak_no_resources() {
-    let _turn = alone();
     let mut world = World::steady_prepared(&[], |world| {
         let [http, agent] = listeners(world);
         let file = std::fs::File::options().append(true).open(world.file("a/node.toml"));

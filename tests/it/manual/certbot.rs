@@ -1,6 +1,5 @@
 //! Runs the guide to certbot against Pebble, an ACME authority for tests.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Do, InputOf, Page, Run, Until};
 use super::tour::run_tour;
@@ -30,6 +29,5 @@ pub(super) const TOUR: &[Step] = &[
 #[test]
 #[ignore = "needs root, certbot, pebble, curl, nginx and openssl"]
 fn certbot_issues_and_renews_certificate_without_failed_request() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(&[TOUR], &["certbot", "pebble", "curl", "nginx", "openssl"]));
 }

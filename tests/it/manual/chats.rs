@@ -1,6 +1,5 @@
 //! Runs the guide to chats against mocks at the vendors' names, and then a storm of alarms.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Do, Fails, InputOf, Page, Run, Until};
 use super::tour::run_tour;
@@ -31,6 +30,5 @@ pub(super) const TOUR: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, openssl and python3"]
 fn storm_of_alarms_reaches_each_chat_of_the_guide_within_its_limits() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(&[TOUR], &["openssl", "python3"]));
 }

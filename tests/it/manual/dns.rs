@@ -1,7 +1,6 @@
 //! Configures real DNS servers and resolvers with the snippets of the guides, and checks that their
 //! answers follow a switchover.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -61,7 +60,6 @@ const SWITCH: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, python3, dig, BIND, PowerDNS and unbound"]
 fn dns_servers_and_resolvers_follow_a_switchover() {
-    let _turn = alone();
     let tools = ["python3", "dig", "nsupdate", "named", "pdnsutil", "pdns_recursor", "unbound"];
     in_own_namespaces(|| run_tour(TOUR, &tools));
 }

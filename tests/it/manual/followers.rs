@@ -2,7 +2,6 @@
 //! one cluster through a switchover, a paused leader, a gradual shift, their own restart, a
 //! controller that leaves consensus, and the loss of the quorum.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Run, Until};
 use super::tour::run_tour;
@@ -138,7 +137,6 @@ const NO_QUORUM: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, traefik, envoy, haproxy and three DNS servers"]
 fn proxies_and_secondaries_follow_the_cluster_through_faults() {
-    let _turn = alone();
     in_own_namespaces(|| {
         crate::process::require_programs(&["traefik", "envoy"]);
         // The number of seconds for which the servers are stopped. It is passed in a file, because

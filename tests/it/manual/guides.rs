@@ -2,7 +2,6 @@
 //! examples. `shop.toml` has its settings, and `shop.sh` has the shell functions that this test
 //! calls.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, Fails, InputOf, OutputOf, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -230,6 +229,5 @@ const MEMBERS: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, python3, curl, dig, openssl and jq"]
 fn guide_commands_work_on_real_cluster() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["python3", "curl", "dig", "openssl", "jq"]));
 }

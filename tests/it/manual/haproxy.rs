@@ -1,6 +1,5 @@
 //! Runs the quick start for HAProxy as written. The test adds only waits and checks.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Run};
 use super::tour::run_tour;
@@ -23,6 +22,5 @@ pub(super) const TOUR: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, python3, curl and haproxy"]
 fn haproxy_quick_start_leads_through_failover() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(&[TOUR], &["python3", "curl", "haproxy"]));
 }

@@ -2,7 +2,6 @@
 
 use rustix::process::getuid;
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -69,7 +68,6 @@ const OPERATE: &[Step] = &[
 #[ignore = "needs root, systemd, python3 and curl"]
 fn guides_install_controller_gateway_and_observer_under_systemd() {
     assert!(getuid().is_root(), "this test needs root");
-    let _turn = alone();
     in_own_namespaces(|| {
         run_tour(SYSTEMD, &["/lib/systemd/systemd", "nsenter", "useradd", "python3", "curl"])
     });

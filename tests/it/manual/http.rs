@@ -1,6 +1,5 @@
 //! Runs the listeners from the guides to `http` mode in a real gateway, between curl and nginx.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Do, InputOf, Page, Run, Until};
 use super::tour::run_tour;
@@ -41,7 +40,6 @@ pub(super) const TOUR: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, python3, curl, jq, nginx and openssl"]
 fn no_request_fails_during_certificate_change_takeover_or_switchover() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(&[TOUR], &["python3", "curl", "jq", "nginx", "openssl"]));
 }
 
@@ -87,7 +85,6 @@ pub(super) const PUBLIC_SITE: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, python3, curl, jq, nginx, nft and openssl"]
 fn public_site_works_and_no_client_waits_for_a_plane_that_is_off() {
-    let _turn = alone();
     in_own_namespaces(|| {
         run_tour(&[PUBLIC_SITE], &["python3", "curl", "jq", "nginx", "nft", "openssl"])
     });

@@ -1,7 +1,6 @@
 //! Causes the faults whose messages the guides show, and compares these messages with the real
 //! ones.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, Fails, InputOf, OutputOf, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -73,6 +72,5 @@ const NO_QUORUM: &[Step] = &[Do("kill -9 $b $c"), Page("troubleshooting"), Fails
 #[test]
 #[ignore = "needs namespaces, python3, curl, openssl and jq"]
 fn faults_cause_the_messages_that_the_guides_show() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["python3", "curl", "openssl", "jq"]));
 }

@@ -1,6 +1,5 @@
 //! Runs the commands of the guide to replacing controllers against a cluster on one host.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -54,6 +53,5 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 #[test]
 #[ignore = "needs namespaces and curl"]
 fn replacement_guide_works_on_real_cluster() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["curl"]));
 }

@@ -1,6 +1,5 @@
 //! Runs the guide to MySQL with two real servers, each on a host with the guide's address and paths.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -53,6 +52,5 @@ const FAILOVER: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, MySQL and curl"]
 fn mysql_keeps_its_rows_through_switch_failover_and_rejoin() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["mysqld", "mysql", "curl"]));
 }

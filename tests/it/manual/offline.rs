@@ -2,19 +2,17 @@
 //! and `config check`.
 
 use super::super::room::in_own_namespaces;
-use super::tour::Step::{self, Await, Do, InputOf, OutputOf, Page, Replace, Run};
+use super::tour::Step::{self, Do, InputOf, OutputOf, Page, Replace, Run};
 use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[DEMOS, TIMERS, BACKTEST, CHECKS];
 
 const DEMOS: &[Step] = &[
     Page("README"),
-    // Retry, because a loaded machine can miss the demo's own time limits. `tests/it/demo.rs`
-    // allows only one attempt.
-    Replace("cargo run --release --", "biplane"),
-    Await("cargo run"),
+    Replace("cargo run --", "biplane"),
+    Run("cargo run"),
     Page("docs/quick-start/database"),
-    Await("biplane demo"),
+    Run("biplane demo"),
 ];
 
 const TIMERS: &[Step] = &[

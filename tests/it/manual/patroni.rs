@@ -2,7 +2,6 @@
 
 use rustix::process::getuid;
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Until};
 use super::tour::run_tour;
@@ -64,7 +63,6 @@ const FAIL_OVER: &[Step] = &[
 #[ignore = "needs root, systemd, Patroni, etcd, Debian's PostgreSQL 15 and curl"]
 fn patroni_guide_leads_through_switch_failover_and_rejoin() {
     assert!(getuid().is_root(), "this test needs root");
-    let _turn = alone();
     in_own_namespaces(|| {
         run_tour(TOUR, &["/lib/systemd/systemd", "nsenter", "patroni", "etcd", "curl"]);
     });

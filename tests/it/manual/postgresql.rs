@@ -3,7 +3,6 @@
 
 use rustix::process::getuid;
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -75,7 +74,6 @@ const REJOIN: &[Step] = &[
 #[ignore = "needs root, systemd, Debian's PostgreSQL 15, openssl and curl"]
 fn postgresql_guide_leads_through_switch_failover_and_rejoin() {
     assert!(getuid().is_root(), "this test needs root");
-    let _turn = alone();
     in_own_namespaces(|| {
         run_tour(TOUR, &["/lib/systemd/systemd", "nsenter", "pg_ctlcluster", "openssl", "curl"]);
     });

@@ -1,7 +1,6 @@
 //! Runs HAProxy and nginx with the snippets of the guides on separate hosts, and checks that they
 //! follow a switchover.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Do, InputOf, Page, Until};
 use super::tour::run_tour;
@@ -42,7 +41,6 @@ pub(super) const HAPROXY: &[&[Step]] = &[&[
 #[test]
 #[ignore = "needs namespaces, haproxy, curl and openssl"]
 fn haproxy_follows_switchover_and_receives_client_address() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(HAPROXY, &["haproxy", "curl", "openssl"]));
 }
 
@@ -73,6 +71,5 @@ pub(super) const NGINX: &[&[Step]] = &[&[
 #[test]
 #[ignore = "needs namespaces, nginx, curl and openssl"]
 fn nginx_follows_switchover_and_receives_client_address() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(NGINX, &["nginx", "curl", "openssl"]));
 }

@@ -1,6 +1,5 @@
 //! Runs the recipes with Prometheus, msmtp, Ansible, OpenTofu and BIND.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -70,7 +69,6 @@ const EAST_FAILS: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, prometheus, its pushgateway, msmtp, aiosmtpd, bind, jq and curl"]
 fn failover_by_the_checks_of_the_recipes_is_mailed_and_signed() {
-    let _turn = alone();
     let tools =
         ["prometheus", "prometheus-pushgateway", "msmtp", "aiosmtpd", "named", "delv", "jq"];
     in_own_namespaces(|| run_tour(FAILOVER, &tools));
@@ -103,7 +101,6 @@ pub(super) const TOOLS: &[&[Step]] = &[&[
 #[test]
 #[ignore = "needs namespaces, ansible, tofu, openssl and jq"]
 fn cluster_with_certificate_as_from_cert_manager_is_configured_by_ansible_and_opentofu() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(TOOLS, &["ansible-playbook", "tofu", "openssl", "jq"]));
 }
 
@@ -153,6 +150,5 @@ const RESTORE: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, python3 and curl"]
 fn cluster_grows_from_one_to_three_to_five_controllers_and_fails_over() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(GROWTH, &["python3", "curl"]));
 }

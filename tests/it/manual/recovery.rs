@@ -1,7 +1,6 @@
 //! Runs the guide to backup and recovery. Two of three disks are lost, both old controllers return,
 //! and finally all disks are lost.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, Fails, InputOf, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -154,6 +153,5 @@ const RESTORE: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, python3 and curl"]
 fn recovery_and_restore_work_without_moving_traffic() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["python3", "curl"]));
 }

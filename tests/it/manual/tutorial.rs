@@ -1,6 +1,5 @@
 //! Runs the quick start for web servers as written. The test adds only waits and checks.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, OutputOf, Page, Run, Until};
 use super::tour::run_tour;
@@ -28,6 +27,5 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 #[test]
 #[ignore = "needs namespaces, python3, curl and dig"]
 fn tutorial_leads_through_failover_and_back() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["python3", "curl", "dig"]));
 }

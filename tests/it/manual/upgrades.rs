@@ -1,7 +1,6 @@
 //! Runs the upgrade guide on data directories of the last release. `tests/campaign upgrade` also
 //! runs the binary of that release.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Run, Until};
 use super::tour::run_tour;
@@ -33,6 +32,5 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 #[test]
 #[ignore = "needs namespaces and xz"]
 fn upgrade_waits_for_all_members_finishes_and_can_be_rolled_back() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["xz"]));
 }

@@ -1,6 +1,5 @@
 //! Runs the guide to database hooks with two real Valkey servers, while a client keeps writing.
 
-use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Run, Until};
 use super::tour::run_tour;
@@ -61,6 +60,5 @@ const RETURN: &[Step] = &[
 #[test]
 #[ignore = "needs namespaces, Valkey and curl"]
 fn valkey_keeps_its_writes_through_switch_restart_and_failover() {
-    let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["valkey-server", "valkey-cli", "curl"]));
 }

@@ -188,15 +188,8 @@ fn page_with_100_000_events_loads_quickly_and_escapes_markup() {
     let path = dir.path().join("many.html");
     std::fs::write(&path, &page).unwrap();
 
-    // Take the best of three attempts, because the machine may be busy.
-    let mut drawn = u64::MAX;
-    for _ in 0..3 {
-        tab.load(&path);
-        drawn = drawn.min(tab.value("Math.round(biplane.drawnAfter)").as_u64().unwrap());
-        if drawn < 5_000 {
-            break;
-        }
-    }
+    tab.load(&path);
+    let drawn = tab.value("Math.round(biplane.drawnAfter)").as_u64().unwrap();
     println!("{MANY} events, {MANY} messages: {} bytes, drawn after {drawn} ms", page.len());
     assert!(drawn < 30_000, "{drawn} ms");
     assert_eq!(tab.value("biplane.counts().events"), MANY);

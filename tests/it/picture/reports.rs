@@ -4,7 +4,6 @@
 use serde_json::json;
 
 use super::browser;
-use crate::cluster::alone;
 use crate::world::{EAST, WEST, World};
 
 /// Opens the page that a command prints. Asserts that it shows `words`, references nothing external
@@ -29,7 +28,6 @@ fn shows(world: &World, tab: &mut super::Tab, args: &[&str], words: &[&str]) {
 #[ignore = "needs chromium"]
 fn drill_and_outage_reports_are_self_contained_pages() {
     let mut tab = browser();
-    let _turn = alone();
     let mut world = World::steady();
     let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1s", "--goal", "10s"]);
     assert_eq!(code, Some(0), "{said}");

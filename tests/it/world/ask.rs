@@ -3,15 +3,14 @@
 use std::fmt;
 use std::io::{Read as _, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpStream};
-use std::path::Path;
 use std::time::Duration;
 
-use biplane::config::{Credential, parse_client};
+use biplane::config::parse_client;
 use biplane::edge::api::client::{ANY, ApiClient, ClientTimes};
 use biplane::edge::api::{AcceptedBody, SwitchBody};
 use biplane::edge::dns::ask_addresses;
-use biplane::edge::identity::api_client_tls;
 use biplane::kernel::domain::PlaneName;
+use biplane_harness::installation::Installation;
 use biplane_harness::wait::block_on;
 use serde_json::Value;
 
@@ -84,13 +83,12 @@ pub(crate) struct Api {
 }
 
 impl Api {
-    pub(super) fn new(dir: &Path, only: Option<SocketAddr>) -> Self {
-        let file = dir.join("client.toml");
+    pub(super) fn new(files: &Installation, only: Option<SocketAddr>) -> Self {
+        // A test may have changed the controllers since `biplane init`.
+        let file = files.settings("client");
         let settings = parse_client(&file, &std::fs::read_to_string(&file).unwrap()).unwrap();
-        let Credential::Token(file) = &settings.credential else { panic!("init gives a token") };
-        let token = std::fs::read_to_string(file).unwrap().trim().to_owned();
         let controllers = only.map_or(settings.controllers, |only| vec![only.into()]);
-        let tls = api_client_tls(&settings.ca).unwrap();
+        let (tls, token) = (files.tls().unwrap(), files.token().unwrap());
         let times = ClientTimes {
             connect: USER_TIMEOUT,
             answer: Duration::from_secs(5),

@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use biplane::config::parse_cluster;
-use biplane_harness::cluster;
+use biplane_harness::installation::Installation;
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -36,6 +36,7 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 #[derive(Debug)]
 pub(crate) struct World {
     dir: TempDir,
+    files: Installation,
     nodes: [Option<Running>; 3],
     planes: [Option<Plane>; 2],
     gateway: Option<Running>,
@@ -99,12 +100,11 @@ impl World {
     fn without_processes(init: &[&str], edit: impl FnOnce(String) -> String) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let ports = Ports::claim();
-        let file = dir.path().join("given.toml");
         let text = edit(ports.cluster_file());
-        std::fs::write(&file, &text).unwrap();
         let cluster = parse_cluster("given.toml", &text).unwrap().cluster;
         let serves = |node: &str| cluster.serving().any(|member| member.name.as_str() == node);
         let world = Self {
+            files: Installation::init(BIPLANE, dir.path(), &text, init).unwrap(),
             dir,
             ports,
             nodes: [const { None }; 3],
@@ -113,19 +113,16 @@ impl World {
             observers: BTreeMap::new(),
             witnesses: (0..NODES.len()).filter(|node| !serves(NODES[*node])).collect(),
         };
-        let biplane = std::process::Command::new(BIPLANE);
-        cluster::init(biplane, &world.cluster_dir(), &file, init).unwrap();
-        let gateway = world.cluster_dir().join("gateway.toml");
-        let text = std::fs::read_to_string(&gateway).unwrap();
-        let admin = world.ports.gateway_admin();
-        let own = text.replacen("127.0.0.1:7460", &admin.to_string(), 1);
-        assert_ne!(own, text, "init names the admin address");
-        std::fs::write(&gateway, own).unwrap();
-        for node in NODES {
+        let admin = world.ports.gateway_admin().to_string();
+        let own_admin = |text: String| {
+            assert!(text.contains("127.0.0.1:7460"), "init names the admin address");
+            text.replacen("127.0.0.1:7460", &admin, 1)
+        };
+        Installation::edit(&world.files.settings("gateway"), own_admin).unwrap();
+        for node in 0..NODES.len() {
             // Keep the journal small, so that it has several segments even in a short test.
-            let file = world.file(&format!("{node}/node.toml"));
-            let text = std::fs::read_to_string(&file).unwrap();
-            std::fs::write(&file, format!("journal_mib = 1\n{text}")).unwrap();
+            let small = |text| format!("journal_mib = 1\n{text}");
+            Installation::edit(&world.files.node_file(node), small).unwrap();
         }
         world
     }
@@ -133,15 +130,14 @@ impl World {
     /// Runs a command as the cluster's admin, and returns its exit code and its standard output
     /// followed by its standard error.
     pub(crate) fn biplane(&self, args: &[&str]) -> (Option<i32>, String) {
-        let mut command = std::process::Command::new(BIPLANE);
-        let ended = command.args(args).env("BIPLANE_DIR", self.cluster_dir()).output().unwrap();
+        let ended = self.files.command(args).output().unwrap();
         let said = String::from_utf8_lossy(&ended.stdout).into_owned();
         (ended.status.code(), said + &String::from_utf8_lossy(&ended.stderr))
     }
 
     /// Returns the cluster's directory, the value for `--dir`.
     pub(crate) fn cluster_dir(&self) -> std::path::PathBuf {
-        self.dir.path().join("cluster")
+        self.files.cluster()
     }
 
     fn path(&self, name: &str) -> String {
@@ -318,12 +314,12 @@ impl World {
 
     /// Returns an API client that uses any node that responds.
     pub(crate) fn api(&self) -> Api {
-        Api::new(&self.cluster_dir(), None)
+        Api::new(&self.files, None)
     }
 
     /// Returns an API client that uses only this node.
     pub(crate) fn api_of(&self, node: usize) -> Api {
-        Api::new(&self.cluster_dir(), Some(self.ports.api(node)))
+        Api::new(&self.files, Some(self.ports.api(node)))
     }
 
     /// Waits until there is a leader, and returns its index.

@@ -1,60 +1,35 @@
 //! Allocates a block of ports to a test cluster, and generates the cluster file that uses it.
 
 use std::fmt::Write as _;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::net::SocketAddr;
+use std::ops::{Deref, Range};
 
 use biplane_harness::cluster::file_head;
+use biplane_harness::ports::PortBlock;
 
 use super::NAME;
 
-/// The range of the blocks, each of a hundred ports. It is below the ephemeral ports, and above the
-/// ports in the demo's documentation.
-const FIRST: u16 = 20_000;
-const LAST: u16 = 31_000;
-/// The offset of the port that stays bound to reserve a block.
-const CLAIM: u16 = 99;
+/// The range of the blocks, each of a hundred ports. It is above the ports in the demo's
+/// documentation.
+const PORTS: Range<u16> = 20_000..31_000;
 
 const SERVICES: [&str; 3] = ["web", "cart", "pay"];
 
 /// A reserved block of ports.
 #[derive(Debug)]
-pub(super) struct Ports {
-    base: u16,
-    _claim: TcpListener,
+pub(super) struct Ports(PortBlock);
+
+impl Deref for Ports {
+    type Target = PortBlock;
+
+    fn deref(&self) -> &PortBlock {
+        &self.0
+    }
 }
 
 impl Ports {
     pub(super) fn claim() -> Self {
-        let claim = |base: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, base + CLAIM)).ok();
-        // A browser or a client can briefly outlive its cluster, so each search starts at a
-        // different block.
-        static CLAIMS: AtomicUsize = AtomicUsize::new(0);
-        let blocks = (FIRST..LAST).step_by(100);
-        let start = std::process::id() as usize * 37 + CLAIMS.fetch_add(1, Ordering::Relaxed);
-        (blocks.clone().cycle().skip(start % blocks.len()).take(blocks.len()))
-            .find_map(|base| Some(Self { base, _claim: claim(base)? }))
-            .expect("a free block of ports")
-    }
-
-    fn local(&self, port: u16) -> SocketAddr {
-        SocketAddr::from((Ipv4Addr::LOCALHOST, self.base + port))
-    }
-
-    fn of_node(&self, ten: u16, node: usize) -> SocketAddr {
-        self.local(ten + 1 + u16::try_from(node).expect("small"))
-    }
-
-    pub(super) fn api(&self, node: usize) -> SocketAddr {
-        self.of_node(0, node)
-    }
-
-    pub(super) fn member(&self, node: usize) -> SocketAddr {
-        self.of_node(10, node)
-    }
-
-    pub(super) fn dns(&self, node: usize) -> SocketAddr {
-        self.of_node(20, node)
+        Self(PortBlock::claim(PORTS, 100))
     }
 
     pub(super) fn gateway_admin(&self) -> SocketAddr {
@@ -67,15 +42,14 @@ impl Ports {
 
     pub(super) fn service(&self, plane: usize, service: usize) -> SocketAddr {
         let last = 11 + u8::try_from(plane).expect("small");
-        let port = self.base + 90 + u16::try_from(service).expect("small");
+        let port = self.port(90 + u16::try_from(service).expect("small"));
         SocketAddr::from(([127, 0, 0, last], port))
     }
 
     /// Returns the default cluster file: automatic failover, three sites and frequent health
     /// checks.
     pub(super) fn cluster_file(&self) -> String {
-        let mut text =
-            file_head("world", |node| [self.member(node), self.api(node), self.dns(node)]);
+        let mut text = file_head("world", |node| self.on_loopback(node));
         let both = |service: usize| {
             let (east, west) = (self.service(0, service), self.service(1, service));
             format!("{{ east = \"{east}\", west = \"{west}\" }}")
@@ -116,7 +90,7 @@ impl Block {
     /// Replaces the default ports in `text`, 7400 to 7499, with the ports of this block.
     pub(crate) fn remap_ports(&self, text: &str) -> String {
         (0..100).fold(text.to_owned(), |text, port| {
-            text.replace(&(7_400 + port).to_string(), &(self.0.base + port).to_string())
+            text.replace(&(7_400 + port).to_string(), &self.0.port(port).to_string())
         })
     }
 }

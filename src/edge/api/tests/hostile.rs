@@ -32,9 +32,15 @@ async fn alive(server: &Server) {
     let ask = format!(
         "GET /v1/status HTTP/1.1\r\nhost: x\r\nconnection: close\r\nauthorization: Bearer {TOKEN}\r\n\r\n"
     );
-    // Retry, because on a slow machine the tests' short timeouts may expire.
-    let served = async || raw(server.address, ask.as_bytes()).await.starts_with("HTTP/1.1 200");
-    wait_until("it still serves", served).await;
+    // On a busy machine, the tests' short timeouts can expire for a good request too.
+    for attempt in 1..=3 {
+        let answer = raw(server.address, ask.as_bytes()).await;
+        if answer.starts_with("HTTP/1.1 200") {
+            return;
+        }
+        println!("RETRY: a request after hostile ones: attempt {attempt} got {answer:?}");
+    }
+    panic!("the server does not serve any more");
 }
 
 #[tokio::test]

@@ -10,7 +10,6 @@ use serde_json::Value;
 use super::super::super::process::{Running, until};
 use super::super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::super::access::{Client, admin};
-use super::super::alone;
 use super::{Storage, agent_file, start, waited};
 
 /// A lease that outlasts these tests, so a test fails if the cluster waits for it.
@@ -101,7 +100,6 @@ fn alarms(world: &World, kind: &str) -> Vec<Value> {
 /// to wait for the long lease.
 #[test]
 fn device_fences_paused_agent_without_waiting_for_lease() {
-    let _turn = alone();
     let (mut world, storage, agents) = with_device("stop", "well");
     agents[0].signal(Signal::STOP);
     world.kill_plane(EAST);
@@ -137,7 +135,6 @@ fn device_fences_paused_agent_without_waiting_for_lease() {
 /// failing device may let the other plane start.
 #[test]
 fn on_loss_keep_blocks_failover_until_device_succeeds() {
-    let _turn = alone();
     let (mut world, storage, mut agents) = with_device("keep", "fails");
     agents[0].kill();
     world.kill_plane(EAST);
@@ -175,7 +172,6 @@ fn on_loss_keep_blocks_failover_until_device_succeeds() {
 /// Without a device, only operators can confirm that a host is off, and it takes two of them.
 #[test]
 fn failover_proceeds_after_two_operators_certify_fencing() {
-    let _turn = alone();
     let (mut world, storage, mut agents) =
         with_agents(World::steady_of_prepared(exclusive("keep", false), |_| {}));
     let night =

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use super::super::super::process::{Running, until};
 use super::super::super::world::{LIMIT, World};
-use super::super::alone;
 use super::{Storage, agent_file, asked, exclusive, start, status};
 
 /// Writes a fake `nft` that fails while the file `fails` exists, and returns its path.
@@ -40,7 +39,6 @@ fn with_gate(world: &World, storage: &Storage) -> std::path::PathBuf {
 
 #[test]
 fn agent_stops_service_while_packet_filter_fence_fails() {
-    let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     let _agent = start(&with_gate(&world, &storage));
@@ -70,7 +68,6 @@ fn agent_stops_service_while_packet_filter_fence_fails() {
 
 #[test]
 fn agent_exits_with_reason_if_packet_filter_setup_fails() {
-    let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     let file = with_gate(&world, &storage);

@@ -11,7 +11,6 @@ use tempfile::TempDir;
 
 use super::super::super::process::{BIPLANE, until};
 use super::super::super::world::{Block, LIMIT};
-use super::super::alone;
 
 const GUIDE: &str =
     include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/exclusive-groups.md"));
@@ -69,7 +68,6 @@ impl Drop for ExampleDir {
 
 #[test]
 fn exclusive_group_example_behaves_as_the_guide_says() {
-    let _turn = alone();
     let block = Block::claim();
     let dir = tempfile::tempdir().expect("a directory");
     let mut example = ExampleDir { dir, shell: None };

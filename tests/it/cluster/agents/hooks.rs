@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::super::super::process::until;
 use super::super::super::world::{LIMIT, World};
-use super::super::alone;
 use super::{Storage, agent_file, exclusive, start, status};
 
 /// Configures east's agent with an `activate` hook that is slow while the file `slow` exists, and a
@@ -56,7 +55,6 @@ fn assert_orphaned_hook_is_killed(world: &World, storage: &Storage, kill_by: &st
 
 #[test]
 fn new_agent_kills_orphaned_activate_hook_before_fencing() {
-    let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     assert_orphaned_hook_is_killed(&world, &storage, "process-group", false);
@@ -65,7 +63,6 @@ fn new_agent_kills_orphaned_activate_hook_before_fencing() {
 #[test]
 #[ignore = "needs a writable cgroup"]
 fn new_agent_kills_cgroup_of_orphaned_activate_hook_before_fencing() {
-    let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     // Without a usable cgroup, this agent refuses to start.

@@ -7,7 +7,6 @@ use serde_json::Value;
 
 use super::super::super::process::{Running, until};
 use super::super::super::world::{EAST, LIMIT, NODES, WEST, World};
-use super::super::alone;
 use super::super::hooks::install;
 use super::super::metrics::metrics;
 use super::{Storage, agent_file, exclusive, start};
@@ -71,7 +70,6 @@ fn is_asked(world: &World, id: &str, times: usize) {
 
 #[test]
 fn lagging_target_needs_accepted_loss_and_late_start_gets_the_users() {
-    let _turn = alone();
     let (world, storage, _agents) = cluster_with_lag("12s");
     let does = |args: &[&str]| {
         let (exit, said) = world.biplane(args);

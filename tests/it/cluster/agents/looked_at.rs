@@ -13,7 +13,6 @@ use rustix::process::Signal;
 
 use super::super::super::process::{BIPLANE, Running, until};
 use super::super::super::world::{LIMIT, World};
-use super::super::alone;
 use super::{
     Storage, WAIT_MS, agent_file, asked, exclusive, may_act, start, status, step, with_agents,
 };
@@ -35,7 +34,6 @@ fn check_is(world: &World, said: Option<&str>) {
 
 #[test]
 fn failing_check_is_reported_and_stops_service_only_if_configured() {
-    let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     let file = agent_file(&world, "east", &storage);
@@ -127,7 +125,6 @@ fn softdog() -> Option<&'static str> {
 
 #[test]
 fn watchdog_is_petted_on_renewal_and_disarmed_when_service_stops() {
-    let _turn = alone();
     let world = World::steady_of(for_a_watchdog);
     let storage = Storage(world.file("storage"));
     let file = agent_file(&world, "east", &storage);
@@ -186,7 +183,6 @@ fn watchdog_is_petted_on_renewal_and_disarmed_when_service_stops() {
 
 #[test]
 fn agent_sends_ready_watchdog_and_stopping_notifications() {
-    let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     let file = agent_file(&world, "west", &storage);
@@ -223,7 +219,6 @@ fn agent_sends_ready_watchdog_and_stopping_notifications() {
 
 #[test]
 fn switchover_skips_lease_wait_after_clean_agent_shutdown() {
-    let _turn = alone();
     let (world, storage, mut agents) = with_agents();
     agents[0].signal(Signal::TERM);
     assert!(agents[0].ended(LIMIT).success());
@@ -239,7 +234,6 @@ fn switchover_skips_lease_wait_after_clean_agent_shutdown() {
 #[test]
 #[ignore = "needs curl"]
 fn may_act_script_runs_command_only_within_the_lease() {
-    let _turn = alone();
     crate::process::require_programs(&["curl"]);
     let (world, _storage, _agents) = with_agents();
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("config/may-act.sh");

@@ -5,7 +5,6 @@ use std::fs;
 use super::super::super::process::until;
 use super::super::super::world::{LIMIT, World};
 use super::super::access::Client;
-use super::super::alone;
 use super::{Storage, agent_file, exclusive, start, status};
 
 /// Waits until the output of `biplane status` contains `words`.
@@ -18,7 +17,6 @@ fn status_says(world: &World, words: &str) {
 
 #[test]
 fn agent_setup_mistakes_are_reported_with_remedies() {
-    let _turn = alone();
     let world = World::steady_of(exclusive);
     // Only a gateway holds the lease. It forwards to whatever runs on the plane, but cannot keep
     // the service from running twice.

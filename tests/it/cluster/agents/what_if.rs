@@ -2,13 +2,11 @@
 //! exclusive group whose agent died together with its plane.
 
 use super::super::super::world::{EAST, WEST};
-use super::super::alone;
 use super::super::what_if::{CLOSE_MS, courses, down, journal, last};
 use super::with_agents;
 
 #[test]
 fn replay_waits_for_lease_of_lost_agent() {
-    let _turn = alone();
     let (mut world, storage, mut agents) = with_agents();
     agents[0].kill();
     let pid = std::fs::read_to_string(world.file("east.pid")).unwrap();

@@ -9,7 +9,6 @@ use biplane::kernel::domain::legible::steers;
 use serde_json::{Value, json};
 
 use super::{admin, client, quiet_world};
-use crate::cluster::alone;
 use crate::process::{BIPLANE, until};
 use crate::world::{EAST, LIMIT, WEST, World};
 
@@ -149,7 +148,6 @@ fn server_lists_tools_and_survives_bad_input_without_cluster() {
 
 #[test]
 fn assistant_reads_and_proposes_but_only_operator_approves() {
-    let _turn = alone();
     let mut world = quiet_world();
     let (viewer, proposer) = (client(&world, "vic", "viewer"), client(&world, "bot", "proposer"));
     let wish = json!({ "group": "shop", "reason": "--forced is no option here" });

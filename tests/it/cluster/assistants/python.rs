@@ -6,7 +6,6 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::{admin, client, quiet_world};
-use crate::cluster::alone;
 use crate::process::BIPLANE;
 use crate::world::{EAST, WEST};
 
@@ -15,7 +14,6 @@ use crate::world::{EAST, WEST};
 fn official_client_calls_every_tool_with_both_protocol_versions() {
     let python = std::env::var_os("BIPLANE_MCP_PYTHON")
         .expect("this test needs BIPLANE_MCP_PYTHON, a Python with the package mcp");
-    let _turn = alone();
     let world = quiet_world();
     // `report` needs a switchover, and `drills` shows a drill.
     admin(&world, &["switch", "shop", "--to", "west"]);

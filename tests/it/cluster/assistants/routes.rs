@@ -9,7 +9,6 @@ use biplane::edge::identity::api_client_tls;
 use serde_json::{Value, json};
 
 use super::{admin, quiet_world, token};
-use crate::cluster::alone;
 use crate::hostile::wire::{connect_tls, exchange};
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
@@ -52,7 +51,6 @@ fn logged_by(world: &World, name: &str) -> Vec<String> {
 
 #[test]
 fn viewer_changes_nothing_and_proposer_only_requests_approval() {
-    let _turn = alone();
     let world = quiet_world();
     let (viewer, proposer) = (token(&world, "vic", "viewer"), token(&world, "bot", "proposer"));
     let (status, body) = send(&world, 0, &proposer, "POST /v1/groups/shop/propose", "{}");

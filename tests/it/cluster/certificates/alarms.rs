@@ -12,7 +12,6 @@ use serde_json::Value;
 use super::super::super::process::until;
 use super::super::super::world::{LIMIT, NODES, World};
 use super::super::access::admin;
-use super::super::alone;
 use super::{FAR, authority, install, read, start_agent, with_tolerant_timers, write};
 
 /// Returns the date in ten days, as `YYYY-MM-DD`.
@@ -64,7 +63,6 @@ pub(super) fn alarms_are(world: &World, subjects: &[&str]) -> String {
 
 #[test]
 fn expiring_credentials_and_rejected_files_raise_alarms_until_replaced() {
-    let _turn = alone();
     let world = World::steady_of_prepared(with_tolerant_timers, tokens_expire);
     // Use a follower, so that the leader must learn of the problems from another controller.
     let follower = (world.leader() + 1) % NODES.len();

@@ -11,7 +11,6 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 
 use super::super::super::process::BIPLANE;
 use super::super::super::world::{NODES, World};
-use super::super::alone;
 use super::super::config::in_force;
 use super::{done, with_observer, write};
 
@@ -149,7 +148,6 @@ fn warning_of_expiry_does_not_hide_an_error_at_the_start() {
 
 #[test]
 fn restore_warns_if_the_authority_cuts_the_new_certificates_short() {
-    let _turn = alone();
     let mut world = World::steady();
     // A restore needs the text of the configuration, which the first leader logs.
     in_force(&world);

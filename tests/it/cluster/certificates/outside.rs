@@ -5,14 +5,12 @@ use std::time::{Duration, SystemTime};
 
 use super::super::super::process::until;
 use super::super::super::world::{LIMIT, NODES, World};
-use super::super::alone;
 use super::alarms::alarms_are;
 use super::company::Company;
 use super::{append, done, install, read, wait_for_certificate_days, write};
 
 #[test]
 fn replacement_uses_certificate_of_outside_ca_and_its_chain_is_watched() {
-    let _turn = alone();
     let root = Company::new("root", None, -1..3_650);
     let mut world = World::steady_prepared(&[], |world| {
         for bundle in ["ca.crt", "a/ca.crt", "b/ca.crt"] {
@@ -70,7 +68,6 @@ fn replacement_uses_certificate_of_outside_ca_and_its_chain_is_watched() {
 
 #[test]
 fn certificates_of_console_and_listener_raise_alarms_until_renewed() {
-    let _turn = alone();
     let company = Company::new("company", None, -100..3_650);
     let world = World::steady_prepared(&[], |world| {
         install(world, "a/console", &company.server("console.example.test", -89..1));

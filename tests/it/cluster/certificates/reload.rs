@@ -7,7 +7,6 @@ use rustix::process::Signal;
 use super::super::super::process::until;
 use super::super::super::world::{EAST, LIMIT, World};
 use super::super::access::admin;
-use super::super::alone;
 use super::{
     FAR, PAST, authority, east_is_active, install, of_member, own_ca_for_gateway, presents, read,
     start_agent, wait_for_certificate_days, with_observer, with_tolerant_timers, write,
@@ -15,7 +14,6 @@ use super::{
 
 #[test]
 fn controller_and_observer_reload_only_valid_certificates() {
-    let _turn = alone();
     let mut world = World::steady_of(with_observer);
     world.start_observer("probe");
     let (ours, theirs) = (authority(&world), Authority::create("world").unwrap());
@@ -58,7 +56,6 @@ fn controller_and_observer_reload_only_valid_certificates() {
 
 #[test]
 fn agent_and_gateway_ignore_ca_that_would_lock_them_out() {
-    let _turn = alone();
     let mut world = World::steady_of_prepared(with_tolerant_timers, own_ca_for_gateway);
     let mut agent = start_agent(&world, "east");
     let hooks = east_is_active(&world);

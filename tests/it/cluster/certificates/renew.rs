@@ -5,14 +5,12 @@ use std::process::Command;
 
 use super::super::super::process::BIPLANE;
 use super::super::super::world::{EAST, LIMIT, NODES, World};
-use super::super::alone;
 use super::{
     PAST, authority, done, install, of_member, read, wait_for_certificate_days, with_observer,
 };
 
 #[test]
 fn renew_revives_running_cluster_after_all_certificates_expired() {
-    let _turn = alone();
     let mut world = World::steady_of(with_observer);
     let ours = authority(&world);
     (0..3).for_each(|node| world.kill_node(node));

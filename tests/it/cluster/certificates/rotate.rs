@@ -13,7 +13,6 @@ use serde_json::Value;
 
 use super::super::super::process::{BIPLANE, Running, until};
 use super::super::super::world::{EAST, LIMIT, NODES, World};
-use super::super::alone;
 use super::super::load::{Stop, answered, as_user, load};
 use super::{
     FAR, authority, connect, done, east_is_active, install, own_ca_for_gateway, presents, read,
@@ -116,7 +115,6 @@ fn all_trust_only_the_bundle(world: &World) {
 
 #[test]
 fn rotation_steps_name_lagging_parties_and_retire_old_ca() {
-    let _turn = alone();
     let (mut world, _agents) = full_cluster();
     let ann = PrincipalName::new("ann").unwrap();
     let issued = authority(&world).issue_client("world", &ann, AccessRole::Viewer, FAR).unwrap();
@@ -236,7 +234,6 @@ fn rotate(world: &World) {
 /// `tests/campaign certificates` runs more rounds.
 #[test]
 fn ca_rotation_under_load_fails_no_request() {
-    let _turn = alone();
     let rounds = std::env::var("BIPLANE_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
     let (mut world, _agents) = full_cluster();
     let hooks = east_is_active(&world);

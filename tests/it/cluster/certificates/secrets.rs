@@ -10,7 +10,6 @@ use rustls::{ServerConnection, StreamOwned};
 use super::super::super::process::{BIPLANE, until};
 use super::super::super::world::{LIMIT, NODES, World};
 use super::super::access::Client;
-use super::super::alone;
 use super::alarms::alarms_are;
 use super::company::Company;
 use super::{append, done, install, read, start_driver, write};
@@ -25,7 +24,6 @@ fn until_exit(run: impl Fn() -> (Option<i32>, String), code: i32) -> String {
 
 #[test]
 fn token_file_is_reloaded_and_one_wrong_token_raises_no_alarm() {
-    let _turn = alone();
     let mut world = World::steady();
     let ann = Client::with_token(&world, "bp_ann");
     assert_eq!(ann.run(&["status"]).0, Some(1));
@@ -63,7 +61,6 @@ fn gateway_alarm_says(world: &World, text: &str) -> String {
 
 #[test]
 fn gateway_and_driver_keep_their_token_if_the_new_one_is_empty_or_refused() {
-    let _turn = alone();
     let world = World::steady();
     let token = read(&world, "gateway.token");
     // Only a gateway that still has a valid token can report the alarm.
@@ -94,7 +91,6 @@ fn gateway_and_driver_keep_their_token_if_the_new_one_is_empty_or_refused() {
 
 #[test]
 fn gateway_alarm_does_not_quote_a_pasted_token() {
-    let _turn = alone();
     let world = World::steady();
     let good = read(&world, "gateway.toml");
     for (bad, text) in [
@@ -111,7 +107,6 @@ fn gateway_alarm_does_not_quote_a_pasted_token() {
 
 #[test]
 fn gateway_loads_a_token_file_that_arrives_after_it_was_named() {
-    let _turn = alone();
     let world = World::steady();
     let next = read(&world, "gateway.toml").replace("gateway.token", "next.token");
     write(&world, "gateway.toml", &next);
@@ -150,7 +145,6 @@ fn start_receiver(world: &World) -> SocketAddr {
 
 #[test]
 fn receiver_is_added_and_changes_its_authority_without_a_restart() {
-    let _turn = alone();
     let mut world = World::steady();
     let [old, new] = ["old", "new"].map(|name| Company::new(name, None, -1..3_650));
     install(&world, "receiver", &old.server("127.0.0.1", -1..90));

@@ -6,7 +6,6 @@ use std::process::{Command, Stdio};
 use super::super::super::process::{BIPLANE, until};
 use super::super::super::world::{EAST, LIMIT, WEST, World};
 use super::super::agents::exclusive;
-use super::super::alone;
 use super::super::certificates::{east_is_active, read, start_agent};
 use super::{in_force, run_ok, version, written};
 
@@ -31,7 +30,6 @@ fn wait_for_words(world: &World, args: &[&str], words: &str) {
 
 #[test]
 fn undo_of_a_removal_resumes_an_exclusive_group_on_its_last_plane() {
-    let _turn = alone();
     let world = World::steady_of(exclusive);
     let _agents = ["east", "west"].map(|plane| start_agent(&world, plane));
     east_is_active(&world);
@@ -59,7 +57,6 @@ fn undo_of_a_removal_resumes_an_exclusive_group_on_its_last_plane() {
 
 #[test]
 fn typo_in_an_endpoint_and_a_rename_move_no_users() {
-    let _turn = alone();
     let mut world = World::steady();
     let first = in_force(&world);
     let cart = first.lines().skip_while(|line| *line != "[services.cart]").nth(1).unwrap();
@@ -98,7 +95,6 @@ fn typo_in_an_endpoint_and_a_rename_move_no_users() {
 #[test]
 #[ignore = "needs script from util-linux"]
 fn removal_at_a_terminal_needs_a_confirmation() {
-    let _turn = alone();
     let world = World::steady();
     let file = cut_short(&world);
     // script(1) runs the command at a terminal, and types its own standard input there.
@@ -126,7 +122,6 @@ fn removal_at_a_terminal_needs_a_confirmation() {
 
 #[test]
 fn diff_warns_of_a_key_without_effect() {
-    let _turn = alone();
     let world = World::steady();
     let idle = ("kind = \"http\"", "kind = \"http\"\ntls_verify = true");
     let said = run_ok(&world, &["config", "diff", &written(&world, &in_force(&world), &[idle])]);

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use biplane_harness::retry::retried;
+
 use super::provider::{self, Path, console};
 use crate::console::page::{DESKTOP, PHONE, Page};
 use crate::console::run;
@@ -23,24 +25,22 @@ fn open(page: &mut Page, url: &str) {
 
 /// Approves the open request, in up to four attempts. Under load, the dialog sometimes closes and the
 /// request stays open. The cause is not known.
+/// Approves the open request. It presses again only if the dialog asks for that, as it does when the
+/// controller was slow to answer. A dialog that closes without an approval fails the test.
 fn approve(page: &mut Page) {
-    for _ in 0..4 {
-        page.press("Fail over to west…");
-        page.shows("Dry run at epoch 1.");
+    const APPROVED: &str = "Approved. Biplane checks west again";
+    const ALERT: &str = "document.querySelector('dialog[open] [role=alert]')?.innerText";
+    page.press("Fail over to west…");
+    page.shows("Dry run at epoch 1.");
+    retried("the approval", || {
         page.press("Fail over to west");
-        let pressed = Instant::now();
-        while pressed.elapsed() < Duration::from_secs(10) {
-            if page.0.value("document.body.innerText.includes('Your decision is needed')") == false
-            {
-                return;
-            }
-            std::thread::sleep(Duration::from_millis(100));
+        let is_approved = format!("document.body.innerText.includes('{APPROVED}')");
+        page.wait_until(&format!("{is_approved} || {ALERT}"));
+        match page.0.value(&format!("{is_approved} ? null : {ALERT}")).as_str() {
+            Some(alert) => Err(alert.to_owned()),
+            None => Ok(()),
         }
-        if page.0.value("!!document.querySelector('dialog[open]')") == true {
-            page.press("Cancel");
-        }
-    }
-    panic!("the request is still open");
+    });
 }
 
 #[test]

@@ -9,7 +9,6 @@ use std::time::Duration;
 use biplane::edge::dns::ask_addresses;
 use biplane_harness::wait::block_on;
 
-use crate::cluster::alone;
 use crate::cluster::metrics::metrics;
 use crate::process::{Running, require_programs, until};
 use crate::world::{Block, EAST, LIMIT, NAME, NODES, PLANES, WEST, World};
@@ -197,7 +196,6 @@ fn succeeds(world: &World, args: &[&str]) -> String {
 #[ignore = "needs haproxy and unbound"]
 fn each_plane_of_a_split_dies_in_turn_and_each_user_returns_to_the_same_plane() {
     require_programs(&["haproxy", "unbound"]);
-    let _turn = alone();
     let ports = Block::claim();
     let mut world = World::steady_prepared(&[], |world| {
         let append = |name: &str, more: &str| {
