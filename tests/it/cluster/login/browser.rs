@@ -1,7 +1,5 @@
 //! Tests single sign-on in Chromium. Each controller has its own host name, and so its own cookies.
 
-use std::time::{Duration, Instant};
-
 use biplane_harness::retry::retried;
 
 use super::provider::{self, Path, console};
@@ -23,8 +21,6 @@ fn open(page: &mut Page, url: &str) {
     page.visit(url);
 }
 
-/// Approves the open request, in up to four attempts. Under load, the dialog sometimes closes and the
-/// request stays open. The cause is not known.
 /// Approves the open request. It presses again only if the dialog asks for that, as it does when the
 /// controller was slow to answer. A dialog that closes without an approval fails the test.
 fn approve(page: &mut Page) {
