@@ -50,8 +50,3 @@ def reports(switchovers):
         if record.get("epoch")
         for data in [record.get("data") or {}]
     }
-
-
-def open_request(requests):
-    """The id of the group's open approval request, if there is one."""
-    return next((request["id"] for request in requests if request["group"] == GROUP), None)

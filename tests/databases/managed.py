@@ -93,10 +93,10 @@ class ManagedLab(Lab):
         self.engine.boot(plane)
         self.start_agent(plane)
 
-    def command(self, *words, person=None):
-        """Runs a command of the CLI, which must succeed. `person` is the directory with the token."""
+    def command(self, *words):
+        """Runs a command of the CLI, which must succeed."""
         self.note("biplane " + " ".join(words))
-        return self.cluster.command(*words, person=person)
+        return self.cluster.command(*words)
 
     def get(self, path):
         return self.cluster.get(ADDRESS["third"], path)
@@ -115,16 +115,8 @@ class ManagedLab(Lab):
         self.command("switch", GROUP, "--to", plane, "--forced", "--accept-loss", "any", "--no-wait")
 
     def certify_fenced(self, plane):
-        """Two people confirm that a plane is off."""
-        second = self.dir / "second"
-        second.mkdir(exist_ok=True)
-        for name in ("client.toml", "ca.crt"):
-            shutil.copy(self.cluster.dir / name, second)
-        (second / "token").touch(0o600)
-        (second / "token").write_text(self.command("token", "create", "second", "--role", "operator"))
-        self.command("switch", GROUP, "--certify-fenced", plane, "--no-wait", "--reason", "it has no power")
-        request = until("the request", lambda: answers.open_request(self.get("/v1/asks")))
-        self.command("approve", request, "--no-wait", person="second")
+        self.note(f"two people confirm that {plane} is off")
+        self.cluster.certify_fenced(GROUP, plane, "it has no power")
 
     def require_ready(self, primary):
         status = self.status()

@@ -4,9 +4,10 @@ import contextlib
 import functools
 import http.client
 import json
+import shutil
 import ssl
 
-from .steps import Failed, require, run
+from .steps import Failed, require, run, until
 
 CONTROLLERS = {"a": "east", "b": "west", "c": "third"}
 # The hosts of the controllers of `loopback_file`.
@@ -48,6 +49,18 @@ class Cluster:
     def command(self, *words, code=0, binary=None, person=None):
         """Returns the output of a command. `person` is another directory with a token."""
         return run(binary or self.binary, *words, "--dir", person or self.dir, code=code, cwd=self.processes.dir)
+
+    def certify_fenced(self, group, plane, reason):
+        """Two people confirm that a group has stopped on a plane."""
+        second = self.processes.dir / "second"
+        second.mkdir(exist_ok=True)
+        for name in ("client.toml", "ca.crt"):
+            shutil.copy(self.dir / name, second)
+        (second / "token").touch(0o600)
+        (second / "token").write_text(self.command("token", "create", "second", "--role", "operator"))
+        self.command("switch", group, "--certify-fenced", plane, "--no-wait", "--reason", reason)
+        requests = until("the request", lambda: [it for it in json.loads(self.command("pending", "--json")) if it["group"] == group])
+        self.command("approve", requests[0]["id"], "--no-wait", person=second)
 
     def status(self):
         return json.loads(self.command("status", "--json"))

@@ -17,7 +17,7 @@ import time
 from datetime import datetime
 from pathlib import Path
 
-from lab import AGENTS, API, GATEWAYS, Lab, say, through_dns, through_gateway
+from lab import AGENTS, API, GATEWAYS, Lab, other, say, through_dns, through_gateway
 from pyharness.clients import in_background
 from pyharness.namespaces import isolate
 from pyharness.steps import require, run_script, until
@@ -32,6 +32,8 @@ ALARMING = re.compile("holds another state|not that of a majority|differs from t
 # then, they may send reports that the old version drops.
 DROPPED_REPORT = "sent a frame that this version cannot read"
 DOWNGRADE_SECONDS = 3
+# From this ruleset on, a restored exclusive group starts only when two people have confirmed that the old cluster is off.
+CERTIFIED_RESTORES_SINCE = 9
 # Less than `election_min`, so that the pause starts no election.
 PAUSE_SECONDS = 0.4
 
@@ -232,14 +234,19 @@ class Upgrade:
         cluster = self.cluster
         planes = {group["name"]: group["plane"] for group in cluster.api("/v1/status")["groups"]}
         cluster.stop(*API)
-        cluster.command("restore", "before.backup", "cluster/back", "--authority", "cluster", "--keep-ruleset", "--look", "cluster/a/data", "--routes", "newest")
+        routes = ["--look", "cluster/a/data", "--routes", "newest"]
+        cluster.command("restore", "before.backup", "cluster/back", "--authority", "cluster", "--keep-ruleset", *routes)
         for member in API:
             (cluster.dir / member).rename(cluster.dir / f"{member}.upgraded")
             (cluster.dir / "back" / member).rename(cluster.dir / member)
         (cluster.dir / "back/cluster.toml").replace(cluster.dir / "cluster.toml")
         cluster.binary = self.old
         cluster.start_serving(self.old, *API)
-        cluster.command("switch", "db", "--to", planes["db"], "--forced", "--reason", "the old controllers are off")
+        if self.old_ruleset < CERTIFIED_RESTORES_SINCE:
+            cluster.command("switch", "db", "--to", planes["db"], "--forced", "--reason", "the old controllers are off")
+        else:
+            cluster.certify_fenced("db", other(planes["db"]), "the old controllers are off")
+            until("db to start", lambda: not cluster.group("db").get("switchover"))
         groups = cluster.api("/v1/status")["groups"]
         require({group["name"]: group["plane"] for group in groups} == planes, "the restore moved a group")
         require({*map(through_dns, API), *map(through_gateway, GATEWAYS)} == {planes["shop"]}, "the restore moved users")
