@@ -116,6 +116,16 @@ def site_cut_off(lab, old, new):
     lab.sites.heal()
 
 
+def planned_while_lagging(lab, old, new):
+    """The last rows cannot reach the standby. The switchover may wait, return or be refused, but not go on without them."""
+    lab.sites.cut_link(lab.engine.port)
+    time.sleep(0.2)
+    with contextlib.suppress(Failed):
+        lab.command("switch", GROUP, "--to", new, "--no-wait")
+    time.sleep(LONG_ENOUGH)
+    lab.sites.heal()
+
+
 def behind_then_power_loss(lab, old, new):
     """The standby is further behind than `max_loss`, so only a person may promote it."""
     lab.sites.cut_link(lab.engine.port)
@@ -251,6 +261,7 @@ SCENARIOS = {
     for scenario in [
         Scenario("planned", planned, moves=True, lossless=True),
         Scenario("planned-and-back", planned_and_back, moves=True, lossless=True),
+        Scenario("planned-while-lagging", planned_while_lagging, moves=None, lossless=True),
         Scenario("drill", drill, moves=True, lossless=True),
         Scenario("power-loss", power_loss, moves=True),
         Scenario("agent-boots-late", agent_boots_late, moves=True),
