@@ -30,6 +30,7 @@ mod process;
 mod reference;
 mod released_paths;
 mod room;
+mod runner;
 mod simulate;
 mod tidy;
 mod timers;

@@ -1,0 +1,90 @@
+//! Tests `tests/run` with parts that only note that they ran.
+
+use std::process::Command;
+
+use tempfile::TempDir;
+
+/// A part passes unless the file `fail-NAME` exists. With `stop-NAME`, it interrupts the run once.
+const PARTS: &str = r#"
+prepare() { :; }
+act() {
+    echo "$part" >>target/ran
+    ! rm "target/stop-$part" || { kill -TERM $$ && sleep 60; }
+    [ ! -e "target/fail-$part" ]
+}
+part first $QUICK timed '' act
+part second $QUICK timed first act
+part third $QUICK timed second act
+part long $LONG timed '' act
+"#;
+
+struct Checkout(TempDir);
+
+impl Checkout {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir(dir.path().join("tests")).unwrap();
+        std::fs::create_dir(dir.path().join("target")).unwrap();
+        let runner = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run");
+        std::fs::copy(runner, dir.path().join("tests/run")).unwrap();
+        std::fs::write(dir.path().join("tests/parts"), PARTS).unwrap();
+        Self(dir)
+    }
+
+    fn create(&self, file: &str) {
+        std::fs::write(self.0.path().join(file), "").unwrap();
+    }
+
+    /// Asserts the exit code of `tests/run ARGS…`, and the parts that it ran.
+    #[track_caller]
+    fn runs(&self, args: &[&str], code: i32, parts: &[&str]) {
+        self.create("target/ran");
+        let mut command = Command::new("bash");
+        command.arg(self.0.path().join("tests/run")).args(["--jobs", "1"]).args(args);
+        let ended = command.env_remove("CARGO_TARGET_DIR").output().unwrap();
+        let ran = std::fs::read_to_string(self.0.path().join("target/ran")).unwrap();
+        let ran: Vec<&str> = ran.lines().collect();
+        assert_eq!((ended.status.code(), &ran[..]), (Some(code), parts), "{ended:?}");
+    }
+}
+
+#[test]
+fn named_part_runs_with_its_needs_and_unknown_name_is_refused() {
+    let checkout = Checkout::new();
+    checkout.runs(&["sec*"], 0, &["first", "second"]);
+    checkout.runs(&["fourth"], 2, &[]);
+}
+
+#[test]
+fn interrupted_run_resumes_unless_a_file_has_changed() {
+    let checkout = Checkout::new();
+    checkout.create("target/stop-second");
+    checkout.runs(&[], 130, &["first", "second"]);
+    checkout.runs(&["long"], 0, &["long"]);
+    checkout.runs(&[], 0, &["second", "third"]);
+    checkout.create("target/stop-third");
+    checkout.runs(&[], 130, &["first", "second", "third"]);
+    checkout.create("tests/new");
+    checkout.runs(&[], 0, &["first", "second", "third"]);
+}
+
+#[test]
+fn failure_is_remembered_until_its_part_passes() {
+    let checkout = Checkout::new();
+    checkout.create("target/fail-long");
+    checkout.runs(&["long"], 1, &["long"]);
+    checkout.runs(&[], 0, &["first", "second", "third"]);
+    checkout.create("target/stop-long");
+    checkout.runs(&["--failed"], 130, &["long"]);
+    checkout.runs(&["--failed"], 1, &["long"]);
+    std::fs::remove_file(checkout.0.path().join("target/fail-long")).unwrap();
+    checkout.runs(&["--failed"], 0, &["long"]);
+    checkout.runs(&["--failed"], 0, &[]);
+}
+
+#[test]
+fn part_does_not_start_if_its_need_fails() {
+    let checkout = Checkout::new();
+    checkout.create("target/fail-second");
+    checkout.runs(&[], 1, &["first", "second"]);
+}
