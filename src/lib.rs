@@ -42,15 +42,6 @@
 //!
 //! `docs/architecture.md` describes these layers.
 
-// The documentation links to the crates themselves. Compiled code gets the same items through
-// `compat`, which adds their former names.
-#[cfg(not(doc))]
-mod compat;
+mod facade;
 
-#[cfg(not(doc))]
-pub use compat::{cli, config, edge, gateway, kernel, runtime, sim, twin};
-#[cfg(doc)]
-pub use {
-    biplane_cli as cli, biplane_config as config, biplane_edge as edge, biplane_gateway as gateway,
-    biplane_kernel as kernel, biplane_runtime as runtime, biplane_sim as sim, biplane_twin as twin,
-};
+pub use facade::{cli, config, edge, gateway, kernel, runtime, sim, twin};

@@ -1,6 +1,6 @@
 //! Parses times and numbers in the formats that spreadsheets and exports commonly use.
 
-use biplane_kernel::domain::WallTime;
+use biplane_model::WallTime;
 
 /// Parses a date with an optional time, as in RFC 3339 or `31.01.2026 12:00`, into Unix seconds.
 /// The default time zone is UTC.

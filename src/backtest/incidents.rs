@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::read_json;
 use biplane_kernel::insight::{Calls, culprits};
+use biplane_model::read_json;
 use serde::{Deserialize, Serialize};
 
 use super::failure::Failure;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use biplane_kernel::domain::legible::{one_line, wrapped};
-use biplane_kernel::domain::{WallTime, spoken_span};
+use biplane_model::legible::{one_line, wrapped};
+use biplane_model::{WallTime, spoken_span};
 use serde::{Serialize, Serializer};
 
 use super::scale::rounded;

@@ -4,10 +4,10 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use biplane_edge::storage::{read_backup, read_backup_from, write_whole};
-use biplane_kernel::domain::spoken_span;
 use biplane_kernel::ledger::{Backup, BackupHeader};
+use biplane_model::spoken_span;
 use biplane_runtime::clock::Clock;
+use biplane_storage::{read_backup, read_backup_from, write_whole};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

@@ -1,6 +1,6 @@
 //! `biplane console`: prints a one-time login link for the web console.
 
-use biplane_edge::api::LoginLink;
+use biplane_api::LoginLink;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use biplane_api::client::ApiError;
 use biplane_config::Faults;
-use biplane_edge::api::client::ApiError;
 use serde::Serialize;
 
 /// The exit code of a command. A test compares it with the table in `docs/reference/exit-codes.md`.
@@ -195,7 +195,7 @@ impl From<ApiError> for Failure {
 
 #[cfg(test)]
 mod tests {
-    use biplane_edge::api::{Problem, ProblemKind};
+    use biplane_api::{Problem, ProblemKind};
 
     use super::*;
 

@@ -43,7 +43,7 @@ use std::io::{IsTerminal as _, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use biplane_kernel::domain::legible;
+use biplane_model::legible;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use exit::{Exit, Failure};
 use futures_util::future::{FutureExt as _, LocalBoxFuture};

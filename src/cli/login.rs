@@ -4,10 +4,10 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use biplane_edge::api::client::{ApiClient, ApiError};
-use biplane_edge::api::{DeviceLogin, DeviceLoginBody, DeviceLoginState, Whoami};
-use biplane_edge::atomic_file::write_through;
-use biplane_kernel::domain::{GroupName, legible};
+use biplane_api::client::{ApiClient, ApiError};
+use biplane_api::{DeviceLogin, DeviceLoginBody, DeviceLoginState, Whoami};
+use biplane_files::write_through;
+use biplane_model::{GroupName, legible};
 
 use crate::client::client_dir::DirSources;
 use crate::client::reach::{LOGIN_FILE, Reach};

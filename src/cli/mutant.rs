@@ -1,6 +1,6 @@
 //! Plants a fault in the kernel, to see whether a test finds it. Release builds lack this module.
 
-use biplane_kernel::mutants::{self, Mutant};
+use biplane_model::mutants::{self, Mutant};
 
 use crate::exit::Failure;
 use crate::say;

@@ -3,12 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use biplane_config::{parse_cluster, parse_node};
-use biplane_edge::api::client::{ApiError, ClientTimes};
-use biplane_edge::api::{ConfigBody, ReceiverTest};
+use biplane_api::client::{ApiError, ClientTimes};
+use biplane_api::{ConfigBody, ReceiverTest};
+use biplane_config::parse_cluster;
 use biplane_kernel::controller::ReceiverStatus;
-use biplane_kernel::domain::{MemberName, NotifyName};
 use biplane_kernel::ledger::{Chat, ChatService, Cluster, Format, Member, Notify};
+use biplane_model::{MemberName, NotifyName};
+use biplane_runtime::config::parse_node;
 use biplane_runtime::node::parts::notifier;
 use biplane_runtime::node::test_alarm;
 use futures_util::future::join_all;
@@ -299,7 +300,7 @@ pub(crate) async fn warn_of_unusable_receivers(reach: &Reach) {
 
 #[cfg(test)]
 mod tests {
-    use biplane_edge::api::{Problem, ProblemKind};
+    use biplane_api::{Problem, ProblemKind};
 
     use super::*;
 

@@ -6,9 +6,9 @@ mod what_if;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use biplane_edge::journal::End;
-use biplane_kernel::domain::WallTime;
-use biplane_twin::{Outcome, ReplayedEvent, Report, SegmentReport, replay};
+use biplane_model::WallTime;
+use biplane_replay::{Outcome, ReplayedEvent, Report, SegmentReport, replay};
+use biplane_storage::journal::End;
 use serde_json::{Value, json};
 
 use crate::exit::{Exit, Failure};

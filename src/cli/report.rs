@@ -10,12 +10,12 @@ mod write;
 
 use std::time::Duration;
 
+use biplane_api::ConfigBody;
+use biplane_api::client::ApiError;
 use biplane_config::parse_cluster;
-use biplane_edge::api::ConfigBody;
-use biplane_edge::api::client::ApiError;
 use biplane_kernel::controller::{GroupStatus, SwitchoverRecord};
-use biplane_kernel::domain::{GroupName, OutageId, SwitchoverId};
 use biplane_kernel::ledger::{Goals, Outage};
+use biplane_model::{GroupName, OutageId, SwitchoverId};
 use clap::ValueEnum;
 use incident::{Incident, Month};
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use biplane_edge::api::client::ApiError;
-use biplane_edge::api::{NewToken, TokenShown, Whoami};
-use biplane_edge::identity::new_token;
-use biplane_kernel::domain::{AccessRole, GroupName, PersonId, PrincipalName, WallTime};
+use biplane_api::client::ApiError;
+use biplane_api::{NewToken, TokenShown, Whoami};
+use biplane_model::{AccessRole, GroupName, PersonId, PrincipalName, WallTime};
+use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
 use clap::Subcommand;
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! Parses names from the command line, tolerating capitals and surrounding spaces. Valid names are
 //! lower case, so this is unambiguous.
 
-use biplane_kernel::domain::NameError;
+use biplane_model::NameError;
 
 /// Parses a name of any kind. The error quotes the text as it was typed.
 pub(super) fn name<N: TryFrom<String, Error = NameError>>(text: &str) -> Result<N, NameError> {
@@ -10,7 +10,7 @@ pub(super) fn name<N: TryFrom<String, Error = NameError>>(text: &str) -> Result<
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::GroupName;
+    use biplane_model::GroupName;
 
     use super::*;
 

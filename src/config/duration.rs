@@ -63,7 +63,7 @@ fn multiply_decimal(number: &str, length: u64) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::span_words;
+    use biplane_model::span_words;
     use proptest::prelude::*;
 
     use super::*;

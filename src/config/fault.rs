@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 
-use biplane_kernel::domain::legible::one_line;
+use biplane_model::legible::one_line;
 
 /// Maximum number of configuration errors that are printed. Further ones are only counted.
 const SHOWN: usize = 200;
@@ -172,7 +172,7 @@ impl std::error::Error for Faults {}
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::legible::steers;
+    use biplane_model::legible::steers;
 
     use super::*;
 

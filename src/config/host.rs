@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use biplane_kernel::domain::Endpoint;
+use biplane_model::Endpoint;
 
 /// Maximum length of a DNS name, and of one label (RFC 1035, section 2.3.4).
 const NAME: usize = 253;
@@ -28,7 +28,7 @@ const PORTS: [(&str, u16); 14] = [
 ];
 
 /// Converts an internationalised name to A-labels (RFC 5890). An ASCII name is returned unchanged.
-pub(super) fn in_ascii(name: &str) -> Result<String, String> {
+pub fn in_ascii(name: &str) -> Result<String, String> {
     if name.is_ascii() {
         return Ok(name.to_owned());
     }
@@ -167,7 +167,7 @@ fn no_port(host: &str, port: &str) -> String {
 }
 
 /// Parses the host that a check names in its request: `HOST` or `HOST:PORT`.
-pub(super) fn request_host(text: &str) -> Result<String, String> {
+pub fn request_host(text: &str) -> Result<String, String> {
     let wrong = |why: String| format!("`{text}` is not the name of a host: {why}");
     if let Some(why) = host_syntax_error(text) {
         return Err(wrong(why));

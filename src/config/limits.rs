@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-pub use biplane_kernel::domain::span_words as words;
 use biplane_kernel::ledger::ComparisonSettings;
+pub use biplane_model::span_words as words;
 
 /// The default and bounds of a duration setting.
 #[derive(Clone, Copy, Debug)]

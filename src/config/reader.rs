@@ -5,10 +5,10 @@ mod lists;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use biplane_kernel::domain::Decimal;
-use biplane_kernel::domain::nearest;
+use biplane_model::{Decimal, nearest};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -19,18 +19,18 @@ use super::renamed::RenamedKey;
 use super::syntax;
 
 /// Maximum number of errors stored for one configuration file. Further ones are only counted.
-pub(super) const FAULTS: usize = 1_000;
+pub const FAULTS: usize = 1_000;
 
 /// A value with its byte range in the file.
 #[derive(Clone, Debug)]
-pub(super) struct Placed<T> {
-    pub(super) value: T,
-    pub(super) place: Range<usize>,
+pub struct Placed<T> {
+    pub value: T,
+    pub place: Range<usize>,
 }
 
 /// Collects the errors of the file being read.
-#[derive(Default)]
-pub(super) struct Reader {
+#[derive(Debug, Default)]
+pub struct Reader {
     faults: RefCell<Vec<Fault>>,
     unlisted: Cell<usize>,
     idle: RefCell<Vec<Fault>>,
@@ -43,7 +43,7 @@ pub(super) struct Reader {
 impl Reader {
     /// Parses `text` and passes the top-level table to `read`. If any error was recorded, the
     /// result of `read` is discarded.
-    pub(super) fn read<T>(
+    pub fn read<T>(
         file: &str,
         text: &str,
         read: impl FnOnce(&Section<'_>) -> Option<T>,
@@ -52,7 +52,7 @@ impl Reader {
     }
 
     /// Like `read`, but also returns the keys that have no effect (see `Section::idle`).
-    pub(super) fn read_all<T>(
+    pub fn read_all<T>(
         file: &str,
         text: &str,
         read: impl FnOnce(&Section<'_>) -> Option<T>,
@@ -99,10 +99,11 @@ impl Reader {
 
 /// A table being read. It tracks which keys were requested, so that `finish` can report unknown
 /// ones.
-pub(super) struct Section<'a> {
+#[derive(Debug)]
+pub struct Section<'a> {
     reader: &'a Reader,
-    pub(super) path: String,
-    pub(super) place: Range<usize>,
+    pub path: String,
+    pub place: Range<usize>,
     table: &'a DeTable<'a>,
     known: RefCell<BTreeSet<&'static str>>,
     renamed: RefCell<Vec<RenamedKey>>,
@@ -116,28 +117,28 @@ impl<'a> Section<'a> {
     }
 
     /// Returns an empty table that this one implies. Its errors point at this one.
-    pub(super) fn implied(&self, path: String) -> Self {
+    pub fn implied(&self, path: String) -> Self {
         Self::new(self.reader, path, self.place.clone(), &self.reader.empty)
     }
 
-    pub(super) fn path_of(&self, key: &str) -> String {
+    pub fn path_of(&self, key: &str) -> String {
         if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) }
     }
 
     /// Returns the line of a byte range, starting at 1.
-    pub(super) fn line_of(&self, place: &Range<usize>) -> usize {
+    pub fn line_of(&self, place: &Range<usize>) -> usize {
         1 + self.reader.breaks.partition_point(|at| *at < place.start)
     }
 
     /// Records an error at `place`. An empty `key` refers to the section itself.
-    pub(super) fn fault(&self, place: &Range<usize>, key: &str, what: String, write: &str) {
+    pub fn fault(&self, place: &Range<usize>, key: &str, what: String, write: &str) {
         let path = if key.is_empty() { self.path.clone() } else { self.path_of(key) };
         self.reader.fault(place.clone(), path, what, write.to_owned());
     }
 
     /// Records a key that has no effect here. Released versions accepted it, so a controller does
     /// too, but `config check` rejects it.
-    pub(super) fn idle(&self, key: &'static str, what: &str, write: &str) {
+    pub fn idle(&self, key: &'static str, what: &str, write: &str) {
         let place = self.place_of(key);
         let path = self.path_of(key);
         let mut idle = self.reader.idle.borrow_mut();
@@ -147,7 +148,7 @@ impl<'a> Section<'a> {
     }
 
     /// Returns the name under which to read a renamed key in this table.
-    pub(super) fn key(&self, key: RenamedKey) -> &'static str {
+    pub fn key(&self, key: RenamedKey) -> &'static str {
         self.renamed.borrow_mut().push(key);
         key.in_use(|name| self.table.contains_key(name))
     }
@@ -173,7 +174,7 @@ impl<'a> Section<'a> {
     }
 
     /// Reads a required string.
-    pub(super) fn text(&self, key: &'static str, write: &str) -> Option<Placed<String>> {
+    pub fn text(&self, key: &'static str, write: &str) -> Option<Placed<String>> {
         if self.find(key).is_none() {
             self.missing(key, write);
         }
@@ -181,7 +182,7 @@ impl<'a> Section<'a> {
     }
 
     /// Reads an optional string.
-    pub(super) fn text_or_none(&self, key: &'static str, write: &str) -> Option<Placed<String>> {
+    pub fn text_or_none(&self, key: &'static str, write: &str) -> Option<Placed<String>> {
         let value = self.find(key)?;
         match value.get_ref().as_str() {
             Some(text) => Some(Placed { value: text.to_owned(), place: value.span() }),
@@ -193,7 +194,7 @@ impl<'a> Section<'a> {
     }
 
     /// Reads a required string and converts it with `parse`, whose error becomes the message.
-    pub(super) fn parsed<T, E: ToString>(
+    pub fn parsed<T, E: ToString>(
         &self,
         key: &'static str,
         write: &str,
@@ -204,7 +205,7 @@ impl<'a> Section<'a> {
 
     /// Like `parsed`, for an optional key. Returns `None` if the key is absent or an error was
     /// recorded.
-    pub(super) fn parsed_or_none<T, E: ToString>(
+    pub fn parsed_or_none<T, E: ToString>(
         &self,
         key: &'static str,
         write: &str,
@@ -214,7 +215,7 @@ impl<'a> Section<'a> {
     }
 
     /// Reads an optional string or integer, and converts it with `parse`.
-    pub(super) fn scalar_or_none<T, E: ToString>(
+    pub fn scalar_or_none<T, E: ToString>(
         &self,
         key: &'static str,
         write: &str,
@@ -231,7 +232,7 @@ impl<'a> Section<'a> {
     }
 
     /// Reads an optional string or integer, or a list of them.
-    pub(super) fn scalars(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
+    pub fn scalars(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
         let Some(value) = self.find(key) else { return Vec::new() };
         let one = std::slice::from_ref(value);
         let items = value.get_ref().as_array().map_or(one, |list| &list[..]);
@@ -247,7 +248,7 @@ impl<'a> Section<'a> {
     }
 
     /// Reads an optional decimal number. It is never converted to a float, so no digit is lost.
-    pub(super) fn decimal_or_none(&self, key: &'static str, write: &str) -> Option<Decimal> {
+    pub fn decimal_or_none(&self, key: &'static str, write: &str) -> Option<Decimal> {
         let value = self.find(key)?;
         let whole = value.get_ref().as_integer();
         let broken = value.get_ref().as_float();
@@ -280,11 +281,11 @@ impl<'a> Section<'a> {
         }
     }
 
-    pub(super) fn is_boolean(&self, key: &'static str) -> bool {
+    pub fn is_boolean(&self, key: &'static str) -> bool {
         self.find(key).is_some_and(|value| value.get_ref().is_bool())
     }
 
-    pub(super) fn boolean(&self, key: &'static str, default: bool) -> bool {
+    pub fn boolean(&self, key: &'static str, default: bool) -> bool {
         let Some(value) = self.find(key) else { return default };
         value.get_ref().as_bool().unwrap_or_else(|| {
             self.wrong(key, value, "true or false");
@@ -293,7 +294,7 @@ impl<'a> Section<'a> {
     }
 
     /// Reads one of the given words and returns its value. The first is the default.
-    pub(super) fn choice<T: Copy>(&self, key: &'static str, words: &[(&str, T)]) -> T {
+    pub fn choice<T: Copy>(&self, key: &'static str, words: &[(&str, T)]) -> T {
         let list: Vec<String> = words.iter().map(|(word, _)| format!("\"{word}\"")).collect();
         let list = list.join(" or ");
         let parse = |text: &str| {
@@ -305,7 +306,7 @@ impl<'a> Section<'a> {
 
     /// Reads an integer within the bounds of `limit`. If the key is absent, returns the default, or
     /// records an error if there is none.
-    pub(super) fn number(&self, key: &'static str, limit: &NumberLimit) -> Option<u64> {
+    pub fn number(&self, key: &'static str, limit: &NumberLimit) -> Option<u64> {
         let Some(value) = self.find(key) else {
             if limit.default.is_none() {
                 self.missing(key, "a whole number");
@@ -332,7 +333,7 @@ impl<'a> Section<'a> {
     }
 
     /// Reads a duration within the bounds of `limit`. Returns `None` if it is absent or invalid.
-    pub(super) fn time_or_none(&self, key: &'static str, limit: &TimeLimit) -> Option<Duration> {
+    pub fn time_or_none(&self, key: &'static str, limit: &TimeLimit) -> Option<Duration> {
         let write = format!("a time from \"{}\" to \"{}\"", words(limit.min), words(limit.max));
         let parse = |text: &str| {
             let span = duration(text).ok_or_else(|| {
@@ -349,13 +350,13 @@ impl<'a> Section<'a> {
 
     /// Reads a duration within the bounds of `limit`. Returns the default if it is absent, or after
     /// recording an error if it is invalid.
-    pub(super) fn time(&self, key: &'static str, limit: &TimeLimit) -> Duration {
+    pub fn time(&self, key: &'static str, limit: &TimeLimit) -> Duration {
         let default = limit.default.unwrap_or(limit.min);
         self.time_or_none(key, limit).unwrap_or(default)
     }
 
     /// Reads `{ at_least = n }` or one of the given words.
-    pub(super) fn word_or_at_least<T: Copy>(
+    pub fn word_or_at_least<T: Copy>(
         &self,
         key: &'static str,
         words: &[(&str, T)],
@@ -375,7 +376,7 @@ impl<'a> Section<'a> {
     }
 
     /// Returns the table under `key`, if present.
-    pub(super) fn section(&self, key: &'static str) -> Option<Self> {
+    pub fn section(&self, key: &'static str) -> Option<Self> {
         let value = self.find(key)?;
         self.as_section(key, value)
     }
@@ -391,13 +392,13 @@ impl<'a> Section<'a> {
     }
 
     /// Returns whether `key` is present, and marks it as known.
-    pub(super) fn has(&self, key: &'static str) -> bool {
+    pub fn has(&self, key: &'static str) -> bool {
         self.find(key).is_some()
     }
 
     /// Returns all keys with their positions, in file order, for a table whose keys are names. No
     /// key is then reported as unknown.
-    pub(super) fn keys(&mut self) -> Vec<Placed<String>> {
+    pub fn keys(&mut self) -> Vec<Placed<String>> {
         self.open = true;
         let mut keys: Vec<Placed<String>> = self
             .table
@@ -409,7 +410,7 @@ impl<'a> Section<'a> {
     }
 
     /// Returns the table under a name from [`Self::keys`].
-    pub(super) fn named(&self, key: &Placed<String>) -> Option<Self> {
+    pub fn named(&self, key: &Placed<String>) -> Option<Self> {
         let value = self.table.get(key.value.as_str())?;
         let mut section = self.as_section(&key.value, value)?;
         section.place = key.place.clone();
@@ -417,13 +418,13 @@ impl<'a> Section<'a> {
     }
 
     /// Like `named`, but returns `None` without an error if the value is not a table.
-    pub(super) fn table_named(&self, key: &Placed<String>) -> Option<Self> {
+    pub fn table_named(&self, key: &Placed<String>) -> Option<Self> {
         let value = self.table.get(key.value.as_str())?;
         value.get_ref().is_table().then(|| self.named(key)).flatten()
     }
 
     /// Reads the string under a name from [`Self::keys`], and converts it with `parse`.
-    pub(super) fn parsed_named<T, E: ToString>(
+    pub fn parsed_named<T, E: ToString>(
         &self,
         key: &Placed<String>,
         write: &str,
@@ -439,24 +440,24 @@ impl<'a> Section<'a> {
     }
 
     /// Returns whether the value under a name from [`Self::keys`] is a table.
-    pub(super) fn is_table(&self, key: &Placed<String>) -> bool {
+    pub fn is_table(&self, key: &Placed<String>) -> bool {
         self.table.get(key.value.as_str()).is_some_and(|value| value.get_ref().is_table())
     }
 
     /// Returns the table under a key that may hold a string instead, or `None` if it is not a
     /// table.
-    pub(super) fn text_or_table(&self, key: &'static str) -> Option<Self> {
+    pub fn text_or_table(&self, key: &'static str) -> Option<Self> {
         let value = self.find(key)?;
         value.get_ref().is_table().then(|| self.as_section(key, value)).flatten()
     }
 
     /// Returns the byte range of a key's value, or that of the section if the key is absent.
-    pub(super) fn place_of(&self, key: &str) -> Range<usize> {
+    pub fn place_of(&self, key: &str) -> Range<usize> {
         self.table.get(key).map_or_else(|| self.place.clone(), Spanned::span)
     }
 
     /// Records an error for each key that was never requested.
-    pub(super) fn finish(&self) {
+    pub fn finish(&self) {
         if self.open {
             return;
         }
@@ -481,4 +482,13 @@ impl<'a> Section<'a> {
             self.fault(&key.span(), name, "is not known".to_owned(), &write);
         }
     }
+}
+
+/// Reads a path, which is relative to the directory of `file`.
+pub fn path(file: &Path, section: &Section<'_>, key: &'static str, write: &str) -> Option<PathBuf> {
+    let text = section.parsed(key, write, |text| {
+        if text.is_empty() { Err("is empty") } else { Ok(text.to_owned()) }
+    })?;
+    let dir = file.parent().unwrap_or_else(|| Path::new(""));
+    Some(dir.join(text))
 }

@@ -2,7 +2,7 @@
 
 /// A key with two names.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RenamedKey {
+pub struct RenamedKey {
     pub(crate) name: &'static str,
     pub(crate) old: &'static str,
 }
@@ -19,8 +19,8 @@ pub(crate) const PREFERRED_PLANE: RenamedKey = renamed("preferred_plane", "home"
 pub(crate) const PUBLIC_ENDPOINT: RenamedKey = renamed("public_endpoint", "front_door");
 
 // Keys of `node.toml`.
-pub(crate) const CONTROLLER: RenamedKey = renamed("controller", "member");
-pub(crate) const PEER_LISTEN: RenamedKey = renamed("peer_listen", "member_listen");
+pub const CONTROLLER: RenamedKey = renamed("controller", "member");
+pub const PEER_LISTEN: RenamedKey = renamed("peer_listen", "member_listen");
 
 /// The renamed keys of the cluster file's `[SECTION.NAME]` tables, each with its section.
 const OF_NAMED_TABLES: [(&str, RenamedKey); 5] = [
@@ -65,10 +65,9 @@ impl RenamedKey {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
 
     use super::*;
-    use crate::{parse_cluster, parse_node};
+    use crate::parse_cluster;
 
     fn example() -> String {
         let text = include_str!("../../config/cluster.toml");
@@ -90,14 +89,6 @@ mod tests {
         for key in OF_NAMED_TABLES.map(|(_, key)| key).into_iter().chain([CONTROLLERS]) {
             assert_eq!(parsed(&with_old_names(&example(), &[key])), parsed(&example()), "{key:?}");
         }
-    }
-
-    #[test]
-    fn node_file_with_old_names_has_the_same_settings() {
-        let text = include_str!("../../config/node.toml").replace("# peer_listen", "peer_listen");
-        let old = with_old_names(&text, &[CONTROLLER, PEER_LISTEN]);
-        let parsed = |text| format!("{:?}", parse_node(Path::new("node.toml"), text).unwrap());
-        assert_eq!(parsed(&old), parsed(&text));
     }
 
     #[test]

@@ -3,11 +3,12 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use biplane_kernel::domain::Address;
+use biplane_model::Address;
 
 use super::reader::Section;
 
 /// The key that uses an address.
+#[derive(Debug)]
 struct Owner {
     address: Address,
     key: &'static str,
@@ -19,8 +20,8 @@ struct Owner {
 }
 
 /// The listen addresses seen so far.
-#[derive(Default)]
-pub(super) struct ListenAddresses {
+#[derive(Debug, Default)]
+pub struct ListenAddresses {
     owners: Vec<Owner>,
     /// Whether all addresses are on one host. If so, a wildcard address conflicts with every
     /// address on the same port.
@@ -29,19 +30,13 @@ pub(super) struct ListenAddresses {
 
 impl ListenAddresses {
     /// Creates an empty set for the file of a single process.
-    pub(super) const fn on_one_host() -> Self {
+    pub const fn on_one_host() -> Self {
         Self { owners: Vec::new(), one_host: true }
     }
 
     /// Registers the address under `key`, and records an error if it is already in use. `of` is a
     /// phrase that names the section.
-    pub(super) fn take(
-        &mut self,
-        section: &Section<'_>,
-        key: &'static str,
-        of: &str,
-        address: Address,
-    ) {
+    pub fn take(&mut self, section: &Section<'_>, key: &'static str, of: &str, address: Address) {
         let place = section.place_of(key);
         let met = |owner: &&Owner| {
             owner.address == address

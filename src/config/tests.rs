@@ -1,5 +1,4 @@
-//! Tests that all errors of a file are reported at once with their positions, and that the example
-//! files are valid.
+//! Tests that all errors of a file are reported at once with their positions.
 
 mod addresses;
 mod bounds;
@@ -7,14 +6,12 @@ mod checks;
 mod comparison;
 mod databases;
 mod devices;
-mod examples;
 mod freezes;
 mod hooks;
 mod records;
 mod rules;
 mod split;
 
-use std::path::Path;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -228,58 +225,6 @@ fn witnesses_serve_nothing_and_cannot_be_the_only_members() {
 }
 
 #[test]
-fn duplicate_or_conflicting_addresses_are_rejected() {
-    let gateway = |lines: &str| {
-        let head = "name = \"e\"\ncontrollers = [\"192.0.2.1:7400\"]\nca = \"c\"\ntoken = \"t\"\n";
-        let text = format!("{head}{lines}");
-        parse_gateway(Path::new("g"), &text).map(|_| ()).map_err(|faults| faults.to_string())
-    };
-    let two = |one: &str, other: &str| {
-        let listen = |at| format!("[[listen]]\naddress = \"{at}\"\nroute = \"web\"\n");
-        gateway(&format!("{}{}", listen(one), listen(other)))
-    };
-    assert_eq!(two("192.0.2.9:80", "192.0.2.9:81"), Ok(()));
-    assert_eq!(two("192.0.2.9:80", "192.0.2.10:80"), Ok(()));
-    assert_eq!(two("[::1]:80", "0.0.0.0:80"), Ok(()));
-    assert_eq!(two("127.0.0.1:0", "127.0.0.1:0"), Ok(()), "each is given a port of its own");
-    let equal = two("192.0.2.9:80", "192.0.2.9:80").unwrap_err();
-    let words = "g:9:11: `listen[1].address`: 192.0.2.9:80 is `address` of listen[0] too (line 6)";
-    assert!(equal.starts_with(words), "{equal}");
-    for (one, other) in [("0.0.0.0:80", "192.0.2.9:80"), ("192.0.2.9:80", "[::]:80")] {
-        let shown = two(one, other).unwrap_err();
-        let words = format!("{other} takes the port of {one}, `address` of listen[0] (line 6)");
-        assert!(shown.contains(&words), "{shown}");
-    }
-    // The admin address conflicts too, whether it is explicit or the default.
-    let shown = two("192.0.2.9:80", "127.0.0.1:7460").unwrap_err();
-    assert!(shown.contains("127.0.0.1:7460 is `admin`"), "{shown}");
-    let admin =
-        "admin = \"192.0.2.9:80\"\n[[listen]]\naddress = \"192.0.2.9:80\"\nroute = \"web\"\n";
-    let shown = gateway(admin).unwrap_err();
-    assert!(shown.contains("192.0.2.9:80 is `admin` too (line 5)"), "{shown}");
-
-    let node = include_str!("../../config/node.toml");
-    let with = |lines: &str| {
-        let text = node.replace("dns_threads = 1", lines);
-        parse_node(Path::new("n"), &text).map(|_| ()).map_err(|faults| faults.to_string())
-    };
-    let shown =
-        with("member_listen = \"0.0.0.0:7400\"\napi_listen = \"192.0.2.1:7400\"").unwrap_err();
-    assert!(shown.contains("takes the port of 0.0.0.0:7400, `member_listen` (line 14)"), "{shown}");
-    let shown = with("api_listen = \"[::]:53\"\ndns_listen = \"[::]:53\"").unwrap_err();
-    assert!(shown.contains("`dns_listen`: [::]:53 is `api_listen` too (line 14)"), "{shown}");
-    assert_eq!(with("api_listen = \"0.0.0.0:7400\"\ndns_listen = \"0.0.0.0:53\""), Ok(()));
-
-    let client =
-        "controllers = [\n\"192.0.2.1:7400\",\n\"192.0.2.1:7400\",\n]\nca = \"c\"\ntoken = \"t\"\n";
-    let shown = parse_client(Path::new("c"), client).unwrap_err().to_string();
-    assert!(
-        shown.starts_with("c:3:1: `controllers`: 192.0.2.1:7400 is listed twice (line 2)"),
-        "{shown}"
-    );
-}
-
-#[test]
 fn standalone_observers_join_the_quorum_and_must_be_unique() {
     let with = |more: &str| check(&format!("{EXAMPLE}\n{more}"));
     let one = "[observers.probe-1]\nid = 101\nsite = \"fourth\"\n";
@@ -409,91 +354,6 @@ fn configuration_larger_than_a_log_entry_is_rejected() {
     let shown = with(3_500).unwrap_err();
     assert!(shown.contains("as one log entry; the limit is"), "{shown}");
 }
-
-/// Parses a text as several kinds of file, and checks that the errors render without control
-/// characters.
-fn read_as_every_kind(text: &str) {
-    let file = Path::new("f.toml");
-    let faults = [
-        parse_cluster("f", text).err(),
-        parse_node(file, text).err(),
-        parse_gateway(file, text).err(),
-        parse_client(file, text).err(),
-    ];
-    for faults in faults.into_iter().flatten() {
-        assert!(!faults.list().is_empty());
-        assert!(faults.to_string().chars().all(|c| c == '\n' || !c.is_control()));
-    }
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(300))]
-    #[test]
-    fn arbitrary_bytes_yield_printable_errors(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
-        match text_of("f", bytes.clone()) {
-            Ok(text) => read_as_every_kind(&text),
-            Err(faults) => prop_assert!(!faults.to_string().is_empty()),
-        }
-        read_as_every_kind(&String::from_utf8_lossy(&bytes));
-    }
-
-    #[test]
-    fn random_toml_tokens_yield_printable_errors(
-        words in prop::collection::vec(prop::sample::select(WORDS), 0..60),
-    ) {
-        read_as_every_kind(&words.concat());
-    }
-}
-
-const WORDS: &[&str] = &[
-    "[",
-    "]",
-    "[[",
-    "]]",
-    "{",
-    "}",
-    "=",
-    ".",
-    ",",
-    "\n",
-    " ",
-    "\"",
-    "'",
-    "\"\"\"",
-    "#",
-    "1",
-    "-",
-    "0x",
-    "1e9",
-    "nan",
-    "true",
-    "planes",
-    "members",
-    "services",
-    "groups",
-    "zones",
-    "routes",
-    "timing",
-    "references",
-    "listen",
-    "controllers",
-    "east",
-    "west",
-    "a",
-    "id",
-    "checks",
-    "kind",
-    "\"http\"",
-    "\"1s\"",
-    "endpoints",
-    "\"h:1\"",
-    "log",
-    "name",
-    "2026-11-24",
-    "\u{e9}",
-    "\t",
-    "\\u0000",
-];
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]

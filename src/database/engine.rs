@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use biplane_kernel::domain::{Address, Epoch, PlaneName};
-use biplane_kernel::lease::{DatabaseState, EngineKind, MaxLoss};
+use biplane_model::{Address, DatabaseState, EngineKind, Epoch, MaxLoss, PlaneName};
 
 use crate::mysql::{Mysql, MysqlSettings};
 use crate::patroni::{Patroni, PatroniSettings};

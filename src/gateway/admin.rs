@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use biplane_kernel::domain::{Endpoint, Epoch, GatewayName, GroupName, PlaneName, ServiceName};
-use biplane_kernel::ledger::OnSwitch;
 use biplane_kernel::shift::Tally;
+use biplane_model::{Endpoint, Epoch, GatewayName, GroupName, OnSwitch, PlaneName, ServiceName};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;

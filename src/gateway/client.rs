@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use biplane_kernel::ledger::ProxyProtocol;
+use biplane_model::ProxyProtocol;
 use tokio::net::TcpStream;
 
 use super::limits;

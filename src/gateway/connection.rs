@@ -6,7 +6,7 @@ use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
-use biplane_kernel::domain::{Endpoint, PlaneName, ServiceName};
+use biplane_model::{Endpoint, PlaneName, ServiceName};
 use serde::Serialize;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};

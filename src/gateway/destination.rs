@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{Endpoint, PlaneName};
+use biplane_model::{Endpoint, PlaneName, RouteEntry};
 use tokio::time::Instant;
 
 use crate::lane::Lane;

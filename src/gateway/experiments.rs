@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{DrillId, Epoch, GroupName, Moment, PlaneName};
 use biplane_kernel::experiment::{Experiment, Observation, Plan, Request};
+use biplane_model::{DrillId, Epoch, GroupName, Moment, PlaneName, RouteEntry};
 use tokio::time::Instant;
 
 use super::limits;

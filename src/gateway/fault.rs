@@ -11,9 +11,8 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{DrillId, Moment, ServiceName};
-use biplane_kernel::drill::{InjectedFault, limits};
+use biplane_kernel::drill::limits;
+use biplane_model::{DrillId, InjectedFault, Moment, RouteEntry, ServiceName};
 
 /// The newest fault that a route has had.
 #[derive(Clone, Copy, Debug)]

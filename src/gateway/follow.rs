@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_kernel::controller::{RouteEntry, RouteTable};
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
+use biplane_kernel::controller::RouteTable;
+use biplane_model::{Epoch, GroupName, PlaneName, RouteEntry, ServiceName};
 
 use super::limits;
 
@@ -141,8 +141,7 @@ const fn where_to(entry: &RouteEntry) -> (&PlaneName, u8) {
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::Endpoint;
-    use biplane_kernel::ledger::OnSwitch;
+    use biplane_model::{Endpoint, OnSwitch};
     use proptest::prelude::*;
 
     use super::*;
@@ -163,7 +162,7 @@ mod tests {
             counted: false,
             relief: false,
             home: None,
-            affinity: biplane_kernel::domain::Affinity::default(),
+            affinity: biplane_model::Affinity::default(),
             more_servers: BTreeMap::new(),
             down: Vec::new(),
             excluded: Vec::new(),
@@ -268,7 +267,7 @@ mod tests {
                 counted: false,
                 relief: false,
                 home: None,
-                affinity: biplane_kernel::domain::Affinity::default(),
+                affinity: biplane_model::Affinity::default(),
                 more_servers: BTreeMap::new(),
                 down: Vec::new(),
                 excluded: Vec::new(),

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use biplane_kernel::domain::{GroupName, Moment, PlaneName};
+use biplane_model::{GroupName, Moment, PlaneName};
 use tokio::sync::watch;
 
 /// Reads the clock on which leases are measured.

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use biplane_kernel::controller::DataPlaneHint;
-use biplane_kernel::domain::{GatewayName, PlaneName, ServiceName};
+use biplane_model::{GatewayName, PlaneName, ServiceName};
 use tokio::sync::mpsc;
 
 use super::limits;

@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use biplane_kernel::domain::{Endpoint, PlaneName, RoundTrip, ServiceName, whole_ms};
 use biplane_kernel::shift::Tally;
+use biplane_model::{Endpoint, PlaneName, RoundTrip, ServiceName, whole_ms};
 use metrics::{Counter, Gauge, Histogram, Label};
 use tokio::time::Instant;
 

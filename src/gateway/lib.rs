@@ -53,7 +53,6 @@ mod when_woken;
 
 pub use access_log::AccessLogTarget;
 pub use admin::{Page, serve_pages};
-pub use biplane_edge::network::Network;
 pub use http::{
     HeaderChange, HeaderChanges, HeaderError, HostPattern, HttpMode, ListenerFiles, MirrorSettings,
     PathPrefix, PlaneHost, Reuse, Rule, RuleSettings, Tls, TlsError, UpstreamSettings, UpstreamTls,

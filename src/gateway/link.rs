@@ -3,9 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use biplane_edge::names::Unconnected;
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{Epoch, PlaneName};
+use biplane_model::{Epoch, PlaneName, RouteEntry};
+use biplane_net::names::Unconnected;
 use hyper::HeaderMap;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;

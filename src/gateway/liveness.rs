@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use biplane_edge::names::{Names, Unconnected, knock};
-use biplane_kernel::domain::Endpoint;
+use biplane_model::Endpoint;
+use biplane_net::names::{Names, Unconnected, knock};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 

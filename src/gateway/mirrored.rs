@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use biplane_kernel::controller::limits::MIRROR_PATHS_REPORTED;
-use biplane_kernel::controller::{CopyCounts, MirrorReport, PathCopies, RouteEntry};
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName};
+use biplane_kernel::controller::{CopyCounts, MirrorReport, PathCopies};
 use biplane_kernel::shift::Traffic;
+use biplane_model::{Epoch, GroupName, PlaneName, RouteEntry};
 use tokio::time::Instant;
 
 use crate::lane::RequestOutcome;

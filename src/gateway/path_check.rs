@@ -4,11 +4,10 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use biplane_edge::names::{Unconnected, knock};
-use biplane_edge::probe::{PathConnection, PathProber, unconnected};
-use biplane_kernel::controller::{PathCheck, PathResult, RouteEntry};
-use biplane_kernel::domain::{Endpoint, PlaneName, RoundTrip};
-use biplane_kernel::ledger::ProxyProtocol;
+use biplane_io::probe::{PathConnection, PathProber, unconnected};
+use biplane_kernel::controller::{PathCheck, PathResult};
+use biplane_model::{Endpoint, PlaneName, ProxyProtocol, RoundTrip, RouteEntry};
+use biplane_net::names::{Unconnected, knock};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;

@@ -3,9 +3,7 @@
 use std::future::pending;
 use std::time::Duration;
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{Epoch, PlaneName};
-use biplane_kernel::ledger::OnSwitch;
+use biplane_model::{Epoch, OnSwitch, PlaneName, RouteEntry};
 use tokio::time::{Instant, sleep_until};
 
 use crate::destination::Destination;

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{Epoch, PlaneName, ServiceName};
+use biplane_model::{Epoch, PlaneName, RouteEntry, ServiceName};
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -8,13 +8,13 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use biplane_edge::names::Names;
-use biplane_edge::probe::PathProber;
+use biplane_io::probe::PathProber;
 use biplane_kernel::controller::{
-    DataPlaneHint, GatewayReport, MirrorReport, PathCheck, PathResult, RouteEntry, RouteTable,
+    DataPlaneHint, GatewayReport, MirrorReport, PathCheck, PathResult, RouteTable,
 };
-use biplane_kernel::domain::{GroupName, Moment, PlaneName, ServiceName};
 use biplane_kernel::shift::Traffic;
+use biplane_model::{GroupName, Moment, PlaneName, RouteEntry, ServiceName};
+use biplane_net::names::Names;
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use biplane_kernel::domain::Endpoint;
+use biplane_model::Endpoint;
 use tokio::time::Instant;
 
 use crate::limits;

@@ -6,11 +6,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{GatewayName, Incarnation, ServiceName};
-use biplane_kernel::ledger::ProxyProtocol;
+use biplane_model::{GatewayName, Incarnation, ProxyProtocol, RouteEntry, ServiceName};
+use biplane_net::network::Network;
 
-use super::Network;
 use super::access_log::AccessLogTarget;
 use super::http::HttpMode;
 use super::limits;

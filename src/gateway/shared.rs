@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use biplane_edge::names::Names;
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
+use biplane_model::{Epoch, GroupName, PlaneName, ServiceName};
+use biplane_net::names::Names;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;

@@ -6,10 +6,11 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use biplane_edge::atomic_file::write_through;
-use biplane_edge::identity::{Fingerprint, Trust};
+use biplane_files::write_through;
 use biplane_kernel::controller::RouteTable;
-use biplane_kernel::domain::bits::hex;
+use biplane_model::Fingerprint;
+use biplane_model::bits::hex;
+use biplane_net::identity::Trust;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -142,9 +143,7 @@ mod tests {
     use std::collections::BTreeMap;
     use std::time::Duration;
 
-    use biplane_kernel::controller::RouteEntry;
-    use biplane_kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
-    use biplane_kernel::ledger::OnSwitch;
+    use biplane_model::{Epoch, GroupName, OnSwitch, PlaneName, RouteEntry, ServiceName};
 
     use super::*;
 
@@ -165,7 +164,7 @@ mod tests {
             max_errors: None,
             fault: None,
             home: None,
-            affinity: biplane_kernel::domain::Affinity::default(),
+            affinity: biplane_model::Affinity::default(),
             proxy_protocol: None,
             former_groups: Vec::new(),
         };
@@ -212,7 +211,7 @@ mod tests {
     #[test]
     fn stored_routes_survive_each_step_of_ca_rotation() {
         let dir = tempfile::tempdir().expect("a directory");
-        let create = || biplane_edge::identity::Authority::create("shop").expect("a key").issued;
+        let create = || biplane_net::identity::Authority::create("shop").expect("a key").issued;
         let old = create().certificate;
         let new = create().certificate;
         let under = |bundle: &str| StoredRoutes::new(dir.path(), bundle.as_bytes());

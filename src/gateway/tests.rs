@@ -14,11 +14,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use biplane_kernel::controller::{DataPlaneHint, RouteEntry, RouteTable};
-use biplane_kernel::domain::{
-    Endpoint, Epoch, GatewayName, GroupName, Incarnation, Moment, PlaneName, ServiceName,
+use biplane_kernel::controller::{DataPlaneHint, RouteTable};
+use biplane_model::{
+    Endpoint, Epoch, GatewayName, GroupName, Incarnation, Moment, OnSwitch, PlaneName, RouteEntry,
+    ServiceName,
 };
-use biplane_kernel::ledger::OnSwitch;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
@@ -162,7 +162,7 @@ impl World {
             counted: false,
             relief: false,
             home: None,
-            affinity: biplane_kernel::domain::Affinity::default(),
+            affinity: biplane_model::Affinity::default(),
             more_servers: BTreeMap::new(),
             down: Vec::new(),
             excluded: Vec::new(),
@@ -180,7 +180,7 @@ impl World {
             counted: false,
             relief: false,
             home: None,
-            affinity: biplane_kernel::domain::Affinity::default(),
+            affinity: biplane_model::Affinity::default(),
             proxy_protocol: None,
             former_groups: Vec::new(),
             ..entry.clone()

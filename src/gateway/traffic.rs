@@ -6,9 +6,8 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName};
 use biplane_kernel::shift::{Tally, Traffic, WorstClient};
+use biplane_model::{Epoch, GroupName, PlaneName, RouteEntry};
 use tokio::time::Instant;
 
 use super::limits;

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-use biplane_edge::names::{self, NameFault, Names, Unconnected};
-use biplane_kernel::domain::Endpoint;
+use biplane_model::Endpoint;
+use biplane_net::names::{self, NameFault, Names, Unconnected};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, timeout_at};
 

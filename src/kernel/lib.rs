@@ -1,23 +1,19 @@
 //! The pure kernel: the cluster's state and decisions, as a deterministic function of its inputs.
 //!
-//! The modules form layers, which `docs/architecture.md` numbers from F0. A module imports only
-//! from lower layers, and never from its own. Lowest first, they are: `domain` (F0) ·
-//! `health insight experiment lease schedule zone consensus` (F1) ·
-//! `policy switchover drill shift` (F2) · `ledger` (F3) · `controller` (F4).
-
-pub mod domain;
-pub mod mutants;
+//! The modules form the layers that `docs/architecture.md` describes, and are declared from the
+//! lowest up. A module imports only from lower layers, and never from its own.
 
 pub mod consensus;
+pub mod driver;
 pub mod experiment;
 pub mod health;
 pub mod insight;
 pub mod lease;
+pub mod rotation;
 pub mod schedule;
 pub mod zone;
 
 pub mod drill;
-pub mod enums;
 pub mod policy;
 pub mod shift;
 pub mod switchover;

@@ -17,14 +17,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use biplane_config::AgentSettings;
-use biplane_edge::agent::{AgentStoreError, FenceStore, NoCgroup, PeerKey, WatchdogError};
-use biplane_edge::api::client::{KnownControllers, NewestLog, Watch, WatchEvent};
-use biplane_edge::identity::IdentityError;
-use biplane_edge::kernel_gate::{GateError, KernelGate};
-use biplane_edge::telemetry::Metrics;
-use biplane_kernel::domain::{Epoch, GroupName, HolderName, Moment};
+use biplane_api::client::{KnownControllers, NewestLog, Watch, WatchEvent};
+use biplane_io::agent::{AgentStoreError, FenceStore, NoCgroup, PeerKey, WatchdogError};
+use biplane_io::packet_filter::{GateError, KernelGate};
+use biplane_io::telemetry::Metrics;
 use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, PeerRequest, Run};
+use biplane_model::{Epoch, GroupName, HolderName, Moment};
+use biplane_net::identity::IdentityError;
+
+use crate::config::AgentSettings;
 use database::{Databases, LeaseRecords, PeerAsker};
 pub use database::{PreflightError, preflight};
 use guard::GuardKeeper;
@@ -41,8 +42,8 @@ use watchdog::AgentWatchdog;
 use crate::clock::Clock;
 use crate::controller_addresses;
 use crate::holder_client::{HolderClient, LastRequestError, OccupiedGroups};
-use crate::kernel_gate;
 use crate::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY, LEASE_ANSWER};
+use crate::packet_filter as kernel_gate;
 use crate::previous_runs::PreviousRuns;
 use crate::service;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use biplane_edge::identity::{
+use biplane_net::identity::{
     ApiTls, Current, IdentityError, MemberTls, OwnCertificate, TlsFiles, key_is_exposed,
 };
 

@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use biplane_kernel::domain::{Moment, WallTime, whole_ms};
+use biplane_model::{Moment, WallTime, whole_ms};
 use rustix::time::{ClockId, clock_gettime};
 
 /// This process's clocks and source of entropy. All copies are the same clock.

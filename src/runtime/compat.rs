@@ -1,7 +1,8 @@
 //! Deprecated functions of earlier versions. The crate `biplane` offers them at their former paths.
 
-use biplane_config::GatewaySettings;
-use biplane_edge::telemetry::Metrics;
+use biplane_io::telemetry::Metrics;
+
+use crate::config::GatewaySettings;
 use tokio_util::sync::CancellationToken;
 
 use crate::gateway::{GatewayParts, GatewayStartError, RunningGateway};
@@ -20,4 +21,4 @@ pub async fn run(
     Ok(())
 }
 
-biplane_kernel::errors_as_text!(crate::node::dns::SecondariesError);
+biplane_model::errors_as_text!(crate::node::dns::SecondariesError);

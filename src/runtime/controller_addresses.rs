@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::Arc;
 
-use biplane_edge::api::client::{ApiClient, KnownControllers};
+use biplane_api::client::{ApiClient, KnownControllers};
 
 use crate::limits::ADDRESS_CHECK_EVERY;
 

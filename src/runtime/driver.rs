@@ -11,19 +11,18 @@ mod authorities;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_config::DriverSettings;
-use biplane_edge::actuate::{
-    Accounts, Failure, Inspection, Orders, Status, Target, TargetSettings, Wanted, drive, inspect,
-    lock_data_dir,
-};
-use biplane_edge::api::client::{ApiClient, Watch, WatchEvent};
-use biplane_edge::identity::Current;
-use biplane_edge::names::Names;
-use biplane_edge::telemetry::Metrics;
+use biplane_api::client::{ApiClient, Watch, WatchEvent};
+use biplane_drivers::{Accounts, Orders, Target, TargetSettings, drive, inspect, lock_data_dir};
 use biplane_gateway::serve_pages;
+use biplane_io::telemetry::Metrics;
 use biplane_kernel::controller::limits::GATEWAY_LOST;
-use biplane_kernel::controller::{GatewayReport, RouteEntry, RouteTable};
-use biplane_kernel::domain::{Epoch, GatewayName, Incarnation, ServiceName};
+use biplane_kernel::controller::{GatewayReport, RouteTable};
+use biplane_kernel::driver::{Failure, Inspection, Status, Wanted};
+use biplane_model::{Epoch, GatewayName, Incarnation, RouteEntry, ServiceName};
+use biplane_net::identity::Current;
+use biplane_net::names::Names;
+
+use crate::config::DriverSettings;
 use futures_util::future::join_all;
 use tokio::net::TcpListener;
 use tokio::sync::watch;

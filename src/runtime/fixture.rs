@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{
-    Address, Affinity, CheckName, Endpoint, GroupName, MemberId, MemberName, Moment, NameError,
-    PlaneName, ProbeKind, ProbeTarget, ServiceName, SiteName, WallTime,
-};
 use biplane_kernel::health::{Check, Require, Service};
-use biplane_kernel::ledger::{Cluster, Group, Ledger, Member, OnSwitch, Plane, Role, Timing};
+use biplane_kernel::ledger::{Cluster, Group, Ledger, Member, Plane, Role, Timing};
 use biplane_kernel::policy::{ASK_EXPIRES, Mode, OutWhen, Policy, WhenBothDown};
 use biplane_kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings};
+use biplane_model::{
+    Address, Affinity, CheckName, Endpoint, GroupName, MemberId, MemberName, Moment, NameError,
+    OnSwitch, PlaneName, ProbeKind, ProbeTarget, ServiceName, SiteName, WallTime,
+};
 
 /// Returns the view of member 1 in a new cluster.
 pub(super) fn view(leader: Option<u64>) -> View {

@@ -13,7 +13,14 @@ mod unleased;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use biplane_api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog};
+use biplane_gateway::{Gateway, GatewayError, Sockets, Successor};
+use biplane_io::agent::AgentStoreError;
+use biplane_io::packet_filter::{GateError, KernelGate};
+use biplane_kernel::controller::RouteTable;
 use biplane_kernel::lease::LeaseEntry;
+use biplane_model::{GroupName, Incarnation};
+use biplane_net::identity::Current;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -26,14 +33,6 @@ use crate::clock::Clock;
 pub use crate::gateway::parts::{GatewayParts, GatewayStartError};
 use std::collections::BTreeSet;
 
-use biplane_edge::agent::AgentStoreError;
-use biplane_edge::api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog};
-use biplane_edge::identity::Current;
-use biplane_edge::kernel_gate::{GateError, KernelGate};
-use biplane_gateway::{Gateway, GatewayError, Sockets, Successor};
-use biplane_kernel::controller::RouteTable;
-use biplane_kernel::domain::{GroupName, Incarnation};
-
 use self::relay::{NameTableReceiver, Relay, relay_to_controllers};
 use self::stored as gateway_stored;
 use self::ties::{CancellableTask, follow, forward_hints, render, report, upkeep};
@@ -44,7 +43,7 @@ use crate::limits::{
 };
 use crate::path_checks::carrier;
 use crate::path_checks::gateway::GatewayCarrier;
-use crate::{controller_addresses, kernel_gate, service};
+use crate::{controller_addresses, packet_filter as kernel_gate, service};
 
 /// Free bytes that a gateway's data directory must have before a new process takes over.
 const MIN_FREE_BYTES: usize = 64 << 10;

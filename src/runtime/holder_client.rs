@@ -6,15 +6,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use biplane_edge::api::client::{ApiClient, ApiError};
-use biplane_edge::api::{
+use biplane_api::client::{ApiClient, ApiError};
+use biplane_api::{
     DatabaseReportBody, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
 };
-use biplane_edge::kernel_gate::KernelGate;
-use biplane_kernel::domain::{Epoch, GroupName, HostName, PlaneName, RoundTrip, whole_ms};
+use biplane_io::packet_filter::KernelGate;
 use biplane_kernel::lease::{
     AgentInput, AgentOutput, Holder, LeaseEntry, RenewalReply, Run, Unwell,
 };
+use biplane_model::{Epoch, GroupName, HostName, PlaneName, RoundTrip, whole_ms};
 use tokio::time::Instant;
 
 use crate::limits::AGENT_ANSWER;

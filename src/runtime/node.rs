@@ -48,7 +48,19 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use biplane_edge::headers::HeaderError;
+use biplane_api::{self as api, ApiSettings, Backend as _};
+use biplane_config::parse_cluster;
+use biplane_io::dns::{DnsServer, Published, Transfers, ask_epoch};
+use biplane_io::probe::{ProbeRunner, Programs};
+use biplane_io::telemetry::Metrics;
+use biplane_io::transport::{Transport, TransportSettings};
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::{Cluster, Member};
+use biplane_model::{Incarnation, Lineage, MemberName, NotifyName};
+use biplane_net::headers::HeaderError;
+use biplane_net::identity::{CompanyError, IdentityError, peer_observer, token_hash};
+use biplane_net::names::Names;
+use biplane_storage::{StoreError, WatchedStore};
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -64,20 +76,8 @@ use self::following::{Follower, ZonePublisher};
 use self::identity::IdentityChecks;
 use self::journal_thread::JournalSettings;
 use crate::clock::Clock;
+use crate::config::NodeSettings;
 use crate::limits::{DESCRIPTORS, FULL_PAUSE, INCOMING, PROBED, WATCH_KEEP_ALIVE};
-use biplane_config::{NodeSettings, parse_cluster};
-use biplane_edge::api::{self, ApiSettings, Backend as _};
-use biplane_edge::dns::{DnsServer, Published, Transfers, ask_epoch};
-use biplane_edge::identity::{CompanyError, IdentityError, peer_observer, token_hash};
-use biplane_edge::names::Names;
-use biplane_edge::probe::ProbeRunner;
-use biplane_edge::probe::Programs;
-use biplane_edge::storage::{StoreError, WatchedStore};
-use biplane_edge::telemetry::Metrics;
-use biplane_edge::transport::{Transport, TransportSettings};
-use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Incarnation, Lineage, MemberName, NotifyName};
-use biplane_kernel::ledger::{Cluster, Member};
 pub use listener::Listener;
 
 use self::listener::help;
@@ -422,7 +422,7 @@ async fn start_transport(
     parts: &NodeParts,
     lineage: Lineage,
     in_force: ActiveConfig,
-) -> Result<(Transport, mpsc::Receiver<biplane_edge::transport::Incoming>), NodeError> {
+) -> Result<(Transport, mpsc::Receiver<biplane_io::transport::Incoming>), NodeError> {
     let address = parts.member_listen;
     let peers =
         parts.cluster.members.values().map(|it| roster::peer(it, &parts.cluster.name)).collect();
@@ -546,7 +546,7 @@ fn tools(parts: &NodeParts, runner: &ProbeRunner, names: &Names) -> Tools {
             with_error_text(queries.clone().query(target, labels))
         }),
         notifier: parts.secrets.notifier.clone(),
-        time: biplane_edge::identity::Current::new(Default::default()),
+        time: biplane_net::identity::Current::new(Default::default()),
         programs: Programs::new(parts.probes.exec.clone()),
         devices: parts.devices.clone(),
     }

@@ -4,19 +4,20 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_config::ObserverSettings;
-use biplane_edge::identity::{
-    Changes, IdentityError, OwnCertificate, TlsFiles, observer_name, peer_member,
-};
-use biplane_edge::names::Names;
-use biplane_edge::probe::{ProbeRunner, ProbeSettings};
-use biplane_edge::storage::{Incarnations, StoreError, last_incarnation, raise_incarnation};
-use biplane_edge::transport::{Incoming, ObserverTransport, Roster, TransportSettings};
+use biplane_io::probe::{ProbeRunner, ProbeSettings};
+use biplane_io::transport::{Incoming, ObserverTransport, Roster, TransportSettings};
 use biplane_kernel::controller::{
     Event, Level, Observer, ObserverBoot, ObserverInput, ObserverOutput,
 };
-use biplane_kernel::domain::{Lineage, MemberName, Moment};
 use biplane_kernel::ledger::{Cluster, Observer as Configured};
+use biplane_model::{Lineage, MemberName, Moment};
+use biplane_net::identity::{
+    Changes, IdentityError, OwnCertificate, TlsFiles, observer_name, peer_member,
+};
+use biplane_net::names::Names;
+use biplane_storage::{Incarnations, StoreError, last_incarnation, raise_incarnation};
+
+use crate::config::ObserverSettings;
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
@@ -188,7 +189,7 @@ impl RunningObserver {
         mut self,
         stop: CancellationToken,
         mut incoming: mpsc::Receiver<Incoming>,
-        mut probed: mpsc::Receiver<biplane_kernel::domain::ProbeResult>,
+        mut probed: mpsc::Receiver<biplane_model::ProbeResult>,
     ) -> Option<String> {
         let mut wall = interval(WALL_CLOCK_EVERY);
         wall.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use biplane_edge::agent::FenceStore;
-use biplane_kernel::domain::{GroupName, PlaneName};
+use biplane_io::agent::FenceStore;
 use biplane_kernel::lease::{AgentInput, Run};
+use biplane_model::{GroupName, PlaneName};
 
 /// A plane and group for which a holder registers.
 pub(super) type RegistrationKey = (PlaneName, GroupName);

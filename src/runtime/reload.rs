@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-use biplane_edge::identity::Current;
+use biplane_net::identity::Current;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::limits::CERTIFICATE_FILES_EVERY;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::api::Backend as _;
+use biplane_api::Backend as _;
 use biplane_kernel::controller::{Action, Response};
 use sd_notify::NotifyState;
 

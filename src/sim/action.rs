@@ -3,8 +3,8 @@
 //! A frame is a message between controllers or observers. A fence is the log entry that revokes a
 //! plane's lease. A mutant is a bug that is planted to test the simulator.
 
-use biplane_kernel::domain::{labelled, listed};
 use biplane_kernel::switchover::Hook;
+use biplane_model::{labelled, listed};
 
 use super::certificates::CertificateAction;
 use super::client::ClientOperation;

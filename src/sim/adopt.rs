@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use biplane_kernel::domain::{Endpoint, MemberId};
 use biplane_kernel::ledger::{Cluster, Observer, Role};
 use biplane_kernel::zone::{Fixed, NameServer, ZoneName};
+use biplane_model::{Endpoint, MemberId};
 
 use super::cluster::FIRST_OBSERVER;
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use biplane_kernel::domain::labelled;
+use biplane_model::labelled;
 
 use super::queue::Micros;
 

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use biplane_kernel::controller::{
     Action, ConfigRequest, DrillRequest, Response, ShiftRequest, SwitchKind, SwitchRequest,
 };
-use biplane_kernel::domain::{AskId, DrillId, Epoch, GroupName, PlaneName, ShiftId, SwitchoverId};
 use biplane_kernel::drill::{DrillKind, FaultRequest};
 use biplane_kernel::ledger::{Cluster, MemberWish, RULESET, ShiftControl};
 use biplane_kernel::switchover::{AcceptedLoss, Intervention};
+use biplane_model::{AskId, DrillId, Epoch, GroupName, PlaneName, ShiftId, SwitchoverId};
 
 use super::cluster::another;
 use super::holders::holder_name;

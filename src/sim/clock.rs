@@ -1,7 +1,7 @@
 //! A simulated machine's clocks. The monotonic clock starts anywhere and drifts a little, and the
 //! wall clock can be stepped.
 
-use biplane_kernel::domain::{Moment, WallTime};
+use biplane_model::{Moment, WallTime};
 
 use super::queue::Micros;
 

@@ -11,21 +11,22 @@ pub(crate) use others::{SPARE, WITH_SPARE};
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::domain::{
-    Address, Affinity, CheckName, DeviceName, Endpoint, FreezeName, GroupName, HttpProbe, MemberId,
-    MemberName, NotifyName, PlaneName, ProbeKind, ProbeTarget, RuleName, ServiceName, SiteName,
-};
 use biplane_kernel::drill::{AbortRule, DrillKind, RegularDrill};
 use biplane_kernel::health::{Check, Require, Service};
-use biplane_kernel::lease::{Database, Enforcement, EngineKind, Exclusive, MaxLoss, Rejoin, Terms};
+use biplane_kernel::lease::{Database, Enforcement, Exclusive, Rejoin, Terms};
 use biplane_kernel::ledger::{
     Budget, Cluster, Device, FlapLimit, FreezeWindow, GatewayRoute, Group, Member, Mode, Notify,
-    NotifyKind, Observer, OnSwitch, OutWhen, Plane, Policy, Role, Timing, WhenBothDown,
+    NotifyKind, Observer, OutWhen, Plane, Policy, Role, Timing, WhenBothDown,
 };
 use biplane_kernel::policy::Rule;
 use biplane_kernel::schedule::ScheduleSpec;
 use biplane_kernel::switchover::{HookProgram, Hooks, Replication, Wake};
 use biplane_kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings};
+use biplane_model::{
+    Address, Affinity, CheckName, DeviceName, Endpoint, EngineKind, FreezeName, GroupName,
+    HttpProbe, MaxLoss, MemberId, MemberName, NotifyName, OnSwitch, PlaneName, ProbeKind,
+    ProbeTarget, RuleName, ServiceName, SiteName,
+};
 
 use super::gateway;
 use super::holders::{gateway_at, host_name};

@@ -4,7 +4,7 @@
 //! The production store is a controller's real storage code on a simulated disk. Other runs use an
 //! in-memory stand-in.
 
-use biplane_kernel::domain::labelled;
+use biplane_model::labelled;
 
 use crate::outages::UserCounts;
 

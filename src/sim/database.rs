@@ -2,8 +2,7 @@
 //! remember which writes were acknowledged. The servers behave as `biplane_database::Engine`
 //! requires of a real one.
 
-use biplane_kernel::domain::{Epoch, labelled};
-use biplane_kernel::lease::{DatabaseRole, DatabaseState, Fork};
+use biplane_model::{DatabaseRole, DatabaseState, Epoch, Fork, labelled};
 
 use super::queue::Micros;
 

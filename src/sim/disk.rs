@@ -8,11 +8,9 @@
 
 use std::collections::VecDeque;
 
-use biplane_edge::storage::{
-    DiskCounts, DiskFaults, Identity, ModelStore, RedbStore, SimDisk, Store,
-};
 use biplane_kernel::consensus::{PersistBatch, Recovered};
-use biplane_kernel::domain::MemberId;
+use biplane_model::MemberId;
+use biplane_storage::{DiskCounts, DiskFaults, Identity, ModelStore, RedbStore, SimDisk, Store};
 use redb::StorageBackend as _;
 
 use super::queue::{MS, Micros, SECOND};

@@ -1,7 +1,7 @@
 //! Models the distance between sites. It delays frames and DNS queries between controllers and
 //! observers, and lengthens their health checks.
 
-use biplane_kernel::domain::SiteName;
+use biplane_model::SiteName;
 
 use super::queue::{MS, Micros};
 use super::rng::Rng;

@@ -1,7 +1,7 @@
 //! Classifies a frame between members or observers by its first bytes. Like the `one_vote` oracle,
 //! it parses frames independently of the kernel.
 
-use biplane_kernel::domain::labelled;
+use biplane_model::labelled;
 
 labelled! {
     /// The kinds of frame that the network can delay or drop selectively.

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_kernel::controller::{GatewayReport, NameTable, View};
-use biplane_kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, PlaneName};
-use biplane_kernel::mutants::{self, Mutant};
 use biplane_kernel::shift::Traffic;
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, GatewayName, GroupName, Incarnation, PlaneName};
 
 use self::http::HttpRoute;
 use super::name_stream::NameStream;

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use biplane_kernel::domain::{HolderName, HostName};
+use biplane_model::{HolderName, HostName};
 
 use super::cluster::PLANES;
 use super::gateway;

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::domain::{Epoch, GroupName};
 use biplane_kernel::lease::{Agent, AgentInput, HookKind, Run};
+use biplane_model::{Epoch, GroupName};
 
 use super::clock::Clock;
 use super::queue::{Micros, SECOND};

@@ -6,7 +6,7 @@
 
 use std::ops::AddAssign;
 
-use biplane_kernel::domain::labelled;
+use biplane_model::labelled;
 
 use super::queue::{MS, Micros, SECOND};
 use super::service::{Quality, ServiceLevel};

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::{GroupName, labelled};
+use biplane_model::{GroupName, labelled};
 
 /// The way in which users reach a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

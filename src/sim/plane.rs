@@ -6,11 +6,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_kernel::domain::{
-    Endpoint, GroupName, ProbeFault, ProbeKind, ProbeOrder, ProbeTarget, ServiceName,
-};
 use biplane_kernel::health::Service;
 use biplane_kernel::ledger::Cluster;
+use biplane_model::{
+    Endpoint, GroupName, ProbeFault, ProbeKind, ProbeOrder, ProbeTarget, ServiceName,
+};
 
 use super::cuts::Cuts;
 use super::gateway::Served;
@@ -402,7 +402,7 @@ pub fn timeout_of(order: &ProbeOrder) -> Micros {
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::{DnsProbe, DnsType, ExecProbe, ProbeId, TlsProbe};
+    use biplane_model::{DnsProbe, DnsType, ExecProbe, ProbeId, TlsProbe};
 
     use super::*;
     use crate::cluster::{Shape, cluster};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::{HookOrder, ReceiptOutcome};
-use biplane_kernel::domain::SwitchoverId;
 use biplane_kernel::switchover::{Hook, lag_in_words};
+use biplane_model::SwitchoverId;
 
 use super::queue::{MS, Micros};
 

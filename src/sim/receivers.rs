@@ -1,7 +1,7 @@
 //! Simulates the receivers of alarms.
 
 use biplane_kernel::controller::ReceiptOutcome;
-use biplane_kernel::domain::NotifyName;
+use biplane_model::NotifyName;
 
 use super::queue::{MS, Micros};
 

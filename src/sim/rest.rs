@@ -4,11 +4,11 @@
 mod database;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
 use biplane_kernel::ledger::{AlarmKind, Cluster, Evidence, Mode};
 use biplane_kernel::policy::{Demand, Rule};
 use biplane_kernel::shift;
 use biplane_kernel::switchover::{Hooks, State, Switchover};
+use biplane_model::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
 
 pub(crate) use self::database::is_guaranteed;
 use super::gateway::Gateway;

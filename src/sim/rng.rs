@@ -2,7 +2,7 @@
 //! generators", 2014). Each concern has its own stream, so that a change in one does not shift the
 //! others.
 
-use biplane_kernel::domain::bits::{mix, next_splitmix};
+use biplane_model::bits::{mix, next_splitmix};
 
 /// The concern that a stream of random numbers serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

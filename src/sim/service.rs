@@ -3,9 +3,9 @@
 use std::cmp::Ordering;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{HealthState, ServiceName};
 use biplane_kernel::shift::Shift;
 use biplane_kernel::switchover::{Kind, Switchover};
+use biplane_model::{HealthState, ServiceName};
 
 use super::queue::Micros;
 use super::workload::GROUP;

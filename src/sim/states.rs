@@ -89,7 +89,7 @@ mod tests {
     fn cached_parts_do_not_change_digest() {
         let cluster = crate::cluster::cluster(&crate::cluster::Shape::default());
         let commands = vec![biplane_kernel::ledger::Command::Configure(Box::new(cluster))];
-        let by = biplane_kernel::domain::MemberId(1);
+        let by = biplane_model::MemberId(1);
         let envelope =
             Envelope { format: 1, at: Default::default(), wall: Default::default(), by, commands };
         let mut ledger = Ledger::default();

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_model::{Epoch, GroupName};
 
 use super::writers::Writers;
 

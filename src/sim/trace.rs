@@ -39,7 +39,7 @@ impl Digest {
 
     /// Returns the hash so far.
     pub const fn value(self) -> u64 {
-        biplane_kernel::domain::bits::mix(self.0)
+        biplane_model::bits::mix(self.0)
     }
 }
 

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::ServedZones;
-use biplane_kernel::domain::{Epoch, GroupName};
 use biplane_kernel::zone::{EPOCH_LABEL, EpochRecord};
+use biplane_model::{Epoch, GroupName};
 
 use super::queue::{Micros, SECOND};
 

@@ -4,9 +4,9 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use biplane_kernel::domain::bits::mix;
-use biplane_kernel::domain::labelled;
 use biplane_kernel::ledger::{ComparisonSettings, WhenSlow};
+use biplane_model::bits::mix;
+use biplane_model::labelled;
 
 use super::queue::{MS, Micros};
 use super::rng::Rng;

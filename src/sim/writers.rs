@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use super::queue::{MS, Micros};
 

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use biplane_edge::api::client::{ApiClient, ClientTimes};
-use biplane_edge::identity::api_client_tls;
+use biplane_api::client::{ApiClient, ClientTimes};
+use biplane_net::identity::api_client_tls;
 use rustls::ClientConfig;
 use serde_json::Value;
 

@@ -1,5 +1,5 @@
 //! Checks that every path that earlier versions offered under `biplane::` still compiles, and that
-//! the wrappers in `src/compat.rs` work. Never remove a path from these lists.
+//! the wrappers in `src/facade/` work. Never remove a path from these lists.
 
 #![allow(deprecated, reason = "the former names are under test")]
 

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use biplane_kernel::mutants::{Mutant, plant, uproot, watch};
+use biplane_model::mutants::{Mutant, plant, uproot, watch};
 use biplane_sim::campaign::{Options, run_seed, spread};
 
 /// The number of seeds per thread in a batch. All threads share the planted fault, so it can change

@@ -31,12 +31,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use biplane_kernel::mutants::{Mutant, PLANTABLE, plant, uproot};
+use biplane_model::mutants::{Mutant, PLANTABLE, plant, uproot};
 use biplane_sim::campaign::spread;
 use biplane_sim::cluster::{Shape, cluster};
-use biplane_sim::oracle;
 use biplane_sim::scenario::{Scenario, sample};
-use biplane_sim::trace;
+use biplane_sim::{oracle, trace};
 use hunt::{HuntOutcome, Hunter, Run};
 
 /// The same allocator as in `biplane` itself.

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use biplane_kernel::mutants::{Mutant, plant, uproot};
+use biplane_model::mutants::{Mutant, plant, uproot};
 use biplane_sim::campaign::{Options, drawn};
 use biplane_sim::scenario::Scenario;
 use biplane_sim::shrink::{Shrunk, shrink};

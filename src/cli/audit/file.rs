@@ -4,9 +4,9 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 
-use biplane_kernel::domain::WallTime;
-use biplane_kernel::domain::bits::hex;
 use biplane_kernel::ledger::AuditHead;
+use biplane_model::WallTime;
+use biplane_model::bits::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 

@@ -3,8 +3,8 @@
 //! A noted head is a hash of the chain that the user saved earlier from `biplane audit head`, and
 //! that the export must contain.
 
-use biplane_kernel::domain::WallTime;
 use biplane_kernel::ledger::{Audit, AuditRecord};
+use biplane_model::WallTime;
 use sha2::{Digest as _, Sha256};
 
 use super::file::{Sum, digits};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use biplane_edge::headers::RequestHeaders;
-use biplane_kernel::domain::{BasicAuth, FieldValue, RequestFields};
+use biplane_model::{BasicAuth, FieldValue, RequestFields};
+use biplane_net::headers::RequestHeaders;
 
 use crate::exit::Failure;
 

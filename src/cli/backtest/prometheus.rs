@@ -8,8 +8,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use biplane_backtest::{
     Figure, Figures, History, Labels, Planes, Points, Series, date_time, quoted,
 };
-use biplane_edge::identity::{read_token, webhook_tls};
-use biplane_edge::probe::History as Server;
+use biplane_io::probe::History as Server;
+use biplane_net::identity::{read_token, webhook_tls};
 
 use super::credentials::Credentials;
 use crate::block_on;

@@ -6,8 +6,8 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as 
 use std::path::{Path, PathBuf};
 
 use biplane_config::parse_cluster;
-use biplane_edge::identity::{Authority, IdentityError};
 use biplane_kernel::ledger::Cluster;
+use biplane_net::identity::{Authority, IdentityError};
 use biplane_runtime::clock::Clock;
 
 use crate::client::reach;

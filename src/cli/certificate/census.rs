@@ -1,9 +1,11 @@
 //! Collects from all controllers what they know about the certificates of each party (process or
 //! client). Also implements `biplane certificate list`.
 
-use biplane_edge::api::client::{ApiError, Census};
-use biplane_edge::api::{PartiesBody, Party, PartyKind};
-use biplane_edge::identity::{Fingerprint, OwnCertificate};
+use biplane_api::PartiesBody;
+use biplane_api::client::ApiError;
+use biplane_kernel::rotation::{Census, Party, PartyKind};
+use biplane_model::Fingerprint;
+use biplane_net::identity::OwnCertificate;
 use futures_util::future::join_all;
 
 use crate::client::reach::Reach;

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use biplane_kernel::domain::{AccessRole, MemberName, PrincipalName};
+use biplane_model::{AccessRole, MemberName, PrincipalName};
 
 use super::authority_dir;
 use crate::exit::{Exit, Failure};

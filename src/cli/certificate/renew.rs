@@ -3,8 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
-use biplane_kernel::domain::MemberName;
 use biplane_kernel::ledger::Cluster;
+use biplane_model::MemberName;
 use serde::Serialize;
 
 use super::authority_dir::{self, BUNDLE, PUBLIC, SECRET};

@@ -5,10 +5,10 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use biplane_api::ConfigBody;
 use biplane_config::parse_cluster;
-use biplane_edge::api::ConfigBody;
-use biplane_edge::api::client::Gate;
 use biplane_kernel::ledger::Cluster;
+use biplane_kernel::rotation::Gate;
 
 use super::authority_dir::{self, BUNDLE};
 use super::census::Survey;

@@ -11,8 +11,9 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use biplane_edge::identity::{Authority, Fingerprint, Trust};
 use biplane_kernel::ledger::Cluster;
+use biplane_model::Fingerprint;
+use biplane_net::identity::{Authority, Trust};
 
 use super::authority_dir::{BUNDLE, KEY, PUBLIC, SECRET, replace, unwritten};
 use crate::client::reach;

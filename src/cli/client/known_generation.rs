@@ -5,9 +5,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use biplane_edge::api::client::NewestLog;
-use biplane_edge::identity::{Fingerprint, Trust};
-use biplane_kernel::domain::Epoch;
+use biplane_api::client::NewestLog;
+use biplane_model::{Epoch, Fingerprint};
+use biplane_net::identity::Trust;
 
 /// The file that holds the generation and the fingerprint of a CA of its cluster. It exists only
 /// after a restore.

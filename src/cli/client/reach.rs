@@ -5,11 +5,12 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use biplane_api::ReasonBody;
+use biplane_api::client::{ApiClient, ApiError, KnownControllers};
 use biplane_config::limits::FILE;
-use biplane_config::{Credential, Faults, parse_client, text_of};
-use biplane_edge::api::ReasonBody;
-use biplane_edge::api::client::{ApiClient, ApiError, KnownControllers};
-use biplane_edge::identity::{Trust, api_client_tls, certified_client_tls};
+use biplane_config::{Faults, text_of};
+use biplane_net::identity::{Trust, api_client_tls, certified_client_tls};
+use biplane_runtime::config::{Credential, parse_client};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use tokio::sync::OnceCell;
 
@@ -256,7 +257,7 @@ mod tests {
     use std::io::{BufRead as _, BufReader, Write as _};
     use std::net::TcpListener;
 
-    use biplane_kernel::domain::Address;
+    use biplane_model::Address;
 
     use super::*;
 

@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use biplane_config::parse_agent;
 use biplane_database::{Finding, Severity};
-use biplane_kernel::domain::ServiceName;
+use biplane_model::ServiceName;
 use biplane_runtime::agent::{PreflightError, preflight};
+use biplane_runtime::config::parse_agent;
 use serde::Serialize;
 
 use crate::client::reach;

@@ -2,10 +2,9 @@
 
 use std::io::{IsTerminal as _, stderr, stdin};
 
-use biplane_edge::api::RejoinBody;
+use biplane_api::RejoinBody;
 use biplane_kernel::controller::{DatabaseSummary, GroupStatus};
-use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
-use biplane_kernel::lease::Fork;
+use biplane_model::{Fork, GroupName, PlaneName, ServiceName};
 use serde::Serialize;
 
 use crate::client::reach::Reach;

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use biplane_kernel::domain::{MemberId, MemberName, SiteName};
+use biplane_model::{MemberId, MemberName, SiteName};
 
 use super::Profile;
 use super::child::args;
@@ -181,8 +181,9 @@ pub(super) fn gateway_args(dir: &Path) -> Vec<OsString> {
 
 #[cfg(test)]
 mod tests {
-    use biplane_config::{parse_cluster, parse_gateway};
+    use biplane_config::parse_cluster;
     use biplane_kernel::ledger::Mode;
+    use biplane_runtime::config::parse_gateway;
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::controller::{Explanation, GroupStatus};
-use biplane_kernel::domain::{HealthState, whole_ms};
+use biplane_model::{HealthState, whole_ms};
 use serde::Serialize;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use biplane_edge::api::client::{ANY, ApiResponse};
-use biplane_edge::api::{AcceptedBody, SwitchBody};
+use biplane_api::client::{ANY, ApiResponse};
+use biplane_api::{AcceptedBody, SwitchBody};
 use biplane_kernel::controller::SwitchoverRecord;
-use biplane_kernel::domain::bits::hex;
-use biplane_kernel::domain::{PlaneName, whole_ms};
+use biplane_model::bits::hex;
+use biplane_model::{PlaneName, whole_ms};
 use biplane_runtime::clock::Clock;
 use serde::Serialize;
 

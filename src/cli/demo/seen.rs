@@ -37,7 +37,7 @@ impl ClusterSnapshot {
 
     /// Returns the leader's name.
     pub(super) fn leader(&self) -> Option<&str> {
-        self.status.leader.as_ref().map(biplane_kernel::domain::MemberName::as_str)
+        self.status.leader.as_ref().map(biplane_model::MemberName::as_str)
     }
 
     /// Describes the cluster's current decision about the group.
@@ -144,9 +144,7 @@ mod tests {
         assert!(bad.nothing_holds().unwrap_err().contains("budget"));
         assert!(bad.route_is("west").unwrap_err().contains("east"));
         for seen in bad.group.group.services[0].planes.values_mut() {
-            seen.reports
-                .values_mut()
-                .for_each(|s| *s = biplane_kernel::domain::HealthState::Unknown);
+            seen.reports.values_mut().for_each(|s| *s = biplane_model::HealthState::Unknown);
         }
         assert!(bad.all_verdicts_are_up().unwrap_err().contains("unknown"));
     }

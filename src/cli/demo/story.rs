@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use biplane_kernel::domain::whole_ms;
+use biplane_model::whole_ms;
 use serde::Serialize;
 
 use super::load::Load;

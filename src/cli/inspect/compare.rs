@@ -1,7 +1,7 @@
 //! `biplane compare`: shows the plane comparison of one group or of all groups.
 
 use biplane_kernel::controller::GroupComparison;
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use crate::client::reach;
 use crate::exit::{Exit, Failure};

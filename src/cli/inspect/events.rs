@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use biplane_edge::api::EventsBody;
-use biplane_edge::api::client::EventUpdate;
-use biplane_kernel::domain::EventId;
+use biplane_api::EventsBody;
+use biplane_api::client::EventUpdate;
 use biplane_kernel::ledger::LoggedEvent;
+use biplane_model::EventId;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
@@ -102,8 +102,8 @@ async fn follow(reach: Reach, newest: EventId, json: bool) -> Result<(), Failure
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::WallTime;
     use biplane_kernel::ledger::EventKind;
+    use biplane_model::WallTime;
 
     use super::*;
 

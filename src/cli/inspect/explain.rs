@@ -1,7 +1,7 @@
 //! `biplane explain`: shows why a group switched or did not, or the details of one switchover.
 
 use biplane_kernel::controller::{AlarmStatus, Explanation, SwitchoverRecord};
-use biplane_kernel::domain::{
+use biplane_model::{
     AlarmId, AskId, DrillId, EvacuationId, GroupName, OutageId, ShiftId, SwitchoverId,
 };
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! `biplane ready`: shows whether groups could fail over now.
 
 use biplane_kernel::controller::Readiness;
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use crate::client::reach;
 use crate::exit::{Exit, Failure};

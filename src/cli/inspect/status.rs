@@ -4,7 +4,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use biplane_kernel::controller::Status;
-use biplane_kernel::domain::{GroupName, nearest};
+use biplane_model::{GroupName, nearest};
 
 use crate::client::reach;
 use crate::exit::{Exit, Failure};

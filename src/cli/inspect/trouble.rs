@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use biplane_kernel::controller::{AlarmStatus, GroupStatus, Status};
-use biplane_kernel::domain::{GroupName, PlaneName, WallTime};
 use biplane_kernel::ledger::{AlarmKind, SplitStatus};
 use biplane_kernel::switchover::Sleep;
+use biplane_model::{GroupName, PlaneName, WallTime};
 use serde::Serialize;
 
 use crate::block_on;
@@ -301,8 +301,8 @@ mod tests {
 
     #[test]
     fn rule_is_found_in_the_reason_that_controllers_give() {
-        use biplane_kernel::domain::RuleName;
         use biplane_kernel::policy::{Decision, Hold};
+        use biplane_model::RuleName;
 
         let held = |hold| Decision::Hold(vec![hold]).to_string();
         let rule = Hold::Rule(RuleName::new("small").unwrap(), "no room".into());

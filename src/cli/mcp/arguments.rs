@@ -4,9 +4,9 @@
 //! A value can never select an option or a path. It is either joined to its own option by `=`, or
 //! it is a name after `--`.
 
-use biplane_kernel::domain::GroupName;
-use biplane_kernel::domain::legible::steers;
 use biplane_kernel::ledger::limits::REASON_MAX;
+use biplane_model::GroupName;
+use biplane_model::legible::steers;
 use serde_json::{Map, Value, json};
 
 use super::output::short;

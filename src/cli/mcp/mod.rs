@@ -14,8 +14,8 @@ mod tools;
 use std::io::IsTerminal as _;
 use std::sync::Arc;
 
-use biplane_edge::api::Whoami;
-use biplane_kernel::domain::AccessRole;
+use biplane_api::Whoami;
+use biplane_model::AccessRole;
 use rmcp::ServiceExt as _;
 use rmcp::service::ServerInitializeError;
 use rmcp::transport::async_rw::AsyncRwTransport;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::legible::steers;
+use biplane_model::legible::steers;
 use serde_json::{Map, Value};
 
 use super::limits::{CUTS_NAMED, FIELDS_KEPT, JSON_BYTES, QUOTED_BYTES, STRING_BYTES, TEXT_BYTES};

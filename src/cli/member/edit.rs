@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use biplane_config::key_in_use;
-use biplane_kernel::domain::Address;
 use biplane_kernel::ledger::{Member, key_as_written};
+use biplane_model::Address;
 use toml::de::DeTable;
 
 /// Returns `text` with the controller `old` replaced by `new`, or `None` if it has no such
@@ -50,7 +50,7 @@ pub(crate) fn replace_member(text: &str, old: &Member, new: &Member) -> Option<S
 #[cfg(test)]
 mod tests {
     use biplane_config::parse_cluster;
-    use biplane_kernel::domain::{MemberId, MemberName};
+    use biplane_model::{MemberId, MemberName};
 
     use super::*;
 

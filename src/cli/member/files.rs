@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use biplane_edge::identity::{Issued, OwnCertificate, TlsFiles};
-use biplane_edge::storage::{BIRTH_TOKEN_FILE, join_token, with_lineage};
-use biplane_kernel::domain::{Lineage, MemberName};
 use biplane_kernel::ledger::{Cluster, Member};
+use biplane_model::{Lineage, MemberName};
+use biplane_net::identity::{Issued, OwnCertificate, TlsFiles};
+use biplane_storage::{BIRTH_TOKEN_FILE, join_token, with_lineage};
 
 use super::outside::{self, OutsideArgs};
 use crate::Context;

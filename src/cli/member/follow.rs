@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use biplane_edge::api::client::{ApiError, ApiResponse};
+use biplane_api::client::{ApiError, ApiResponse};
 use biplane_kernel::controller::MemberChanges;
-use biplane_kernel::domain::{MemberId, MemberName};
 use biplane_kernel::ledger::ReplacementStep;
+use biplane_model::{MemberId, MemberName};
 use serde::Serialize;
 
 use crate::client::reach::Reach;

@@ -7,8 +7,8 @@ mod list;
 mod outside;
 mod replace;
 
-use biplane_edge::api::ReasonBody;
-use biplane_kernel::domain::MemberName;
+use biplane_api::ReasonBody;
+use biplane_model::MemberName;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use biplane_edge::identity::{OwnCertificate, SigningRequest, TlsFiles, member_server_name};
 use biplane_kernel::ledger::{Cluster, Member};
+use biplane_net::identity::{OwnCertificate, SigningRequest, TlsFiles, member_server_name};
 use biplane_runtime::clock::Clock;
 
 use super::files::MEMBER_KEY;

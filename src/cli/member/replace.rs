@@ -3,10 +3,10 @@
 
 use std::path::PathBuf;
 
+use biplane_api::{ConfigBody, MoveBody, ReplaceBody};
 use biplane_config::parse_cluster;
-use biplane_edge::api::{ConfigBody, MoveBody, ReplaceBody};
-use biplane_kernel::domain::{Address, MemberName, SiteName};
 use biplane_kernel::ledger::{Cluster, Member};
+use biplane_model::{Address, MemberName, SiteName};
 
 use super::edit::replace_member;
 use super::files::{FileArgs, tokens};

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use biplane_kernel::controller::{AlarmStatus, AskStatus};
-use biplane_kernel::domain::{AlarmId, AskId, nearest};
 use biplane_kernel::ledger::AlarmKind;
+use biplane_model::{AlarmId, AskId, nearest};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

@@ -4,12 +4,10 @@ mod page;
 
 use std::time::Duration;
 
-use biplane_edge::api::{DrillBegun, DrillBody};
+use biplane_api::{DrillBegun, DrillBody};
 use biplane_kernel::controller::{DrillPlan, DrillReport};
-use biplane_kernel::domain::{
-    DrillId, GroupName, PlaneName, RuleName, Verdict, VerificationResult,
-};
 use biplane_kernel::drill::{Drill, DrillKind, State, TestRow};
+use biplane_model::{DrillId, GroupName, PlaneName, RuleName, Verdict, VerificationResult};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

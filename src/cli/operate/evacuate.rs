@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use biplane_edge::api::{EvacuateBody, EvacuationBegun, EvacuationPlan};
+use biplane_api::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 use biplane_kernel::controller::SwitchoverRecord;
-use biplane_kernel::domain::{EvacuationId, GroupName, PlaneName, VerificationResult};
 use biplane_kernel::ledger::Evacuation;
+use biplane_model::{EvacuationId, GroupName, PlaneName, VerificationResult};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_api::client::{ApiClient, ApiError};
 use biplane_kernel::controller::SwitchoverRecord;
 use serde::de::DeserializeOwned;
 
@@ -117,7 +117,7 @@ pub(crate) fn is_transient(error: &ApiError) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use biplane_edge::api::{Problem, ProblemKind};
+    use biplane_api::{Problem, ProblemKind};
 
     use super::*;
 

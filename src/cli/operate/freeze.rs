@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use biplane_edge::api::{DrainBody, FreezeBody};
+use biplane_api::{DrainBody, FreezeBody};
 use biplane_kernel::controller::Status;
-use biplane_kernel::domain::{GroupName, PlaneName, WallTime, whole_ms};
 use biplane_kernel::ledger::RestrictionAuthor;
+use biplane_model::{GroupName, PlaneName, WallTime, whole_ms};
 use serde::Serialize;
 
 use crate::client::reach::Reach;

@@ -1,6 +1,6 @@
 //! `biplane agent remove`: removes an agent that is permanently gone.
 
-use biplane_kernel::domain::HolderName;
+use biplane_model::HolderName;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

@@ -1,7 +1,7 @@
 //! `biplane gateway remove`: removes gateways that are permanently gone.
 
-use biplane_edge::api::ReasonBody;
-use biplane_kernel::domain::GatewayName;
+use biplane_api::ReasonBody;
+use biplane_model::GatewayName;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use biplane_edge::api::{ShiftBegun, ShiftBody};
+use biplane_api::{ShiftBegun, ShiftBody};
 use biplane_kernel::controller::{ShiftPlan, ShiftReport, SoFar};
-use biplane_kernel::domain::{GroupName, ShiftId, Verdict};
 use biplane_kernel::shift::{PlaneTrafficSummary, Shift, ShiftStep, State, StepComparisonResult};
+use biplane_model::{GroupName, ShiftId, Verdict};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

@@ -3,12 +3,12 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use biplane_edge::api::client::{ApiError, ApiResponse};
-use biplane_edge::api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
+use biplane_api::client::{ApiError, ApiResponse};
+use biplane_api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
 use biplane_kernel::controller::{GroupStatus, Plan, SwitchKind, SwitchoverRecord};
-use biplane_kernel::domain::bits::hex;
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName, RuleName, VerificationResult};
 use biplane_kernel::switchover::{AcceptedLoss, LAGGED};
+use biplane_model::bits::hex;
+use biplane_model::{Epoch, GroupName, PlaneName, RuleName, VerificationResult};
 use biplane_runtime::clock::Clock;
 use serde::Serialize;
 
@@ -16,8 +16,7 @@ use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::operate::approvals;
 use crate::operate::follow::{self, WaitOutcome};
-use crate::output::render;
-use crate::output::show;
+use crate::output::{render, show};
 use crate::{Context, block_on, output, print, print_json, typed};
 
 /// Default for `biplane switch --wait`, in seconds.

@@ -1,9 +1,9 @@
 //! `biplane switchover`: lists switchovers, and acts on one that is running or stuck.
 
-use biplane_edge::api::InterveneBody;
+use biplane_api::InterveneBody;
 use biplane_kernel::controller::{GroupStatus, SwitchoverRecord};
-use biplane_kernel::domain::{GroupName, SwitchoverId};
 use biplane_kernel::switchover::{AcceptedLoss, Intervention};
+use biplane_model::{GroupName, SwitchoverId};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

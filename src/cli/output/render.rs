@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use biplane_kernel::domain::legible::one_line;
-pub(crate) use biplane_kernel::domain::legible::wrapped;
-use biplane_kernel::domain::spoken_span;
+use biplane_model::legible::one_line;
+pub(crate) use biplane_model::legible::wrapped;
+use biplane_model::spoken_span;
 
 /// Returns untrusted text as one line, without control characters that could affect a terminal.
 pub(crate) fn printable(text: &str) -> String {

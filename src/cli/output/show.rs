@@ -13,9 +13,9 @@ mod switchover;
 use biplane_kernel::controller::{
     GroupStatus, GuardStatus, LagStatus, MemberStatus, Plan, ServiceOnPlane, Status,
 };
-use biplane_kernel::domain::MemberName;
 use biplane_kernel::ledger::{RestrictionAuthor, percentages};
 use biplane_kernel::switchover::lag_in_words;
+use biplane_model::MemberName;
 pub(crate) use explanation::{explanation, explanation_summary};
 use no_quorum::no_quorum;
 pub(crate) use switchover::{not_updated, switchover, switchover_summary, switchovers};

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use biplane_config::{Faults, key_in_use, parse_cluster};
 use biplane_kernel::ledger::{Cluster, as_written};
-use biplane_twin::what_if::Recording;
+use biplane_replay::what_if::Recording;
 use toml::{Table, Value};
 
 use crate::client::reach;
@@ -138,8 +138,8 @@ fn set(table: &mut Table, above: &[&str], path: &[String], value: &Value) -> Res
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::bits::mix;
     use biplane_kernel::ledger::changes;
+    use biplane_model::bits::mix;
 
     use super::*;
 

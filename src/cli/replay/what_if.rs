@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use biplane_kernel::domain::WallTime;
-use biplane_twin::what_if::{Comparison, Course, Error, Recording, compare};
+use biplane_model::WallTime;
+use biplane_replay::what_if::{Comparison, Course, Error, Recording, compare};
 
 use super::policy::{self, Setting, setting};
 use super::{no_journal, quietly, unreadable};

@@ -3,8 +3,8 @@
 
 use std::fmt::Write as _;
 
-use biplane_edge::api::{Chart, ChartHealth, ChartSeries, ChartValues, MarkKind, Period};
-use biplane_kernel::domain::WallTime;
+use biplane_api::{Chart, ChartHealth, ChartSeries, ChartValues, MarkKind, Period};
+use biplane_model::WallTime;
 
 use super::incident::format_utc;
 use crate::block_on;

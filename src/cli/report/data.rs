@@ -2,9 +2,8 @@
 //! has a standby now.
 
 use biplane_kernel::controller::{GroupStatus, SwitchoverRecord};
-use biplane_kernel::domain::reasons;
-use biplane_kernel::lease::MaxLoss;
 use biplane_kernel::switchover::{Hook, lag_in_words};
+use biplane_model::{MaxLoss, reasons};
 
 use crate::output::show::database::loss;
 

@@ -7,11 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use biplane_kernel::controller::{StepRecord, SwitchoverRecord};
-use biplane_kernel::domain::{
-    HealthState, OutageId, Verification, VerificationResult, WallTime, whole_ms,
-};
 use biplane_kernel::ledger::{self, Months};
 use biplane_kernel::switchover::{DONE_STEPS, DataLoss, FailedCheck};
+use biplane_model::{HealthState, OutageId, Verification, VerificationResult, WallTime, whole_ms};
 use serde::Serialize;
 
 use super::{Goals, data};

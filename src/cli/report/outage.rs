@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_kernel::domain::{Stamp, whole_ms};
 use biplane_kernel::ledger::{Outage, OutageResult};
 use biplane_kernel::switchover::FailedCheck;
+use biplane_model::{Stamp, whole_ms};
 
 use super::incident::{FailedService, Incident, Stage, format_utc};
 use super::months::table;

@@ -3,9 +3,10 @@
 
 use std::path::Path;
 
-use biplane_config::{parse_cluster, parse_node};
-use biplane_edge::identity::Trust;
+use biplane_config::parse_cluster;
 use biplane_kernel::ledger::Ledger;
+use biplane_net::identity::Trust;
+use biplane_runtime::config::parse_node;
 
 use crate::client::reach;
 

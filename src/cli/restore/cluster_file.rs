@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use biplane_config::parse_cluster;
-use biplane_kernel::domain::Address;
 use biplane_kernel::ledger::{Backup, Cluster, Member, first_member_id};
+use biplane_model::Address;
 
 use crate::backup::config_text;
 use crate::client::reach;

@@ -5,9 +5,9 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use biplane_edge::audit::{AUDIT_DIR, Archive};
-use biplane_edge::storage::{Identity, birth_token, restore_dir, with_lineage};
 use biplane_kernel::ledger::AuditRecord;
+use biplane_storage::audit::{AUDIT_DIR, Archive};
+use biplane_storage::{Identity, birth_token, restore_dir, with_lineage};
 
 use super::Plan;
 use crate::client::reach;

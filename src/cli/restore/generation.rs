@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::path::Path;
 
-use biplane_edge::storage::write_whole;
+use biplane_storage::write_whole;
 
 use crate::client::reach;
 use crate::exit::Failure;

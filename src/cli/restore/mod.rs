@@ -13,9 +13,9 @@ use std::path::PathBuf;
 
 pub(super) use recover::{RecoverArgs, run as recover};
 
-use biplane_edge::identity::Authority;
-use biplane_kernel::domain::Lineage;
 use biplane_kernel::ledger::{AuditRecord, Backup, Ledger, Restore};
+use biplane_model::Lineage;
+use biplane_net::identity::Authority;
 use biplane_runtime::clock::Clock;
 use cluster_file::NewFile;
 use routes::RouteArgs;

@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use biplane_edge::storage::{STORE_FILE, StoreError, Survivor};
-use biplane_kernel::domain::MemberName;
 use biplane_kernel::ledger::{Backup, Cluster, replay_store};
+use biplane_model::MemberName;
+use biplane_storage::{STORE_FILE, StoreError, Survivor};
 
 use super::{NewCluster, Plan, authority, files, report};
 use crate::exit::{Exit, Failure};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use biplane_kernel::domain::spoken_span;
 use biplane_kernel::ledger::Ledger;
+use biplane_model::spoken_span;
 use biplane_runtime::clock::Clock;
 
 use super::Plan;

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use biplane_edge::api::client::ApiClient;
-use biplane_edge::storage::{STORE_FILE, Survivor};
-use biplane_kernel::domain::{Address, Epoch, GroupName, PlaneName};
+use biplane_api::client::ApiClient;
 use biplane_kernel::ledger::{Ledger, replay_store};
+use biplane_model::{Address, Epoch, GroupName, PlaneName};
+use biplane_storage::{STORE_FILE, Survivor};
 use serde::Deserialize;
 
 use crate::exit::Failure;

@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use biplane_config::parse_agent;
-use biplane_edge::telemetry::Metrics;
+use biplane_io::telemetry::Metrics;
 use biplane_runtime::agent;
+use biplane_runtime::config::parse_agent;
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 
 use crate::Context;

@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
-use biplane_config::{DriverSettings, parse_driver};
-use biplane_edge::actuate::{Accounts, Inspection, TargetSettings};
-use biplane_edge::telemetry::Metrics;
+use biplane_drivers::{Accounts, TargetSettings};
+use biplane_io::telemetry::Metrics;
+use biplane_kernel::driver::Inspection;
+use biplane_runtime::config::{DriverSettings, parse_driver};
 use biplane_runtime::driver;
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 use serde::Serialize;

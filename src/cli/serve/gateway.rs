@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use biplane_config::parse_gateway;
-use biplane_edge::telemetry::Metrics;
 use biplane_gateway::Sockets;
+use biplane_io::telemetry::Metrics;
+use biplane_runtime::config::parse_gateway;
 use biplane_runtime::gateway::life::{self as gateway_life, GatewayStartOptions};
 use biplane_runtime::shutdown::stop_on_signals;
 use listenfd::ListenFd;

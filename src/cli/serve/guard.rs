@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
-use biplane_config::parse_agent;
 use biplane_runtime::agent::{GuardCommand, run_guard};
+use biplane_runtime::config::parse_agent;
 use biplane_runtime::shutdown::stop_on_signals;
 use tokio_util::sync::CancellationToken;
 

@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use biplane_config::{LogSettings, parse_cluster, parse_node};
-use biplane_edge::orphans;
-use biplane_edge::telemetry::{LogFormat, Metrics, init_logging};
+use biplane_config::parse_cluster;
+use biplane_io::orphans;
+use biplane_io::telemetry::{LogFormat, Metrics, init_logging};
 use biplane_kernel::ledger::Cluster;
+use biplane_runtime::config::{LogSettings, parse_node};
 use biplane_runtime::node::{self, NodeError};
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use biplane_config::parse_observer;
+use biplane_runtime::config::parse_observer;
 use biplane_runtime::observer;
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 

@@ -5,8 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use biplane_config::line_of;
-use biplane_kernel::domain::ProbeKind;
 use biplane_kernel::ledger::Cluster;
+use biplane_model::ProbeKind;
 
 /// A file that a health check refers to.
 struct ReferencedFile {

@@ -3,10 +3,9 @@
 use std::io::{IsTerminal as _, stderr, stdin, stdout};
 use std::path::{Path, PathBuf};
 
-use biplane_config::current_key;
-use biplane_config::parse_cluster;
-use biplane_edge::api::client::{ApiError, ApiResponse};
-use biplane_edge::api::{ConfigBody, ConfigWish, ConfiguredBody};
+use biplane_api::client::{ApiError, ApiResponse};
+use biplane_api::{ConfigBody, ConfigWish, ConfiguredBody};
+use biplane_config::{current_key, parse_cluster};
 use biplane_kernel::controller::ConfigPlan;
 use biplane_kernel::ledger::Change;
 use clap::Subcommand;
@@ -16,9 +15,8 @@ use crate::client::reach::{self, Reach};
 use crate::exit::{Exit, Failure};
 use crate::output::render::{self};
 use crate::output::table::Table;
-use crate::setup::config_check;
 use crate::setup::config_endpoints::{self, Doubts};
-use crate::setup::toml_values;
+use crate::setup::{config_check, toml_values};
 use crate::{Context, block_on, output, print, print_exactly, print_json, say};
 
 /// Commands on configurations.
@@ -401,7 +399,7 @@ pub(crate) fn lines(change: &Change) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use biplane_edge::api::{Problem, ProblemKind};
+    use biplane_api::{Problem, ProblemKind};
     use serde_json::json;
 
     use super::*;

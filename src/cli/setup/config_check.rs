@@ -3,9 +3,9 @@
 
 use std::path::{Path, PathBuf};
 
-use biplane_config::{
-    Fault, Faults, Position, parse_agent, parse_client, parse_cluster, parse_driver, parse_gateway,
-    parse_node, parse_observer,
+use biplane_config::{Fault, Faults, Position, parse_cluster};
+use biplane_runtime::config::{
+    parse_agent, parse_client, parse_driver, parse_gateway, parse_node, parse_observer,
 };
 use serde::Serialize;
 
@@ -13,10 +13,9 @@ use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::output::render::printable;
 use crate::serve::driver;
-use crate::setup::check_files;
 use crate::setup::programs::{self, Source};
 use crate::setup::start_check::{self, Findings};
-use crate::setup::tls_files;
+use crate::setup::{check_files, tls_files};
 use crate::{Context, print, say};
 
 /// The finding for a file whose credentials are all missing.

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
-use biplane_kernel::domain::{Endpoint, GroupName, PlaneName, ProbeKind};
 use biplane_kernel::ledger::Cluster;
 use biplane_kernel::zone::ZoneName;
+use biplane_model::{Endpoint, GroupName, PlaneName, ProbeKind};
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use tokio::net::TcpStream;

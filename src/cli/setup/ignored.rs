@@ -1,11 +1,11 @@
 //! Finds settings in `node.toml` and `gateway.toml` that are valid but have no effect. Also finds
 //! settings that the cluster file requires of a controller and that its `node.toml` lacks.
 
-use biplane_config::{LocalNotify, NodeSettings};
-use biplane_edge::identity::{CompanyTls, OwnCertificate, TlsFiles, Tokens, unused_sites};
 use biplane_gateway::Listen;
-use biplane_kernel::domain::NotifyName;
 use biplane_kernel::ledger::{Chat, ChatService, Cluster, Format, Notify, NotifyKind};
+use biplane_model::NotifyName;
+use biplane_net::identity::{CompanyTls, OwnCertificate, TlsFiles, Tokens, unused_sites};
+use biplane_runtime::config::{LocalNotify, NodeSettings};
 
 use super::programs::Source;
 

@@ -13,11 +13,11 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use biplane_config::parse_cluster;
-use biplane_edge::identity::{Authority, IdentityError, new_token};
-use biplane_edge::storage::{BIRTH_TOKEN_FILE, birth_token};
-use biplane_kernel::domain::{Address, MemberId, MemberName, SiteName};
 use biplane_kernel::ledger::{Cluster, Member, Observer};
+use biplane_model::{Address, MemberId, MemberName, SiteName};
+use biplane_net::identity::{Authority, IdentityError, new_token};
 use biplane_runtime::clock::Clock;
+use biplane_storage::{BIRTH_TOKEN_FILE, birth_token};
 use toml::de::DeTable;
 
 /// A controller of the new cluster.
@@ -447,8 +447,8 @@ impl Writer<'_> {
 mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
-    use biplane_config::{parse_client, parse_gateway, parse_node};
     use biplane_kernel::ledger::Mode;
+    use biplane_runtime::config::{parse_client, parse_gateway, parse_node};
 
     use super::*;
 

@@ -9,9 +9,9 @@ use std::fs;
 use std::net::IpAddr;
 
 use biplane_config::parse_cluster;
-use biplane_edge::identity::new_token;
-use biplane_kernel::domain::MemberName;
 use biplane_kernel::ledger::Cluster;
+use biplane_model::MemberName;
+use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
 
 use super::init::{

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use biplane_config::parse_cluster;
-use biplane_kernel::domain::{Address, MemberId, MemberName, SiteName};
+use biplane_model::{Address, MemberId, MemberName, SiteName};
 use biplane_runtime::clock::Clock;
 
 use crate::client::reach;

@@ -8,10 +8,11 @@ use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use biplane_config::{AgentSettings, NodeSettings, line_of, parse_cluster};
-use biplane_edge::probe::Programs;
-use biplane_kernel::domain::ProbeKind;
+use biplane_config::{line_of, parse_cluster};
+use biplane_io::probe::Programs;
 use biplane_kernel::ledger::Cluster;
+use biplane_model::ProbeKind;
+use biplane_runtime::config::{AgentSettings, NodeSettings};
 
 use crate::client::reach;
 use crate::setup::check_files;

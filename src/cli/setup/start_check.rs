@@ -8,26 +8,26 @@ use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
-use biplane_config::{
-    AgentSettings, ClientSettings, Credential, DriverSettings, Faults, GatewaySettings,
-    NodeSettings, ObserverSettings,
-};
-use biplane_edge::agent::{FenceStore, RunningHooks};
-use biplane_edge::identity::{
+use biplane_config::Faults;
+use biplane_gateway::{AccessLogTarget, Listen, ListenerFiles};
+use biplane_io::agent::{FenceStore, RunningHooks};
+use biplane_kernel::ledger::Cluster;
+use biplane_model::{Expiry, MemberName};
+use biplane_net::identity::{
     CompanyTls, OwnCertificate, TlsFiles, Tokens, certified_client_tls, check_ssl_cert_file,
     watch_bundle,
 };
-use biplane_edge::storage::{Identity, check_dir};
-use biplane_gateway::{AccessLogTarget, Listen, ListenerFiles};
-use biplane_kernel::controller::Expiry;
-use biplane_kernel::domain::MemberName;
-use biplane_kernel::ledger::Cluster;
 use biplane_runtime::clock::Clock;
+use biplane_runtime::config::{
+    AgentSettings, ClientSettings, Credential, DriverSettings, GatewaySettings, NodeSettings,
+    ObserverSettings,
+};
 use biplane_runtime::gateway::watched_certificates;
 use biplane_runtime::node::dns::transfers;
 use biplane_runtime::node::parts::{NodeParts, notifier};
 use biplane_runtime::node::{NodeError, check_authorities};
 use biplane_runtime::observer::check_data_dir;
+use biplane_storage::{Identity, check_dir};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 

@@ -6,10 +6,11 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use biplane_config::{NodeSettings, ObserverSettings, parse_cluster};
-use biplane_edge::identity::{OwnCertificate, TlsFiles, Trust, member_server_name, observer_name};
+use biplane_config::parse_cluster;
 use biplane_kernel::ledger::Cluster;
+use biplane_net::identity::{OwnCertificate, TlsFiles, Trust, member_server_name, observer_name};
 use biplane_runtime::clock::Clock;
+use biplane_runtime::config::{NodeSettings, ObserverSettings};
 
 use crate::client::reach;
 

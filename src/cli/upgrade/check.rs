@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use biplane_api::ConfigBody;
+use biplane_api::client::ApiClient;
 use biplane_config::parse_cluster;
-use biplane_edge::api::ConfigBody;
-use biplane_edge::api::client::ApiClient;
 use biplane_kernel::controller::{MemberStatus, Status, UpgradeStatus};
-use biplane_kernel::domain::{MemberName, Quorum};
 use biplane_kernel::ledger::{Cluster, RULESET, WATCHED_SINCE};
+use biplane_model::{MemberName, Quorum};
 use futures_util::future::join_all;
 use serde::Serialize;
 

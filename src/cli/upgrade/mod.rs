@@ -4,9 +4,9 @@ mod check;
 
 use std::path::PathBuf;
 
-use biplane_edge::api::FinishBody;
+use biplane_api::FinishBody;
 use biplane_kernel::controller::UpgradeStatus;
-use biplane_kernel::domain::MemberName;
+use biplane_model::MemberName;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::consensus::limits::PROPOSAL_BYTES;
-use biplane_kernel::domain::{Endpoint, GroupName, HostName};
 use biplane_kernel::health::probe_rate;
 use biplane_kernel::lease::{Enforcement, Exclusive};
 use biplane_kernel::ledger::{Cluster, Mode};
 use biplane_kernel::policy::{Presence, ProposedMove};
+use biplane_model::{Endpoint, GroupName, HostName};
 
 use super::super::limits;
 use super::super::reader::Section;
@@ -261,8 +261,8 @@ fn wait_words(name: &GroupName, exclusive: &Exclusive) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use biplane_kernel::domain::{LedgerTime, MemberId, ProbeKind, WallTime};
     use biplane_kernel::ledger::{Command, Envelope, FORMAT};
+    use biplane_model::{LedgerTime, MemberId, ProbeKind, WallTime};
 
     use super::super::super::reader::Reader;
     use super::super::parse_cluster;

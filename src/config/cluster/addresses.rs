@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName};
+use biplane_model::{Endpoint, GroupName, PlaneName, ServiceName};
 
 use super::super::reader::Section;
 use super::groups::Groups;

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use biplane_edge::probe::limits::BODY_BYTES;
-use biplane_kernel::domain::{
+use biplane_kernel::health::limits::BODY_BYTES;
+use biplane_model::{
     DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,
 };
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::{Endpoint, PlaneName};
 use biplane_kernel::ledger::{ComparisonSettings, Metric, MetricLabels, MetricSource};
+use biplane_model::{Endpoint, PlaneName};
 
 use super::super::host::endpoint;
 use super::super::limits;

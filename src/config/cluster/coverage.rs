@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use biplane_kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName};
 use biplane_kernel::ledger::{Cluster, GatewayRoute};
 use biplane_kernel::zone::ZoneName;
+use biplane_model::{Endpoint, GroupName, PlaneName, ServiceName};
 
 use super::addresses::Endpoints;
 

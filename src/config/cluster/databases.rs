@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::net::Ipv6Addr;
 use std::time::Duration;
 
-use biplane_kernel::domain::{Address, Endpoint, GroupName, PlaneName, ServiceName};
-use biplane_kernel::lease::{Database, EngineKind, MaxLoss, Rejoin};
+use biplane_kernel::lease::{Database, Rejoin};
+use biplane_model::{Address, Endpoint, EngineKind, GroupName, MaxLoss, PlaneName, ServiceName};
 
 use super::addresses::Endpoints;
 use super::services::Services;
 use super::{endpoints_with, named_sections_or};
-use crate::agent::AGENT_PORT;
+use crate::AGENT_PORT;
 use crate::duration::duration;
 use crate::host::endpoint;
 use crate::limits::{self, words};
@@ -154,7 +154,7 @@ fn read_settings(
 }
 
 /// Reads the key `engine`. Other names of known databases get their own advice.
-pub(crate) fn read_engine(section: &Section<'_>) -> Option<EngineKind> {
+pub fn read_engine(section: &Section<'_>) -> Option<EngineKind> {
     const ENGINES: &str = "\"postgresql\", \"mysql\", \"patroni\" or \"hooks\"";
     let text = section.text("engine", ENGINES)?;
     let kinds = [EngineKind::Postgresql, EngineKind::Mysql, EngineKind::Patroni, EngineKind::Hooks];

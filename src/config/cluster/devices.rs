@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::domain::{DeviceName, GroupName, HostName};
 use biplane_kernel::ledger::Device;
+use biplane_model::{DeviceName, GroupName, HostName};
 
 use super::super::limits;
 use super::super::reader::Section;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use biplane_kernel::domain::{ProbeTarget, RuleName};
 use biplane_kernel::drill::{AbortRule, DrillKind, RegularDrill};
 use biplane_kernel::schedule::{Schedule, ScheduleSpec, Window, in_full};
+use biplane_model::{ProbeTarget, RuleName};
 
 use super::super::host::endpoint;
 use super::super::limits;

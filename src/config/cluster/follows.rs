@@ -1,6 +1,6 @@
 //! Parses `follows`, which keeps a group on the plane of another group, its leader.
 
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use super::databases::Databases;
 use super::groups::Groups;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::FreezeName;
 use biplane_kernel::ledger::FreezeWindow;
+use biplane_model::FreezeName;
 
 use super::super::limits;
 use super::super::reader::Section;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use biplane_kernel::domain::{Endpoint, ProbeKind};
 use biplane_kernel::ledger::PublicEndpointCheck;
+use biplane_model::{Endpoint, ProbeKind};
 
 use super::super::host::endpoint;
 use super::super::limits;

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
 use biplane_kernel::health::Check;
 use biplane_kernel::ledger::{
-    Budget, FlapLimit, Group, Mode, OnSwitch, OutWhen, Policy, Timing, WhenBothDown,
+    Budget, FlapLimit, Group, Mode, OutWhen, Policy, Timing, WhenBothDown,
 };
+use biplane_model::{GroupName, OnSwitch, PlaneName, ServiceName};
 
 use super::super::limits;
 use super::super::reader::{Placed, Section};

@@ -32,16 +32,16 @@ use std::borrow::Borrow;
 use std::net::SocketAddr;
 
 use self::addresses::{AddressOwner, Defaults};
-pub(super) use self::databases::read_engine;
-pub(super) use self::requests::{read_local_basic_auth, read_of_receiver};
-pub(super) use self::zones::{domain_name, name_inside};
+pub use self::databases::read_engine;
+pub use self::requests::{read_local_basic_auth, read_of_receiver};
+pub use self::zones::{domain_name, name_inside};
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::domain::nearest;
-use biplane_kernel::domain::{
-    Address, Endpoint, MemberId, MemberName, NameError, PlaneName, ServiceName, SiteName,
+use biplane_kernel::ledger::{Cluster, GatewayRoute, Member, Plane, Role, Timing};
+use biplane_model::{
+    Address, Endpoint, MemberId, MemberName, NameError, PlaneName, ProxyProtocol, ServiceName,
+    SiteName, nearest,
 };
-use biplane_kernel::ledger::{Cluster, GatewayRoute, Member, Plane, ProxyProtocol, Role, Timing};
 
 use self::servers::Servers;
 use super::fault::Faults;
@@ -161,7 +161,7 @@ fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
 }
 
 /// Returns the tables `[key.NAME]`, each with its parsed name.
-pub(super) fn named_sections<'a, N: Ord>(
+pub fn named_sections<'a, N: Ord>(
     top: &Section<'a>,
     key: &'static str,
     parse: impl Fn(&str) -> Result<N, NameError>,
@@ -318,7 +318,7 @@ fn register_addresses(section: &Section<'_>, member: &Member, taken: &mut Listen
     }
 }
 
-pub(super) fn socket(text: &str) -> Result<SocketAddr, String> {
+pub fn socket(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| format!("`{text}` is not ADDRESS:PORT, an IP address and a port"))
 }
 
@@ -384,10 +384,10 @@ fn plane_keys(section: &mut Section<'_>, planes: Option<&[PlaneName; 2]>) -> Vec
 }
 
 /// The valid values of `proxy_protocol`, for error messages.
-pub(super) const PROXY_WORDS: &str = "\"v1\" or \"v2\"";
+pub const PROXY_WORDS: &str = "\"v1\" or \"v2\"";
 
 /// Parses a version of the PROXY protocol.
-pub(super) fn proxy_protocol(text: &str) -> Result<ProxyProtocol, String> {
+pub fn proxy_protocol(text: &str) -> Result<ProxyProtocol, String> {
     match text.to_ascii_lowercase().as_str() {
         "v1" | "1" => Ok(ProxyProtocol::V1),
         "v2" | "2" => Ok(ProxyProtocol::V2),

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use biplane_edge::notify::{Address, check_template};
-use biplane_kernel::domain::{Endpoint, NotifyName};
 use biplane_kernel::ledger::{Cluster, Format, Notify, NotifyKind};
+use biplane_model::template::check as check_template;
+use biplane_model::{Endpoint, NotifyName, Url};
 
 use super::super::limits;
 use super::super::reader::Section;
@@ -14,7 +14,7 @@ pub(super) fn read(top: &Section<'_>) -> BTreeMap<NotifyName, Notify> {
     let mut all = BTreeMap::new();
     for (name, section) in named_sections(top, "notify", NotifyName::new) {
         let webhook = section.parsed_or_none("webhook", "the URL of a webhook", |text| {
-            Address::parse(text).map(|_| text.to_owned())
+            Url::parse(text).map(|_| text.to_owned())
         });
         let program = section.boolean("program", false);
         let has_webhook = section.has("webhook");

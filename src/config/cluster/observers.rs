@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::{MemberId, MemberName, SiteName};
 use biplane_kernel::ledger::{Member, Observer};
+use biplane_model::{MemberId, MemberName, SiteName};
 
 use super::super::limits;
 use super::super::reader::Section;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use biplane_kernel::domain::nearest;
 use biplane_kernel::zone::{DomainName, FixedData, FixedSet, RECORD_TYPES};
+use biplane_model::nearest;
 
 use super::super::limits;
 use super::super::reader::{Placed, Section};

@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use biplane_kernel::domain::{BasicAuth, FieldValue, RequestFields};
+use biplane_model::{BasicAuth, FieldValue, RequestFields};
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
-use super::super::files::path;
 use super::super::limits;
 use super::super::reader::{Placed, Section};
 use super::checks::{absolute, one_line};
+use crate::reader::path;
 
 /// An example of a reference to a secret file, for error messages.
 const SECRET: &str = "{ file = \"/etc/biplane/secrets/NAME\" }";
@@ -68,7 +68,7 @@ pub(super) fn read(section: &Section<'_>) -> Option<Box<RequestFields>> {
 
 /// Reads `headers` and `basic_auth` of a receiver of alarms. Relative paths are resolved against
 /// the directory of `file`.
-pub(crate) fn read_of_receiver(file: &Path, section: &Section<'_>) -> RequestFields {
+pub fn read_of_receiver(file: &Path, section: &Section<'_>) -> RequestFields {
     let fields = read_fields(section, Request::Local(file));
     for key in ["headers", "basic_auth"] {
         if section.has(key) && section.has("program") {
@@ -80,7 +80,7 @@ pub(crate) fn read_of_receiver(file: &Path, section: &Section<'_>) -> RequestFie
 }
 
 /// Reads `basic_auth` in the local file `file`.
-pub(crate) fn read_local_basic_auth(file: &Path, section: &Section<'_>) -> Option<BasicAuth> {
+pub fn read_local_basic_auth(file: &Path, section: &Section<'_>) -> Option<BasicAuth> {
     read_basic_auth(section, Request::Local(file))
 }
 

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::domain::{GroupName, PlaneName, RuleName};
 use biplane_kernel::policy::{Demand, Rule, traps};
+use biplane_model::{GroupName, PlaneName, RuleName};
 
 use super::super::limits;
 use super::super::reader::Section;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::{Endpoint, PlaneName};
+use biplane_model::{Endpoint, PlaneName};
 
 use super::addresses::Endpoints;
 use super::{both_endpoints, endpoint, plane_keys};

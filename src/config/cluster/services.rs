@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_kernel::domain::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 use biplane_kernel::health::{Check, Require, Service};
+use biplane_model::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 
 use super::super::limits;
 use super::super::reader::Section;

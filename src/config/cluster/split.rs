@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use biplane_kernel::domain::{Affinity, GroupName, PlaneName, StickyKey};
 use biplane_kernel::ledger::Cluster;
 use biplane_kernel::ledger::limits::{PIN_BYTES, PINS};
+use biplane_model::{Affinity, GroupName, PlaneName, StickyKey};
 
 use super::groups::Groups;
 use crate::limits::NumberLimit;

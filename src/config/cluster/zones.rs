@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use biplane_kernel::domain::{GroupName, PlaneName};
 use biplane_kernel::zone::{
     CutOff, DomainName, EPOCH_LABEL, Fixed, NameServer, Soa, ZoneName, ZoneSettings, is_under,
 };
+use biplane_model::{GroupName, PlaneName};
 
 use super::super::limits::{self, NumberLimit};
 use super::super::reader::{Placed, Section};
@@ -45,7 +45,7 @@ pub(super) fn read(
 
 /// Parses a domain name into lower case without a trailing dot. Labels have at most 63 octets. The
 /// name must still fit the limit of 253 (RFC 1035, section 2.3.4) with `EPOCH_LABEL` prepended.
-pub(crate) fn domain_name(text: &str) -> Result<DomainName, String> {
+pub fn domain_name(text: &str) -> Result<DomainName, String> {
     let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
     let label = |label: &str| {
         (1..=63).contains(&label.len())
@@ -214,7 +214,7 @@ fn read_names(
 
 /// Parses the full name of an entry in a zone. A leading `*.` makes it a wildcard, and `@` is the
 /// apex.
-pub(crate) fn name_inside(text: &str, origin: &str) -> Result<DomainName, String> {
+pub fn name_inside(text: &str, origin: &str) -> Result<DomainName, String> {
     if text == "@" {
         return Ok(origin.to_owned());
     }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use biplane_kernel::domain::nearest;
+use biplane_model::nearest;
 use toml::Spanned;
 use toml::de::DeValue;
 
@@ -11,7 +11,7 @@ use crate::limits::NumberLimit;
 
 impl Section<'_> {
     /// Reads the list of strings under a name from [`Self::keys`].
-    pub(crate) fn named_list(&self, key: &Placed<String>, write: &str) -> Vec<Placed<String>> {
+    pub fn named_list(&self, key: &Placed<String>, write: &str) -> Vec<Placed<String>> {
         match self.table.get(key.value.as_str()) {
             Some(value) => self.as_list(&key.value, value, write),
             None => Vec::new(),
@@ -19,12 +19,12 @@ impl Section<'_> {
     }
 
     /// Reads the integer under a name from [`Self::keys`].
-    pub(crate) fn named_number(&self, key: &Placed<String>, limit: &NumberLimit) -> Option<u64> {
+    pub fn named_number(&self, key: &Placed<String>, limit: &NumberLimit) -> Option<u64> {
         self.bounded(&key.value, self.table.get(key.value.as_str())?, limit)
     }
 
     /// Like `named_list`, but also accepts a single string.
-    pub(crate) fn named_texts(&self, key: &Placed<String>, write: &str) -> Vec<Placed<String>> {
+    pub fn named_texts(&self, key: &Placed<String>, write: &str) -> Vec<Placed<String>> {
         let value = self.table.get(key.value.as_str());
         match value.and_then(|value| Some((value.get_ref().as_str()?, value.span()))) {
             Some((text, place)) => vec![Placed { value: text.to_owned(), place }],
@@ -33,18 +33,18 @@ impl Section<'_> {
     }
 
     /// Reads an optional list of strings.
-    pub(crate) fn list(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
+    pub fn list(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
         self.find(key).map_or_else(Vec::new, |value| self.as_list(key, value, write))
     }
 
     /// Returns whether the table has `key`, a name that the user chose. Unlike `has`, it does not
     /// mark the key as known.
-    pub(crate) fn has_name(&self, key: &str) -> bool {
+    pub fn has_name(&self, key: &str) -> bool {
         self.table.get(key).is_some()
     }
 
     /// Returns whether `key` is absent or holds an empty list.
-    pub(crate) fn is_empty(&self, key: &str) -> bool {
+    pub fn is_empty(&self, key: &str) -> bool {
         let value = self.table.get(key);
         value.is_none_or(|value| value.get_ref().as_array().is_some_and(|list| list.is_empty()))
     }
@@ -65,7 +65,7 @@ impl Section<'_> {
     }
 
     /// Reads an optional list of tables.
-    pub(crate) fn tables(&self, key: &'static str) -> Vec<Self> {
+    pub fn tables(&self, key: &'static str) -> Vec<Self> {
         let Some(value) = self.find(key) else { return Vec::new() };
         let Some(array) = value.get_ref().as_array() else {
             self.wrong(key, value, "a list of tables, [[…]]");
@@ -80,7 +80,7 @@ impl Section<'_> {
 
     /// Reads the list of strings under each of the user-chosen `names`, with its position. Any key
     /// that is in neither `names` nor `beside` is an error.
-    pub(crate) fn lists_by_name<'n>(
+    pub fn lists_by_name<'n>(
         &self,
         names: impl Iterator<Item = &'n str> + Clone,
         beside: &[&'n str],

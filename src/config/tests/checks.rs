@@ -1,7 +1,7 @@
 //! Tests every kind of health check, with its defaults and limits. The expected errors are in
 //! `tests/data/config/cluster-checks.txt`.
 
-use biplane_kernel::domain::{
+use biplane_model::{
     BasicAuth, Decimal, DnsProbe, DnsType, ExecProbe, FieldValue, GrpcProbe, HttpProbe, ProbeKind,
     PrometheusProbe, RequestFields, TlsProbe,
 };
@@ -113,19 +113,6 @@ fn check_limits_are_exact() {
         let shown = read(&beyond).unwrap_err();
         assert!(shown.contains(words), "{shown}");
     }
-}
-
-#[test]
-fn exec_directories_over_the_limit_are_rejected() {
-    let node = |count: usize| {
-        let dirs: Vec<String> = (0..count).map(|n| format!("\"/checks/{n}\"")).collect();
-        let exec = format!("exec = [{}]\n", dirs.join(","));
-        parse_node(Path::new("node.toml"), &(exec + include_str!("../../../config/node.toml")))
-    };
-    assert_eq!(node(0).unwrap().exec, Vec::<std::path::PathBuf>::new());
-    assert_eq!(node(16).unwrap().exec.len(), 16);
-    let shown = node(17).unwrap_err().to_string();
-    assert!(shown.contains("names 17 directories; the limit is 16"), "{shown}");
 }
 
 #[test]
@@ -301,14 +288,4 @@ fn headers_certificates_and_directories_of_secrets_have_limits() {
     read(&ca(limits::CA_TEXT.max)).unwrap();
     let shown = read(&ca(limits::CA_TEXT.max + 1)).unwrap_err();
     assert!(shown.contains("has 65537 bytes; the limit is 65536"), "{shown}");
-    let node = |count: usize| {
-        let dirs: Vec<String> = (0..count).map(|n| format!("\"/secrets/{n}\"")).collect();
-        let secrets = format!("secrets = [{}]\n", dirs.join(","));
-        parse_node(Path::new("node.toml"), &(secrets + include_str!("../../../config/node.toml")))
-    };
-    assert_eq!(node(16).unwrap().secrets.len(), 16);
-    let shown = node(17).unwrap_err().to_string();
-    assert!(shown.contains("names 17 directories; the limit is 16"), "{shown}");
-    let usual = parse_node(Path::new("node.toml"), include_str!("../../../config/node.toml"));
-    assert_eq!(usual.unwrap().secrets, [Path::new("/etc/biplane/secrets")]);
 }

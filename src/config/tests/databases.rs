@@ -1,8 +1,8 @@
 //! Tests of `[databases]` in the cluster file and in `agent.toml`, and of `follows`.
 
 use biplane_kernel::health::Require;
-use biplane_kernel::lease::{EngineKind, MaxLoss};
-use biplane_kernel::ledger::{Cluster, OnSwitch, changes};
+use biplane_kernel::ledger::{Cluster, changes};
+use biplane_model::{MaxLoss, OnSwitch};
 
 use super::*;
 
@@ -120,34 +120,4 @@ fn differences_are_shown_in_the_words_of_the_file() {
             "groups.orders.lease.on_loss \"stop\"",
         ]
     );
-}
-
-fn agent(tables: &str) -> Result<AgentSettings, String> {
-    let top = "name = 'a'\nplane = 'east'\ncontrollers = ['192.0.2.1:7400']\nca = 'c'\ntoken = 't'\ndata_dir = 'd'";
-    let parsed = parse_agent(Path::new("/etc/agent.toml"), &format!("{top}\n{tables}"));
-    parsed.map_err(|faults| faults.to_string())
-}
-
-#[test]
-fn agent_has_a_database_by_an_engine_or_by_hooks() {
-    let built_in = "[databases.orders]\ngroup = 'shop'\nengine = 'mysql'\nlogin.user = 'biplane'\n";
-    let hooks = "[groups.cache]\nactivate = ['/a']\nfence = ['/f']\nstate = ['/s']\n";
-    let settings = agent(&format!("{built_in}{hooks}follow = ['/f']")).unwrap();
-    let (shop, cache) = (&settings.databases["shop"], &settings.databases["cache"]);
-    assert_eq!(shop.engine.as_ref().map(|it| it.kind()), Some(EngineKind::Mysql));
-    assert_eq!(
-        (shop.name.as_str(), cache.name.as_str(), &cache.engine),
-        ("orders", "cache", &None)
-    );
-    assert_eq!(settings.groups["shop"], Hooks::default());
-    assert_eq!(settings.listen.unwrap().to_string(), "0.0.0.0:7470");
-    for (text, says) in [
-        (hooks.to_owned(), "needs both `state` and `follow`"),
-        (format!("{built_in}login.password = 'sesame'"), "must name a file"),
-        (built_in.replace("mysql", "hooks"), "write [groups.NAME] with"),
-        (format!("{built_in}[groups.shop]\nactivate = ['/a']\nfence = ['/f']"), "keep one table"),
-    ] {
-        let shown = agent(&text).expect_err(says);
-        assert!(shown.contains(says) && !shown.contains("sesame"), "{says}: {shown}");
-    }
 }

@@ -1,6 +1,6 @@
 //! Tests for fencing devices, in the cluster file and in `node.toml`.
 
-use biplane_kernel::domain::{DeviceName, GroupName};
+use biplane_model::{DeviceName, GroupName};
 
 use super::*;
 
@@ -97,23 +97,4 @@ fn descriptions_of_lease_and_fencing_are_notes() {
     let [wait, devices] = &checked.notes[..] else { panic!("{:?}", checked.notes) };
     assert!(wait.contains("Biplane waits") && devices.contains("has no fencing device"));
     assert!(checked.warnings.contains(wait) && checked.warnings.contains(devices));
-}
-
-#[test]
-fn device_program_needs_an_absolute_path() {
-    let read = |lines: &str| {
-        let text =
-            include_str!("../../../config/node.toml").to_owned() + "\n[devices.rack]\n" + lines;
-        parse_node(Path::new("node.toml"), &text).map_err(|faults| faults.to_string())
-    };
-    let own = read("program = [\"/usr/local/sbin/fence\", \"-v\"]\n").unwrap();
-    assert_eq!(own.devices[&DeviceName::new("rack").unwrap()], ["/usr/local/sbin/fence", "-v"]);
-    for (lines, told) in [
-        ("program = [\"fence\"]\n", "`fence` is not an absolute path"),
-        ("", "`devices.rack.program`: has no program"),
-        ("program = []\n", "has no program"),
-    ] {
-        let shown = read(lines).unwrap_err();
-        assert!(shown.contains(told), "{lines}: {shown}");
-    }
 }

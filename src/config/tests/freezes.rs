@@ -3,7 +3,7 @@
 //! A freeze window is a recurring freeze. Goals are target times for handling an outage. A shared
 //! service is one that both planes use.
 
-use biplane_kernel::domain::{FreezeName, GroupName};
+use biplane_model::{FreezeName, GroupName};
 
 use super::*;
 

@@ -2,8 +2,8 @@
 //! order they move. Covers their errors, and the rejection of rule sets that would keep a group on
 //! a failed plane.
 
-use biplane_kernel::domain::{GroupName, RuleName};
 use biplane_kernel::policy::Demand;
+use biplane_model::{GroupName, RuleName};
 
 use super::*;
 

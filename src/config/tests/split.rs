@@ -1,6 +1,6 @@
 //! Tests for `split`, `sticky` and `pin` in the cluster file.
 
-use biplane_kernel::domain::StickyKey;
+use biplane_model::StickyKey;
 
 use super::*;
 

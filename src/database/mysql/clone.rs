@@ -1,6 +1,6 @@
 //! Replaces the server's data by a copy of the primary's, with MySQL's clone plugin.
 
-use biplane_kernel::domain::Address;
+use biplane_model::Address;
 use tokio::time::sleep;
 
 use super::follow::{quote_path, require_primary};

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use biplane_kernel::domain::Address;
+use biplane_model::Address;
 use tokio::time::{sleep, timeout};
 
 use super::fence::Haste;

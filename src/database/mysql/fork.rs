@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use biplane_kernel::lease::Fork;
+use biplane_model::Fork;
 use sha2::{Digest as _, Sha256};
 use tokio::io::AsyncReadExt as _;
 

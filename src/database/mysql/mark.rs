@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use biplane_kernel::domain::Epoch;
+use biplane_model::Epoch;
 
 use super::session::{Cause, Failure, Session, quote};
 use crate::engine::EngineError;

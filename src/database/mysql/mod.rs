@@ -33,8 +33,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use biplane_kernel::domain::Epoch;
-use biplane_kernel::lease::DatabaseState;
+use biplane_model::{DatabaseState, Epoch};
 
 use self::fence::Haste;
 use self::record::RecordFile;

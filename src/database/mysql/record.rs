@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use biplane_kernel::lease::Fork;
+use biplane_model::Fork;
 use serde::{Deserialize, Serialize};
 
 use super::binlog::Binlog;

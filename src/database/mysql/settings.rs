@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use biplane_kernel::domain::Address;
+use biplane_model::Address;
 
 use crate::login::Login;
 

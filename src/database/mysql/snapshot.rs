@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use biplane_kernel::domain::Address;
+use biplane_model::Address;
 
 use super::binlog::Binlog;
 use super::gtid::GtidSet;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use biplane_kernel::lease::{DatabaseRole, DatabaseState};
+use biplane_model::{DatabaseRole, DatabaseState};
 use tokio::time::timeout;
 
 use super::binlog::Binlog;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use biplane_kernel::lease::Fork;
+use biplane_model::Fork;
 
 use super::dynamic::{Dynamic, Mode};
 use super::progress::{Progress, Stretch};

@@ -27,8 +27,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use biplane_kernel::domain::{Address, Epoch};
-use biplane_kernel::lease::DatabaseState;
+use biplane_model::{Address, DatabaseState, Epoch};
 
 use self::api::Api;
 use self::record::{LastPrimary, Record, Rejoin};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_kernel::lease::MaxLoss;
+use biplane_model::MaxLoss;
 
 use super::dynamic::{Dynamic, Mode};
 use super::miss::{Miss, within};

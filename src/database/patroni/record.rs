@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::marker::PhantomData;
 use std::path::PathBuf;
 
-use biplane_kernel::lease::Fork;
+use biplane_model::Fork;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_kernel::lease::{DatabaseRole, DatabaseState};
+use biplane_model::{DatabaseRole, DatabaseState};
 use futures_util::StreamExt as _;
 use futures_util::future::{join_all, select_ok};
 use futures_util::stream::FuturesUnordered;

@@ -4,7 +4,7 @@
 use std::os::unix::fs::chown;
 use std::path::Path;
 
-use biplane_kernel::domain::Address;
+use biplane_model::Address;
 use tempfile::TempDir;
 
 use super::files::{self, Owner};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_kernel::domain::Address;
+use biplane_model::Address;
 use tokio::time::{Instant, sleep};
 
 use super::primary::Primary;

@@ -6,7 +6,7 @@ use std::io::{BufWriter, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use biplane_kernel::lease::Fork;
+use biplane_model::Fork;
 use sha2::{Digest as _, Sha256};
 
 use super::control::Stopped;

@@ -42,8 +42,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use biplane_kernel::domain::Epoch;
-use biplane_kernel::lease::DatabaseState;
+use biplane_model::{DatabaseState, Epoch};
 use tokio::sync::Mutex;
 
 use self::record::Records;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_kernel::lease::MaxLoss;
+use biplane_model::MaxLoss;
 use tokio::time::timeout;
 
 use super::session::{Row, Session};

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use biplane_kernel::domain::Address;
+use biplane_model::Address;
 use tokio::time::timeout;
 
 use super::session::{Session, failure};

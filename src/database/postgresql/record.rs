@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use biplane_kernel::lease::Fork;
+use biplane_model::Fork;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

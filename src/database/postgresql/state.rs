@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_kernel::lease::{DatabaseRole, DatabaseState};
+use biplane_model::{DatabaseRole, DatabaseState};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 

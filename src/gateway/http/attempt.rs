@@ -6,8 +6,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::PlaneName;
+use biplane_model::{PlaneName, RouteEntry};
 use hyper::body::Incoming;
 use hyper::{Response, StatusCode};
 use tokio::time::{Instant, timeout};

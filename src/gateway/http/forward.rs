@@ -7,7 +7,7 @@
 use std::pin::pin;
 use std::sync::OnceLock;
 
-use biplane_kernel::domain::PlaneName;
+use biplane_model::PlaneName;
 use futures_util::future::{Either, select};
 use tokio::time::timeout;
 

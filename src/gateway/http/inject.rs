@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::PlaneName;
-use biplane_kernel::drill::InjectedFault;
+use biplane_model::{InjectedFault, PlaneName, RouteEntry};
 use hyper::header::HeaderName;
 use tokio::time::timeout;
 

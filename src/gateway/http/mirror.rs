@@ -9,9 +9,8 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use biplane_edge::probe::PathConnection;
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{Endpoint, PlaneName, RoundTrip, ServiceName};
+use biplane_io::probe::PathConnection;
+use biplane_model::{Endpoint, PlaneName, RoundTrip, RouteEntry, ServiceName};
 use futures_util::FutureExt as _;
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use biplane_kernel::domain::PlaneName;
+use biplane_model::PlaneName;
 use futures_util::FutureExt as _;
 use futures_util::future::select;
 use hyper::body::Incoming;

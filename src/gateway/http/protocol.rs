@@ -4,9 +4,9 @@
 use std::io;
 use std::sync::Arc;
 
-use biplane_edge::probe::PathConnection;
+use biplane_io::probe::PathConnection;
 use biplane_kernel::controller::PathCheck;
-use biplane_kernel::domain::{Endpoint, PlaneName, ServiceName};
+use biplane_model::{Endpoint, PlaneName, ServiceName};
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;

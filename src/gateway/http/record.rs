@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use biplane_kernel::domain::{DrillId, Endpoint, PlaneName, ServiceName};
+use biplane_model::{DrillId, Endpoint, PlaneName, ServiceName};
 use hyper::StatusCode;
 use hyper::header::{REFERER, USER_AGENT};
 use serde::Serialize;

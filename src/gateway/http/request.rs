@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use biplane_kernel::domain::DrillId;
+use biplane_model::DrillId;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{EXPECT, HOST, HeaderMap, HeaderValue, TE, TRANSFER_ENCODING};
 use hyper::http::uri::{Authority, PathAndQuery, Scheme};

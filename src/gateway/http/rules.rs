@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::fmt;
 use std::str::FromStr;
 
-use biplane_kernel::domain::ServiceName;
+use biplane_model::ServiceName;
 
 use super::settings::RuleSettings;
 

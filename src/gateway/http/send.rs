@@ -4,7 +4,7 @@ use std::error::Error as _;
 use std::pin::pin;
 use std::sync::Arc;
 
-use biplane_kernel::domain::PlaneName;
+use biplane_model::PlaneName;
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_LENGTH, EXPECT, HeaderValue};
 use hyper::{Request, Response, StatusCode};

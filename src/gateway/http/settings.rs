@@ -5,14 +5,13 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use biplane_edge::identity::CompanyFiles;
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{Endpoint, PlaneName, ServiceName};
+use biplane_model::{Endpoint, PlaneName, RouteEntry, ServiceName};
+use biplane_net::identity::CompanyFiles;
+use biplane_net::network::Network;
 use hyper::http::uri::Authority;
 
 use super::header_changes::HeaderChanges;
 use super::rules::{PathPrefix, Rule};
-use crate::Network;
 use crate::limits;
 
 /// The settings that an `http` listener has in addition to those of a `tcp` listener.

@@ -3,9 +3,8 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, OnceLock};
 
-use biplane_kernel::controller::RouteEntry;
-use biplane_kernel::domain::{PlaneName, lot};
 use biplane_kernel::experiment::{Arm, Outcome, Plan, Request};
+use biplane_model::{PlaneName, RouteEntry, lot};
 
 use super::attempt::Exchange;
 use super::request::{Kind, Outgoing};

@@ -5,8 +5,8 @@ use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use biplane_edge::identity::{ServedChain, SiteError, ValidityError, read_sites, webhook_tls};
-use biplane_kernel::domain::ServiceName;
+use biplane_model::ServiceName;
+use biplane_net::identity::{ServedChain, SiteError, ValidityError, read_sites, webhook_tls};
 use rustls::pki_types::UnixTime;
 use rustls::{ClientConfig, ServerConfig};
 use sha2::{Digest as _, Sha256};

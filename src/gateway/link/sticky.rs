@@ -1,6 +1,6 @@
 //! Finds the value that identifies the user of a request.
 
-use biplane_kernel::domain::StickyKey;
+use biplane_model::StickyKey;
 use hyper::HeaderMap;
 use hyper::header::{COOKIE, HeaderValue};
 

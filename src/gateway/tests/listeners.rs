@@ -1,8 +1,8 @@
 //! Tests reconfiguring listeners while connections are open, and the PROXY protocol on both sides.
 
-use biplane_kernel::ledger::ProxyProtocol;
+use biplane_model::ProxyProtocol;
+use biplane_net::network::Network;
 
-use super::super::Network;
 use super::*;
 
 fn web() -> ServiceName {

@@ -1,13 +1,13 @@
 //! Validates messages before Raft sees them. The `raft` crate assumes that its peers are correct,
 //! and panics or silently breaks if they are not, so its assumptions are checked here.
 
+use biplane_model::mutants::{self, Mutant};
 use raft::eraftpb::MessageType as Kind;
 use raft::{Raft, StateRole, eraftpb as pb};
 
 use super::limits;
 use super::log::{MemoryLog, from_conf_state};
 use super::wire_error::WireError;
-use crate::mutants::{self, Mutant};
 
 /// Checks that a correct Raft peer could have sent this message, regardless of local state.
 pub(super) fn check_well_formed(message: &pb::Message) -> Result<(), WireError> {

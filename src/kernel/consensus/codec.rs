@@ -5,6 +5,7 @@
 use std::fmt;
 use std::marker::PhantomData;
 
+use biplane_model::MemberId;
 use bytes::Bytes;
 use raft::eraftpb as pb;
 use serde::de::{Error as _, SeqAccess, Visitor};
@@ -14,7 +15,6 @@ use super::log::{entry_type, from_conf_state, kind_of, to_conf_state};
 use super::record::Membership;
 use super::wire_error::{FORMAT, WireError};
 use super::{admit, limits};
-use crate::domain::MemberId;
 
 /// Typical upper bound on the encoded header of a message or entry, in bytes. Used to size the
 /// buffer so that it need not grow.

@@ -15,6 +15,8 @@ mod tie;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Incarnation, MemberId};
 use bytes::Bytes;
 use raft::eraftpb as pb;
 use raft::{RawNode, Ready, SnapshotStatus};
@@ -25,8 +27,6 @@ use super::{
     ConsensusError, ConsensusOutput, ConsensusSettings, NotProposed, ReadContext, WireError, admit,
     codec, election, limits,
 };
-use crate::domain::{Incarnation, MemberId};
-use crate::mutants::{self, Mutant};
 
 /// The second half of a `Ready`, which waits for the disk.
 struct PendingReady {

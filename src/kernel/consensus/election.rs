@@ -1,6 +1,6 @@
 //! Deterministic election timeouts. This is the only place where Raft would use randomness.
 
-use crate::domain::bits::splitmix;
+use biplane_model::bits::splitmix;
 
 /// Returns a timeout in `min..max` ticks, hashed from the seed, member, term and incarnation. It
 /// changes with each real election, so split votes do not repeat, and it is the same in every run

@@ -5,6 +5,7 @@ mod saved;
 
 use std::collections::VecDeque;
 
+use biplane_model::mutants::{self, Mutant};
 use bytes::Bytes;
 use raft::eraftpb as pb;
 use raft::storage::{GetEntriesContext, RaftState, Storage};
@@ -12,7 +13,6 @@ use raft::{Error, StorageError};
 
 use super::limits;
 use super::record::{HardState, LogEntry, Membership, Recovered, SnapshotRecord};
-use crate::mutants::{self, Mutant};
 pub(super) use saved::SavedLog;
 
 /// The `Storage` implementation for Raft.

@@ -1,11 +1,11 @@
 //! The outputs of consensus, and its reasons for refusing a proposal.
 
+use biplane_model::{Incarnation, MemberId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::Membership;
 use super::record::{LogEntry, PersistBatch, SnapshotRecord};
-use crate::domain::{Incarnation, MemberId};
 
 /// A globally unique id of a read round, so that a response to another round or another process
 /// cannot be mistaken for it.

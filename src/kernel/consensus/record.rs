@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use biplane_model::Incarnation;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-
-use crate::domain::Incarnation;
 
 /// Raft's term, vote and commit index (Raft paper, figure 2: persistent state).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,11 +1,11 @@
 //! The settings of consensus, and its start-up errors.
 
+use biplane_model::MemberId;
+use biplane_model::mutants::{self, Mutant};
 use raft::{Config, ReadOnlyOption};
 use serde::{Deserialize, Serialize};
 
 use super::limits;
-use crate::domain::MemberId;
-use crate::mutants::{self, Mutant};
 
 /// The members and timing of consensus.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{Incarnation, MemberId, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::limits;
 use super::member::clock::Clocks;
 use super::member::distances::Distances;
-use crate::domain::{Incarnation, MemberId, Moment};
 use crate::ledger::{Cluster, Ledger, Roster, Timing};
 
 /// The read-only context of the parts. Only the controller advances the time and applies entries.

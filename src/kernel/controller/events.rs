@@ -1,7 +1,8 @@
 //! The events that every member logs when the ledger changes.
 
+use biplane_model::{AlarmId, AskId, DrillId, ShiftId, SwitchoverId};
+
 use super::{Level, Sink};
-use crate::domain::{AlarmId, AskId, DrillId, ShiftId, SwitchoverId};
 use crate::drill::Drill;
 use crate::ledger::{AskState, Ledger, Phase};
 use crate::shift::Shift;

@@ -20,10 +20,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{Address, GroupName, MemberId, Moment, Route, is_before_restore};
+
 use super::limits::{IN_TOUCH_WINS, RELAYED, ZONES_ASKED};
 use crate::controller::view::names::NameTable;
 use crate::controller::view::published::View;
-use crate::domain::{Address, GroupName, MemberId, Moment, Route, is_before_restore};
 use crate::ledger::{Cluster, Member, WATCHED_SINCE};
 use crate::zone::{Zone, is_newer, render};
 

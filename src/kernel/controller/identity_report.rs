@@ -4,9 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use biplane_model::{MemberId, MemberName, Reason, reasons};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{MemberId, MemberName, Reason, reasons};
 
 /// What has happened to the store of a running controller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,6 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{
+    AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
+    MemberId, MemberName, MetricSample, PlaneName, PrincipalName, ProbeResult, RuleName,
+    ServiceName, ShiftId, SwitchoverId, WallTime, as_text,
+};
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -14,11 +19,6 @@ use super::credential_report::CredentialReport;
 use super::ids::RequestId;
 use super::paths::report::{CarrierReport, ControllerReport};
 use super::upkeep_report::UpkeepReport;
-use crate::domain::{
-    AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
-    MemberId, MemberName, MetricSample, PlaneName, PrincipalName, ProbeResult, RuleName,
-    ServiceName, ShiftId, SwitchoverId, WallTime, as_text,
-};
 use crate::drill::{DrillKind, FaultRequest};
 use crate::experiment::Observation;
 use crate::lease::{DatabaseReport, Holder, Renewal, Run, Unwell};

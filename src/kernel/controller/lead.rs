@@ -1,10 +1,11 @@
 //! This member's role in consensus: becoming leader, transferring leadership and leaving consensus.
 
+use biplane_model::mutants::{self, Mutant};
+
 use super::sink::LeaderAt;
 use super::{Controller, Level};
 use crate::drill::State;
 use crate::ledger::Command;
-use crate::mutants::{self, Mutant};
 use crate::switchover::Event;
 
 impl Controller {

@@ -261,11 +261,6 @@ pub const REWIND_AFTER: Duration = Duration::from_secs(10);
 pub const CLOCK_SPANS: usize = 4;
 /// A clock difference above this many milliseconds is reported to operators.
 pub const CLOCK_DIFFERENCE_MS: i64 = 1_000;
-/// A certificate raises an alarm at most this many days before it expires.
-pub const CERTIFICATE_DAYS: i64 = 30;
-/// Maximum number of certificates of listeners, consoles and receivers that one process reports.
-/// It reports those whose alarms begin first.
-pub const CERTIFICATES_REPORTED: usize = 16;
 /// Maximum number of logins that a controller reports for expiry alarms.
 pub const LOGINS_REPORTED: usize = 1_000;
 /// A controller's report of certificates and tokens counts for this long, unless it is repeated.
@@ -376,3 +371,8 @@ pub const OBSERVATIONS_LAST: Duration = Duration::from_secs(3);
 pub const USER_ERRORS_AGAIN: Duration = Duration::from_secs(2);
 /// Maximum number of groups in which a member reports a slow active plane at a time.
 pub const SLOW_GROUPS: usize = 200;
+/// Longest delay before a controller reconnects to another.
+pub const RECONNECT_MAX: Duration = Duration::from_secs(2);
+/// A controller from before a restore counts as running for this time after it last connected. It
+/// is several times [`RECONNECT_MAX`].
+pub const OLD_CONTROLLER_SILENCE: Duration = Duration::from_secs(6);

@@ -64,7 +64,7 @@ pub use compare::shown::{
     Measurement, ServiceMeasured,
 };
 pub(crate) use context::Context;
-pub use credential_report::{CredentialReport, Expiry, Login, WatchedCertificate};
+pub use credential_report::{CredentialReport, Login};
 pub use digest::OutputDigest;
 pub use drill::next::NextDrill;
 pub use drill::report::{DrillPlan, DrillReport};
@@ -107,7 +107,7 @@ pub use view::names::NameTable;
 pub use view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
-pub use view::published::{MemberHealth, ReadDetails, RouteEntry, RouteTable, View};
+pub use view::published::{MemberHealth, ReadDetails, RouteTable, View};
 pub use view::receivers::{ReceiverCheck, ReceiverStatus};
 pub use view::status::{
     DecisionRecord, Explanation, GatewayStatus, GroupStatus, GuardStatus, HandoverRecord,
@@ -121,6 +121,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{MemberId, Moment, Timer, WallTime, packed};
 use compare::part::Comparing;
 use leader::Leader;
 use member::agreement::Agreement;
@@ -138,11 +139,8 @@ use request::reads::Reads;
 use serde::{Deserialize, Serialize};
 use soft_state::SoftState;
 
-use crate::consensus::ConsensusError;
-use crate::consensus::{Consensus, ConsensusSettings, Membership, Recovered};
-use crate::domain::{MemberId, Moment, Timer, WallTime, packed};
-use crate::ledger::SnapshotError;
-use crate::ledger::{Cluster, Ledger};
+use crate::consensus::{Consensus, ConsensusError, ConsensusSettings, Membership, Recovered};
+use crate::ledger::{Cluster, Ledger, SnapshotError};
 
 /// The parameters with which a controller starts.
 #[derive(Clone, Debug, Serialize, Deserialize)]

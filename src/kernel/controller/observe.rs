@@ -1,12 +1,13 @@
 //! The observer stage, which runs after each input: sends this member's failed probes, heartbeat,
 //! health reports and health votes to the others.
 
+use biplane_model::reasons;
+
 use super::member::echo;
 use super::observer::turn::Suspects;
 use super::peer::PeerMessage;
 use super::sink::LeaderAt;
 use super::{Controller, limits};
-use crate::domain::reasons;
 
 impl Controller {
     pub(super) fn observe(&mut self) {

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+
 use super::events::{tell_alarm, tell_ask, tell_config, tell_drill, tell_shift, tell_switchover};
 use super::peer::PeerMessage;
 use super::{Controller, Level, Measure, Output, Traffic, limits};
 use crate::consensus::limits::TAIL;
 use crate::consensus::{ConsensusOutput, LogEntry, SnapshotRecord};
 use crate::ledger::{Applied, AuditRecord, Ledger};
-use crate::mutants::{self, Mutant};
 
 impl Controller {
     /// Ticks consensus if a tick is due. Missed ticks are skipped, so that a paused process does

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{MemberId, ProbeResult, ServiceName, read_json, reasons};
 use bytes::Bytes;
 
 use super::gateway::registry::of_known_groups;
@@ -14,7 +15,6 @@ use super::paths::registry::pass_on;
 use super::peer::{ObserverHeartbeat, PeerMessage};
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
-use crate::domain::{MemberId, ProbeResult, ServiceName, read_json, reasons};
 use crate::ledger::{Command, Ledger, MemberCommand};
 
 /// Checks that a leader's snapshot can replace this node's ledger.
@@ -142,7 +142,7 @@ impl Controller {
                 }
             }
             PeerMessage::Card { wall, certificate_until } => {
-                self.cx.on_clock_of(from, crate::domain::WallTime(wall));
+                self.cx.on_clock_of(from, biplane_model::WallTime(wall));
                 self.soft.cards.on_card(&self.cx, &mut self.out, from, wall, certificate_until);
             }
             PeerMessage::Holders(holders) => self.soft.holders.on_holders(&self.cx, holders),

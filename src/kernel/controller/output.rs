@@ -8,6 +8,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{
+    Address, AskId, DeviceName, DrillId, Endpoint, Epoch, EvacuationId, EventId, GroupName,
+    HostName, MemberId, Moment, NotifyName, PlaneName, ProbeOrder, ProbeTarget, Reason, ShiftId,
+    SwitchoverId, Timer,
+};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -15,11 +20,6 @@ use super::compare::shown::Advice;
 use super::ids::{EffectId, RequestId};
 use super::view::published::View;
 use crate::consensus::PersistBatch;
-use crate::domain::{
-    Address, AskId, DeviceName, DrillId, Endpoint, Epoch, EvacuationId, EventId, GroupName,
-    HostName, MemberId, Moment, NotifyName, PlaneName, ProbeOrder, ProbeTarget, Reason, ShiftId,
-    SwitchoverId, Timer,
-};
 use crate::lease::RenewalReply;
 use crate::ledger::{AuditRecord, Change, Notify, RefusalReason};
 use crate::switchover::Hook;

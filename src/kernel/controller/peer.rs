@@ -4,6 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{
+    Epoch, GatewayName, GroupName, Incarnation, MemberId, QuestionId, ServiceName, SwitchoverId,
+};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -11,9 +14,6 @@ use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
 use super::upkeep_report::UpkeepReport;
 use super::users::errors::Observations;
-use crate::domain::{
-    Epoch, GatewayName, GroupName, Incarnation, MemberId, QuestionId, ServiceName, SwitchoverId,
-};
 use crate::lease::Holder;
 use crate::ledger::{Ballot, Command, ObserverState};
 use crate::shift::Traffic;
@@ -258,10 +258,10 @@ mod tests {
     use std::collections::BTreeSet;
     use std::sync::Arc;
 
+    use biplane_model::{HealthState, HolderName, PlaneName, StatePair};
     use proptest::prelude::*;
 
     use super::*;
-    use crate::domain::{HealthState, HolderName, PlaneName, StatePair};
     use crate::lease::Run;
     use crate::ledger::RequestKey;
 

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::SwitchoverId;
+
 use super::member::identity::identity_warnings;
 use super::member::participation::{BEHIND, SLOW_DISK};
 use super::view::distance;
 use super::{Controller, Output, ReadDetails, View, limits};
-use crate::domain::SwitchoverId;
 
 impl Controller {
     pub(super) fn publish(&mut self) {

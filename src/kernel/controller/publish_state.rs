@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{GroupName, Moment};
 use crate::ledger::Ledger;
 use crate::zone::{Zone, render, render_changed};
 

@@ -6,10 +6,10 @@
 
 use std::time::Duration;
 
+use biplane_model::Moment;
 use serde::{Deserialize, Serialize};
 
 use super::{Context, Effect, EffectId, Receipt, Sink, limits};
-use crate::domain::Moment;
 
 /// An effect that is requested repeatedly, one attempt at a time.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -1,8 +1,9 @@
 //! Serialises a whole controller for the replay journal. The functions live in this crate so that
 //! the encoders for all of its state are compiled only once.
 
+use biplane_model::{JsonError, read_json};
+
 use super::{Boot, Controller};
-use crate::domain::{JsonError, read_json};
 
 impl Boot {
     /// Serialises the start-up parameters as JSON.

@@ -8,12 +8,12 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use biplane_model::{GroupName, MemberId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::peer::PeerMessage;
 use super::{Context, Effect, EffectId, EffectOrder, Event, Level, Output, Traffic, limits};
-use crate::domain::{GroupName, MemberId};
 use crate::ledger::{Command, ConfigCommand};
 
 /// The location of the leader, to which commands must be sent.

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use biplane_model::WallTime;
 use serde::{Deserialize, Serialize};
 
 use super::Context;
@@ -27,7 +28,6 @@ use super::switchover::awaited::Awaited;
 use super::switchover::losses::Losses;
 use super::users::errors::UserReports;
 use super::users::slow::SlowPlanes;
-use crate::domain::WallTime;
 use crate::ledger::RULESET;
 
 /// The components that every member keeps current, because any member may lead next.

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{MemberId, Moment};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{MemberId, Moment};
 
 /// Controls when the leader activates (raises) a ruleset that all members support.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

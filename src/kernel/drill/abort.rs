@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use biplane_model::ProbeTarget;
 use serde::{Deserialize, Serialize};
-
-use crate::domain::ProbeTarget;
 
 /// A group's `abort` table. It applies to every drill of the group, scheduled or manual.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

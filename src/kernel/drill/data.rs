@@ -1,9 +1,8 @@
 //! The test rows of a drill that moves a database. Each primary writes one, and every later primary
 //! must have it.
 
+use biplane_model::{Epoch, LedgerTime, PlaneName, ServiceName};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{Epoch, LedgerTime, PlaneName, ServiceName};
 
 /// The check of a database's data in a drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

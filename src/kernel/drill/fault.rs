@@ -1,8 +1,7 @@
 //! The fault that gateways inject during a drill of the kind `errors` or `delay`.
 
+use biplane_model::{AskId, PlaneName, Reason, ShiftId, Stamp, reasons};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{AskId, DrillId, PlaneName, Reason, ShiftId, Stamp, WallTime, reasons};
 
 /// The fault that an operator asks for. Each absent value has a default that suits the group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,24 +60,4 @@ impl DrillFault {
             None => reasons::fault_errors(&self.percent, plane, &self.for_ms),
         }
     }
-}
-
-/// A fault that gateways inject into the requests to one plane. A gateway ends it by itself after
-/// `for_ms` or at `until`, whichever comes first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub struct InjectedFault {
-    /// The drill that ordered the fault.
-    pub drill: DrillId,
-    /// The plane whose requests are affected.
-    pub plane: PlaneName,
-    /// The percentage of these requests that is affected.
-    pub percent: u8,
-    /// The time by which they are delayed, in milliseconds. If absent, they fail.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub delay_ms: Option<u64>,
-    /// The longest duration in milliseconds, from the moment at which a gateway first sees the fault.
-    pub for_ms: u64,
-    /// The latest end, for a gateway that learns of the fault late.
-    pub until: WallTime,
 }

@@ -10,7 +10,7 @@ mod table;
 
 pub use abort::AbortRule;
 pub use data::{DrillData, TestRow};
-pub use fault::{DrillFault, FaultRequest, InjectedFault};
+pub use fault::{DrillFault, FaultRequest};
 pub use record::{Drill, DrillKind};
 pub use regular::RegularDrill;
 pub use table::{Event, State, TABLE, picture};
@@ -54,4 +54,4 @@ pub mod limits {
     pub const STANDBY_WITHIN: Duration = Duration::from_secs(10 * 60);
 }
 
-crate::domain::text_fields!(DrillKind);
+biplane_model::text_fields!(DrillKind);

@@ -5,15 +5,15 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{
+    DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, Stamp, SwitchoverId,
+    Verdict, Verification, VerificationResult, WallTime, named, reasons,
+};
 use serde::{Deserialize, Serialize};
 
 use super::data::DrillData;
 use super::fault::DrillFault;
 use super::table::State;
-use crate::domain::{
-    DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, Stamp, SwitchoverId,
-    Verdict, Verification, VerificationResult, WallTime, named, reasons,
-};
 
 named! {
     /// The scenario that a drill tests.

@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use biplane_model::RuleName;
 use serde::{Deserialize, Serialize};
 
 use super::record::DrillKind;
-use crate::domain::RuleName;
 use crate::schedule::ScheduleSpec;
 
 /// A group's `drill` table, which schedules recurring drills.

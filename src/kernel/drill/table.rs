@@ -1,9 +1,8 @@
 //! The state machine of a drill. `docs/reference/drill.dot` is generated from the table, and a test
 //! checks that it is current.
 
+use biplane_model::{named, transitions};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{named, transitions};
 
 named! {
     /// The state of a drill.

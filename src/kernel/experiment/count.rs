@@ -2,9 +2,8 @@
 
 use std::ops::AddAssign;
 
+use biplane_model::{Epoch, PlaneName};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{Epoch, PlaneName};
 
 /// A number of requests, and how many of them did not pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GatewayName, PlaneName, Reason, reasons, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::count::{Observation, Results};
 use super::limits;
-use crate::domain::{GatewayName, PlaneName, Reason, reasons, whole_ms};
-use crate::mutants::{self, Mutant};
 
 /// The χ² that the samples must reach: 4.5 standard deviations. The test is repeated every second
 /// for as long as requests fail, so the usual 2 or 3 would give false alarms within an hour.

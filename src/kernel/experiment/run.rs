@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, Moment, PlaneName, whole_ms};
+
 use super::count::{Count, Observation, Results};
 use super::limits;
-use crate::domain::{Epoch, Moment, PlaneName, whole_ms};
-use crate::mutants::{self, Mutant};
 
 /// One in this many retries goes to the same plane first.
 const CONTROL_ONE_IN: u64 = 8;

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{Epoch, GatewayName, Moment, PlaneName};
+
 use super::Outcome::{Failed, Passed, Rejected};
 use super::run::next_draw;
 use super::*;
-use crate::domain::{Epoch, GatewayName, Moment, PlaneName};
 
 /// The second at which the faults of the tests begin.
 const ONSET: u64 = 10;

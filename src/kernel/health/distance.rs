@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{Endpoint, ProbeFault, ProbeResult, ProbeTarget, RoundTrip};
 use serde::{Deserialize, Serialize};
 
 use super::limits::TRAVEL;
-use crate::domain::{Endpoint, ProbeFault, ProbeResult, ProbeTarget, RoundTrip};
 
 /// The round-trip times to the sites of both planes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -71,8 +71,9 @@ impl PlaneDistances {
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::{ExecProbe, Moment, ProbeId, ProbeKind, ProbeTimings};
+
     use super::*;
-    use crate::domain::{ExecProbe, Moment, ProbeId, ProbeKind, ProbeTimings};
 
     const fn ms(millis: u64) -> Duration {
         Duration::from_millis(millis)

@@ -1,7 +1,8 @@
 //! Derives the state of a service on a plane from the states of its checks.
 
+use biplane_model::HealthState;
+
 use super::Require;
-use crate::domain::HealthState;
 
 /// The state of one check on one plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

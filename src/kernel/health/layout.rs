@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 use serde::{Deserialize, Serialize};
 
 use super::{Require, Service, limits};
-use crate::domain::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 
 /// A probe target with its thresholds and intervals.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -52,3 +52,6 @@ pub const UNMADE_PROBES: u32 = 3;
 /// A check becomes unknown after this time without a probe result, if [`UNMADE_PROBES`] probes
 /// could not run.
 pub const UNMADE_FOR: Duration = Duration::from_secs(10);
+
+/// Maximum number of bytes read from a response body. The check does not wait for the rest.
+pub const BODY_BYTES: usize = 64 * 1024;

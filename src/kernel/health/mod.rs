@@ -22,4 +22,4 @@ pub use seen::{CheckSeen, ObservedChecks, SampleSeen};
 pub use settings::{Check, Require, Service};
 pub use verdict::{Verdict, verdict};
 
-crate::domain::text_fields!(Verdict);
+biplane_model::text_fields!(Verdict);

@@ -7,6 +7,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{
+    CheckName, Endpoint, HealthState, Moment, PlaneName, ProbeFault, ProbeId, ProbeOrder,
+    ProbeResult, ServiceName, StatePair,
+};
 use serde::{Deserialize, Serialize};
 
 use super::distance::PlaneDistances;
@@ -14,10 +18,6 @@ use super::layout::{Layout, ProbeCriteria};
 use super::seen::CheckSeen;
 use super::target::Target;
 use super::{CheckState, Service, evaluate};
-use crate::domain::{
-    CheckName, Endpoint, HealthState, Moment, PlaneName, ProbeFault, ProbeId, ProbeOrder,
-    ProbeResult, ServiceName, StatePair,
-};
 
 /// The changes that a probe result caused. Lists are sorted by service name and have no duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

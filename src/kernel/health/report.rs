@@ -1,8 +1,7 @@
 //! Debounces one observer's probe results for one target.
 
+use biplane_model::HealthState;
 use serde::{Deserialize, Serialize};
-
-use crate::domain::HealthState;
 
 /// Hysteresis: `fall` consecutive failures make a target down, and `rise` consecutive successes
 /// make it up.

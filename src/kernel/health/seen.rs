@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use biplane_model::{CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::limits;
-use crate::domain::{CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, whole_ms};
 
 /// A finished probe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

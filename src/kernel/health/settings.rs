@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 
 /// The number of a service's checks that must pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

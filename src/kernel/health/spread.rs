@@ -4,9 +4,10 @@
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
+use biplane_model::Moment;
+use biplane_model::bits::splitmix;
+
 use super::limits;
-use crate::domain::Moment;
-use crate::domain::bits::splitmix;
 
 /// The 64-bit FNV-1a hash (Fowler, Noll, Vo). Unlike the standard library's default hasher, it is
 /// the same in every run.

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use biplane_model::{
+    HealthState, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTimings, whole_ms,
+};
 use serde::{Deserialize, Serialize};
 
 use super::layout::{Layout, ProbeCriteria, ProbeSpec};
 use super::seen::{CheckSeen, Samples};
 use super::spread;
 use super::{CheckState, Debounce};
-use crate::domain::{
-    HealthState, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTimings, whole_ms,
-};
 
 /// A probe in flight.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -1,9 +1,8 @@
 //! The verdict of the quorum on one service on one plane.
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{HealthState, Quorum, named};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{HealthState, Quorum, named};
-use crate::mutants::{self, Mutant};
 
 named! {
     /// The health of a service on a plane, as a quorum of observers sees it.

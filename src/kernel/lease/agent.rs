@@ -19,17 +19,16 @@ mod watch;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{DatabaseState, Epoch, GroupName, Moment, PlaneName};
 use exchange::RETRY_INTERVAL;
 use held::AgentGroup;
 use serde::{Deserialize, Serialize};
 use watch::WatchdogState;
 
-use super::database::DatabaseState;
 use super::hold::{Phase, RunPermit};
 use super::limits::MARKS;
 use super::renewal::{Holder, Refusal, RenewalReply, Unwell};
-use crate::domain::{Epoch, GroupName, Moment, PlaneName};
-use crate::mutants::{self, Mutant};
 
 pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
 pub use succession::{DatabaseSetup, LeaseRecord};

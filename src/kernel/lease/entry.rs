@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
+use biplane_model::{Epoch, PlaneName, millis};
 use serde::{Deserialize, Serialize};
 
 use super::database::DatabaseEntry;
 use super::tenure::GroupLease;
 use super::terms::Terms;
-use crate::domain::{Epoch, PlaneName, millis};
 
 /// The lease of one exclusive group, as agents and gateways see it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,9 +2,8 @@
 //!
 //! A *fence* is the revocation of a plane's lease by a log entry.
 
+use biplane_model::DeviceName;
 use serde::{Deserialize, Serialize};
-
-use crate::domain::DeviceName;
 
 /// Identifies a request to a fencing device by its log entry. A response counts only for its own
 /// request.

@@ -2,9 +2,10 @@
 //! confirms that the state is current, as for a linearizable read in Raft. One confirmation serves
 //! all renewals that arrived before it began.
 
+use biplane_model::GroupName;
+
 use super::renewal::{Refusal, Renewal, RenewalReply};
 use super::tenure::GroupLease;
-use crate::domain::GroupName;
 
 /// Grants or refuses each renewal. `tenure` must look up leases in a state that includes everything
 /// committed before the renewals arrived.

@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, GroupName, Moment, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use super::limits::RENEWALS_SENT;
 use super::renewal::{Holder, Renewal};
 use super::terms::Terms;
-use crate::domain::{Epoch, GroupName, Moment, PlaneName};
-use crate::mutants::{self, Mutant};
 
 /// The state of one group's service at a holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

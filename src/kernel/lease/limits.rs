@@ -19,8 +19,6 @@ pub const RUNS_FOLLOWED: usize = 64;
 pub const RENEWALS_SENT: usize = 16;
 /// Factor by which a standby agent renews less often than an active one.
 pub const STANDBY_RENEW_FACTOR: u32 = 10;
-/// Maximum length of each text in a database's state, in bytes.
-pub const DATABASE_TEXT: usize = 512;
 /// Maximum number of the primary's positions that its agent remembers. Beyond it, every second one
 /// is dropped, which can only overstate the lag.
 pub const POSITIONS: usize = 1_024;

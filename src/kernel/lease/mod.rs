@@ -40,8 +40,7 @@ mod tests;
 
 pub use agent::{Agent, AgentInput, AgentOutput, CheckRule, DatabaseSetup, HookKind, LeaseRecord};
 pub use database::{
-    Database, DatabaseEntry, DatabaseReport, DatabaseRole, DatabaseState, EngineKind, Fork,
-    MaxLoss, PeerReply, PeerRequest, Rejoin, ReplicationReport,
+    Database, DatabaseEntry, DatabaseReport, PeerReply, PeerRequest, Rejoin, ReplicationReport,
 };
 pub use entry::{FenceEntry, LeaseEntry};
 pub use fenced_by::{DeviceRequestId, FencedBy};

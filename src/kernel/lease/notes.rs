@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, Moment, pairs};
 use serde::{Deserialize, Serialize};
 
 use super::tenure::{GroupLease, Proof};
-use crate::domain::{GroupName, Moment, pairs};
-use crate::mutants::{self, Mutant};
 
 /// Placeholder index for a fence that is appended but not yet applied. Only the deliberate bug
 /// `Mutant::M41WaitFromAppend` uses it (see `docs/mutants.md`).

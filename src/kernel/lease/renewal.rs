@@ -3,9 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use biplane_model::{Epoch, GroupName, HolderName, PlaneName, millis};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{Epoch, GroupName, HolderName, PlaneName, millis};
 
 /// A report that an agent's `check` hook fails.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

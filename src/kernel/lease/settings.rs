@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use biplane_model::named;
 use serde::{Deserialize, Serialize};
 
 use super::terms::Terms;
-use crate::domain::named;
 
 named! {
     /// The mechanism that stops a plane from serving after its lease has ended.

@@ -11,6 +11,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, HolderName, HostName, PlaneName, pairs};
 use serde::{Deserialize, Serialize};
 
 use super::fenced_by::DeviceRequestId;
@@ -18,8 +20,6 @@ use super::limits::{REGISTERED, RUNS_FOLLOWED};
 use super::renewal::{Holder, Run, Unwell};
 use super::tenure_error::{TenureError, TenureResult};
 use super::terms::Terms;
-use crate::domain::{Epoch, HolderName, HostName, PlaneName, pairs};
-use crate::mutants::{self, Mutant};
 
 mod fenced;
 mod judge;

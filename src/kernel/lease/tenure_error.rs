@@ -5,10 +5,10 @@
 
 use std::fmt;
 
+use biplane_model::{Epoch, Field, HolderName, PlaneName, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::limits::REGISTERED;
-use crate::domain::{Epoch, Field, HolderName, PlaneName, Reason, reasons};
 
 pub(crate) type TenureResult = Result<(), TenureError>;
 

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
 use serde::{Deserialize, Serialize};
 
 use super::limits::DRIFT_PPM;
-use crate::mutants::{self, Mutant};
 
 const MILLION: u128 = 1_000_000;
 

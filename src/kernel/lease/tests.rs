@@ -8,8 +8,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use biplane_model::{Epoch, GroupName, HolderName, HostName, Moment, PlaneName};
+
 use super::*;
-use crate::domain::{Epoch, GroupName, HolderName, HostName, Moment, PlaneName};
 
 mod fenced;
 mod seats;

@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use biplane_model::{JsonError, LedgerTime, whole_ms};
+
 use super::alarm::failover::tell_failovers;
 use super::approval::apply::expire_asks;
 use super::dispatch::apply_command;
@@ -23,8 +25,6 @@ use super::switchover::follows::follow_leaders;
 use super::switchover::wake::{expire_wakings, follow_wakings};
 use super::users::errors::expire_user_errors;
 use super::{Applied, Envelope, RefusalReason, Refused, limits};
-use crate::domain::JsonError;
-use crate::domain::{LedgerTime, whole_ms};
 
 impl Ledger {
     /// Applies one committed entry. This never fails: a command that cannot be carried out is

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use biplane_model::bits::hex;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::limits::AUDIT_LINKS;
-use crate::domain::bits::hex;
 
 /// One link of the chain: an entry's index, and the head hash after that entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,10 +1,10 @@
 //! Identifies the author of a command, the author's reason and the request that carried it.
 
+use biplane_model::{Incarnation, MemberId, Reason, WallTime};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::limits;
-use crate::domain::{Incarnation, MemberId, Reason, WallTime};
 
 /// An operator's request to set or lift a freeze or a drain.
 #[derive(Debug)]

@@ -4,6 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{
+    AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,
+    HolderName, HostName, Incarnation, MemberId, NotifyName, PlaneName, PrincipalName, QuestionId,
+    Reason, ServiceName, ShiftId, StatePair, SwitchoverId, Verification, WallTime,
+};
 use serde::{Deserialize, Serialize};
 
 use super::access::token::TokenChange;
@@ -13,11 +18,6 @@ use super::lease::proof::FenceProof;
 use super::member::command::MemberCommand;
 use super::outage::state::SharedFault;
 use super::switchover::command::{HookReceipt, InterveneCommand};
-use crate::domain::{
-    AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,
-    HolderName, HostName, Incarnation, MemberId, NotifyName, PlaneName, PrincipalName, QuestionId,
-    Reason, ServiceName, ShiftId, StatePair, SwitchoverId, Verification, WallTime,
-};
 use crate::experiment::Observation;
 use crate::lease::{DatabaseReport, Holder, RegisteredHolder, Run, Unwell};
 use crate::ledger::alarm::state::Condition;

@@ -1,8 +1,9 @@
 //! Converts the reasons (explanations for people) that the leader puts into commands to the form
 //! that the ruleset requires: plain text below ruleset 9, and structured data from then on.
 
+use biplane_model::Form;
+
 use super::command::Command;
-use crate::domain::Form;
 
 impl Command {
     /// Converts the command's reasons to `form`. A controller below ruleset 9 cannot parse a

@@ -1,10 +1,10 @@
 //! The encoding of a log entry: a batch of commands with timestamps.
 
+use biplane_model::{JsonError, LedgerTime, MemberId, WallTime, read_json};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::command::Command;
-use crate::domain::{JsonError, LedgerTime, MemberId, WallTime, read_json};
 
 /// The log entry format that this version writes. It reads every format up to this one.
 pub const FORMAT: u32 = 1;

@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use biplane_model::{EventId, GroupName, Reason, Reasons, WallTime, named};
 use serde::{Deserialize, Serialize};
 
 use super::event_about::About;
 use super::limits;
 use super::store::store;
-use crate::domain::{EventId, GroupName, Reason, Reasons, WallTime, named};
 
 named! {
     /// The category of an event.

@@ -1,8 +1,7 @@
 //! Extracts the names and ids from an event, for programs that filter and link events.
 
+use biplane_model::{AlarmId, AskId, DrillId, EvacuationId, Reason, ShiftId, SwitchoverId};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{AlarmId, AskId, DrillId, EvacuationId, Reason, ShiftId, SwitchoverId};
 
 /// The names and ids in an event. Events stored below ruleset 9 have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,12 +7,13 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName};
+
 use super::question::verdicts::Evidence;
 use super::since::{DATABASES_SINCE, OWN_DWELL_SINCE};
 use super::{AskState, Ledger};
-use crate::domain::{GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName};
 use crate::health::Verdict;
-use crate::mutants::{self, Mutant};
 use crate::policy::{Decision, Facts, decide};
 use crate::switchover::State;
 

@@ -1,11 +1,12 @@
 //! Applies the commands about gateways: removing one, and raising an epoch above the one that a
 //! gateway follows.
 
+use biplane_model::{AlarmId, Epoch, GatewayName, GroupName, Reason, reasons};
+
 use super::alarm::apply::clear_alarm;
 use super::author::shortened;
 use super::state::{Entry, Ledger};
 use super::{AlarmKind, Applied, EventKind, Evidence, Outcome, RefusalReason, Refused, limits};
-use crate::domain::{AlarmId, Epoch, GatewayName, GroupName, Reason, reasons};
 use crate::switchover::State;
 
 /// Removes a gateway that is permanently gone. Its alarms are cleared, and nothing waits for it.

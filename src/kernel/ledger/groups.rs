@@ -4,6 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{
+    AskId, GroupName, LedgerTime, QuestionId, Reason, Stamp, SwitchoverId, WallTime,
+};
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
@@ -19,9 +22,6 @@ use super::store::store;
 use super::switchover::kept::{FailbackWait, FailoverDelay, SwitchoverKey};
 use super::users::UsersKey;
 use super::users::errors::UserErrors;
-use crate::domain::{
-    AskId, GroupName, LedgerTime, QuestionId, Reason, Stamp, SwitchoverId, WallTime,
-};
 use crate::shift::TrialResult;
 use crate::switchover::{KnownLag, Wakings};
 

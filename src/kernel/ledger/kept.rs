@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::GroupName;
 use serde::{Deserialize, Serialize};
-
-use crate::domain::GroupName;
 
 /// Records by id, oldest first. Each group has at most one that is running.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

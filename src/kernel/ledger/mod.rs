@@ -96,7 +96,7 @@ pub use restore::replay::{ReplayError, replay_store};
 pub use settings::apply::with_addresses_of;
 pub use settings::cluster::{
     Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind,
-    Observer, OnSwitch, Plane, ProxyProtocol, PublicEndpointCheck, Role, Timing,
+    Observer, Plane, PublicEndpointCheck, Role, Timing,
 };
 pub use settings::comparison::{ComparisonSettings, Metric, MetricLabels, MetricSource};
 pub use settings::diff::{Change, changes};

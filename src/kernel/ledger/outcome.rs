@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use super::{Phase, RequestKey, limits};
-use crate::domain::{
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EvacuationId, Field, Form, GatewayName, GroupName,
     HostName, MemberId, PlaneName, PrincipalName, QuestionId, Reason, RuleName, ServiceName,
     ShiftId, SwitchoverId, reasons,
 };
+use serde::{Deserialize, Serialize};
+
+use super::{Phase, RequestKey, limits};
 use crate::lease::TenureError;
-use crate::mutants::{self, Mutant};
 use crate::policy::Hold;
 use crate::shift;
 use crate::switchover::{Event, Hook, State};

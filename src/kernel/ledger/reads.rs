@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{
+    AskId, EvacuationId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId,
+    Reason, Route, ServiceName, Stamp, SwitchoverId, WallTime,
+};
+
 use super::{
     Alarms, AllUnreturned, ApprovalRequest, Audit, Cluster, Drills, Evacuations, Events,
     GroupState, KeptConfig, Ledger, Members, Months, ObserverState, Outcome, Question, RequestKey,
     Restriction, Shifts, TokenState,
-};
-use crate::domain::{
-    AskId, EvacuationId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId,
-    Reason, Route, ServiceName, Stamp, SwitchoverId, WallTime,
 };
 use crate::lease::GroupLease;
 use crate::switchover::Switchover;

@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
 use serde::{Deserialize, Serialize};
 
 use super::{ClientKey, Outcome, RefusalReason, RequestKey, limits};
-use crate::domain::{Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
-use crate::mutants::{self, Mutant};
 
 /// A principal and its idempotency key.
 type GivenKey = (String, String);

@@ -9,15 +9,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{
+    FreezeName, GroupName, LedgerTime, PrincipalName, WallTime, reasons, whole_ms,
+};
 use serde::{Deserialize, Serialize};
 
 use super::access::rewind::TokenTimes;
 use super::drill::rewind::DrillTimes;
 use super::state::{Entry, Ledger};
 use super::{Applied, EventKind, Months, access, drill, freeze, limits, outage, switchover};
-use crate::domain::{
-    FreezeName, GroupName, LedgerTime, PrincipalName, WallTime, reasons, whole_ms,
-};
 
 /// Number of nested rewinds that can be undone. A further one replaces the newest.
 const REWINDS_KEPT: usize = 8;

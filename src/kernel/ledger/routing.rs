@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, GroupName, Route};
+
 use super::store::store;
 use super::{Cluster, Restored, limits};
-use crate::domain::{Epoch, GroupName, Route};
-use crate::mutants::{self, Mutant};
 use crate::zone::next_serial;
 
 store! {

@@ -2,13 +2,13 @@
 
 use std::io::{BufWriter, Read as _, Write};
 
+use biplane_model::bits::hex;
+use biplane_model::{JsonError, read_json};
 use lz4_flex::frame::{FrameDecoder, FrameEncoder, FrameInfo};
 use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::Ledger;
-use crate::domain::bits::hex;
-use crate::domain::{JsonError, read_json};
 
 /// The snapshot format that this version writes, which is also the newest that it reads.
 const FORMAT: u32 = 1;

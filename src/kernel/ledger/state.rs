@@ -4,6 +4,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_model::mutants::ApplyingNode;
+use biplane_model::{EventId, Form, GroupName, LedgerTime, Reason, Reasons, WallTime};
+
 use super::access::token::AccessStore;
 use super::alarm::state::AlarmStore;
 use super::approval::ask::ApprovalStore;
@@ -26,8 +29,6 @@ use super::since::EVENTS_SINCE;
 use super::since::REASONS_SINCE;
 use super::switchover::state::SwitchoverStore;
 use super::{Applied, Audit, RefusalReason, Refused};
-use crate::domain::{EventId, Form, GroupName, LedgerTime, Reason, Reasons, WallTime};
-use crate::mutants::ApplyingNode;
 
 /// The replicated state of the cluster. A capability can read any store, but changes another
 /// capability's store only through that capability's functions.

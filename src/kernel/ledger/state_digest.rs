@@ -125,7 +125,7 @@ mod tests {
         let _ = ledger.apply(1, 1, b"");
         ledger.look(&mut seen);
         assert_eq!(seen.same, 17);
-        ledger.groups.ensure(&crate::domain::GroupName::new("shop").expect("a good name"));
+        ledger.groups.ensure(&biplane_model::GroupName::new("shop").expect("a good name"));
         seen.same = 0;
         ledger.look(&mut seen);
         assert_eq!(seen.same, 16, "it was changed, and is no longer the one that is held");

@@ -9,14 +9,14 @@
 use std::fmt;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
+    Field, GroupName, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons,
+};
 use serde::{Deserialize, Serialize};
 
 use super::settings::{Budget, Mode, OutWhen, Policy};
 use super::sum::PlaneSum;
-use crate::domain::{
-    Field, GroupName, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons,
-};
-use crate::mutants::{self, Mutant};
 
 /// The inputs to the decision for one group.
 #[derive(Clone, Debug)]

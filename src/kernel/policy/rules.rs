@@ -6,9 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{GroupName, PlaneName, Reason, RuleName, reasons};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{GroupName, PlaneName, Reason, RuleName, reasons};
 
 /// The constraint that a rule places on its groups.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use biplane_model::named;
 use serde::{Deserialize, Serialize};
-
-use crate::domain::named;
 
 named! {
     /// Whether a failover is automatic, needs approval, or is off.

@@ -1,6 +1,7 @@
 //! Summarises the verdicts of a group's services into the health of a plane.
 
-use crate::domain::{PlaneName, Reason, ServiceName, reasons};
+use biplane_model::{PlaneName, Reason, ServiceName, reasons};
+
 use crate::health::Verdict;
 use crate::policy::settings::OutWhen;
 

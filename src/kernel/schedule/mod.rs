@@ -8,13 +8,12 @@ mod cron;
 #[cfg(test)]
 mod tests;
 
+use biplane_model::{Reason, WallTime, reasons};
 use cron::Cron;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ToSpan as _};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{Reason, WallTime, reasons};
 
 /// Number of days searched for the next time of a schedule. The next 29 February can be eight years
 /// away.

@@ -16,10 +16,11 @@
 
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Reason, reasons};
+
 use super::tally::{BUCKETS, Tally, bucket};
 use super::windows::Windows;
-use crate::domain::{Reason, reasons};
-use crate::mutants::{self, Mutant};
 
 /// The point in a step at which the planes are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -69,4 +69,4 @@ pub mod limits {
     pub const RELIEF_PAUSE: Duration = Duration::from_secs(15 * 60);
 }
 
-crate::domain::text_fields!(State);
+biplane_model::text_fields!(State);

@@ -2,15 +2,15 @@
 //!
 //! The verdict of a shift is its result, such as `succeeded`, and not the health of a service.
 
+use biplane_model::{
+    Epoch, GroupName, LedgerTime, PlaneName, Reason, Reasons, ShiftId, Stamp, SwitchoverId,
+    Verdict, WallTime,
+};
 use serde::{Deserialize, Serialize};
 
 use super::relief::Relief;
 use super::table::State;
 use super::tally::Tally;
-use crate::domain::{
-    Epoch, GroupName, LedgerTime, PlaneName, Reason, Reasons, ShiftId, Stamp, SwitchoverId,
-    Verdict, WallTime,
-};
 
 /// The result of the leader's comparison of the planes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,8 @@
 //! Judges the steps of a shift that leaves a slow plane (a relief). Unlike other shifts, it goes on
 //! only if the target serves its users better, and it never waits for an operator.
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{LedgerTime, PlaneName, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::compare::{ComparisonStage, worse};
@@ -8,8 +10,6 @@ use super::limits;
 use super::record::{PlaneTrafficSummary, Shift, StepComparisonResult};
 use super::tally::{Tally, Waits};
 use super::windows::Windows;
-use crate::domain::{LedgerTime, PlaneName, Reason, reasons};
-use crate::mutants::{self, Mutant};
 
 /// The percentages of users on the target. At 50 % both planes have the same load, so a plane that
 /// was slow only because it had the users is no longer worse.

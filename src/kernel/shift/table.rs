@@ -3,9 +3,8 @@
 //!
 //! The verdict of a shift is its result, such as `succeeded`, and not the health of a service.
 
+use biplane_model::{named, transitions};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{named, transitions};
 
 named! {
     /// The state of a gradual shift.

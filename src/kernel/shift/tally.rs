@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{Epoch, PlaneName};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{Epoch, PlaneName};
 
 /// Start of the first bucket of the latency histogram, in microseconds. Shorter latencies also
 /// count in that bucket.

@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::domain::lot;
+use biplane_model::lot;
+use biplane_model::mutants::{self, Mutant};
+
 use crate::experiment::limits::CLIENT_BUCKETS;
-use crate::mutants::{self, Mutant};
 
 /// Tracks the client with the most failures on one plane.
 #[derive(Clone, Debug, Default)]

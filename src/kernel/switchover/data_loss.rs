@@ -1,10 +1,9 @@
 //! The acknowledged writes that a switchover of a database loses.
 
+use biplane_model::{MaxLoss, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::hooks::AcceptedLoss;
-use crate::domain::whole_ms;
-use crate::lease::MaxLoss;
 
 /// What is known about the writes that a switchover loses: first an estimate and a bound, and the
 /// exact number once the old primary has returned.

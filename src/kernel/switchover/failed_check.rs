@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use biplane_model::{CheckName, Field, MemberName, PlaneName, Reason, ServiceName, reasons};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{CheckName, Field, MemberName, PlaneName, Reason, ServiceName, reasons};
 
 /// One result of a failed or slow check, and the observers that reported it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

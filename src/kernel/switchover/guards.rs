@@ -5,9 +5,8 @@
 //! the cluster file's limits on how many groups may or must be on a plane, and on the order in
 //! which they move.
 
+use biplane_model::{Form, Reason};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{Form, Reason};
 
 /// The values of a group's failover conditions at one moment. Durations are milliseconds of ledger
 /// time.

@@ -6,10 +6,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use biplane_model::{LedgerTime, PlaneName, Reason, WallTime, lag_in_words, millis, named};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{LedgerTime, PlaneName, WallTime, millis, named};
-use crate::domain::{Reason, lag_in_words};
 
 named! {
     /// The kind of hook.

@@ -26,6 +26,6 @@ pub use record::{
 pub use table::{Event, IllegalEvent, State, TABLE, picture};
 pub use wake::{BrokenPlane, LastWaking, Sleep, WakeHookResult, Waking, WakingCause, Wakings};
 
-pub use crate::domain::lag_in_words;
+pub use biplane_model::lag_in_words;
 
-crate::domain::text_fields!(AcceptedLoss, Hook, Kind, State);
+biplane_model::text_fields!(AcceptedLoss, Hook, Kind, State);

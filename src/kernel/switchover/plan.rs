@@ -1,7 +1,7 @@
 //! Descriptions of the steps that a switchover will take. They are fixed, so no choice is left at
 //! execution time.
 
-use crate::domain::{Reason, reasons};
+use biplane_model::{Reason, reasons};
 /// The steps of a planned switchover.
 pub const PLANNED_STEPS: &[&str] = &[
     "precheck: a majority of observers confirm that every critical service is up on the target",

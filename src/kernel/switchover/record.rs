@@ -3,6 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{
+    DrillId, Epoch, EvacuationId, Form, GroupName, HostName, LedgerTime, MemberId, PlaneName,
+    QuestionId, Reason, Reasons, ServiceName, ShiftId, StatePair, SwitchoverId, Verification,
+    VerificationResult, WallTime, named,
+};
 use serde::{Deserialize, Serialize};
 
 use super::data_loss::DataLoss;
@@ -10,11 +15,6 @@ use super::failed_check::FailedCheck;
 use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
 use super::table::{Event, IllegalEvent, State};
-use crate::domain::{
-    DrillId, Epoch, EvacuationId, Form, GroupName, HostName, LedgerTime, MemberId, PlaneName,
-    QuestionId, Reason, Reasons, ServiceName, ShiftId, StatePair, SwitchoverId, Verification,
-    VerificationResult, WallTime, named,
-};
 use crate::lease::{Enforcement, FencedBy};
 
 named! {
@@ -301,8 +301,9 @@ impl Switchover {
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::{Epoch, SwitchoverId};
+
     use super::*;
-    use crate::domain::{Epoch, SwitchoverId};
 
     #[test]
     fn recorded_steps_and_fencing_attempts_are_bounded() {

@@ -4,9 +4,8 @@
 //!
 //! Holders are the agents and gateways that hold the lease of an exclusive group.
 
+use biplane_model::{named, transitions};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{named, transitions};
 
 named! {
     /// The state of a switchover.

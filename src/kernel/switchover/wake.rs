@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{DrillId, Epoch, LedgerTime, PlaneName, Reason, Stamp, SwitchoverId, named};
 use serde::{Deserialize, Serialize};
 
 use super::record::Kind;
-use crate::domain::{DrillId, Epoch, LedgerTime, PlaneName, Reason, Stamp, SwitchoverId, named};
 
 named! {
     /// Why a plane fails its health checks although it is not known to be broken.

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, GroupName, PlaneName, Route, ShareEnd};
 use serde::{Deserialize, Serialize};
 
 use super::EPOCH_LABEL;
 use super::records::{DomainName, FIXED_TTL, FixedData, FixedSet};
 use super::settings::{CutOff, NameServer, Soa, ZoneName, ZoneSettings};
-use crate::domain::{Epoch, GroupName, PlaneName, Route, ShareEnd};
-use crate::mutants::{self, Mutant};
 
 /// The records of one name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use biplane_model::{GroupName, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use super::records::{DomainName, Fixed};
-use crate::domain::{GroupName, PlaneName};
 
 /// How a controller answers for a zone while it is cut off from the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_config::AgentSettings;
-use biplane_edge::api::PartyKind;
-use biplane_edge::api::client::{ApiClient, ClientTimes};
-use biplane_edge::identity::{Trust, trusting_client_tls};
+use biplane_api::client::{ApiClient, ClientTimes};
+use biplane_kernel::rotation::PartyKind;
+use biplane_net::identity::{Trust, trusting_client_tls};
+
+use crate::config::AgentSettings;
 
 use super::AgentError;
 use crate::holder_client::credential;

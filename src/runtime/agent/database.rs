@@ -19,11 +19,12 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
-use biplane_config::AgentSettings;
 use biplane_database::{Engine, EngineContext, Topology};
-use biplane_edge::agent::{AgentStoreError, DatabaseFiles};
-use biplane_kernel::domain::{Address, GroupName, PlaneName};
+use biplane_io::agent::{AgentStoreError, DatabaseFiles};
 use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry};
+use biplane_model::{Address, GroupName, PlaneName};
+
+use crate::config::AgentSettings;
 pub(super) use peer::{PeerAsker, answer_peer};
 pub use preflight::{PreflightError, preflight};
 pub(super) use problems::mismatch;

@@ -16,10 +16,11 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use biplane_config::AgentSettings;
-use biplane_edge::agent::{FileLock, RunningHooks, StoredLease};
-use biplane_kernel::domain::{GroupName, Moment};
+use biplane_io::agent::{FileLock, RunningHooks, StoredLease};
 use biplane_kernel::lease::{HookKind, LeaseRecord};
+use biplane_model::{GroupName, Moment};
+
+use crate::config::AgentSettings;
 pub use keeper::GuardCommand;
 pub(super) use keeper::GuardKeeper;
 use tokio::time::{sleep, timeout};

@@ -3,13 +3,14 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::{Arc, Mutex};
 
-use biplane_config::{AgentSettings, Hooks, KillHooksBy};
-use biplane_edge::agent::{
+use biplane_io::agent::{
     Cgroups, HookCgroup, HookEnd, HookProcess, HookRun, RunningHooks, WaitingHook,
 };
-use biplane_edge::telemetry::names::AGENT_HOOK_FAILURES;
-use biplane_kernel::domain::{Epoch, GroupName, Moment};
+use biplane_io::telemetry::names::AGENT_HOOK_FAILURES;
 use biplane_kernel::lease::HookKind;
+use biplane_model::{Epoch, GroupName, Moment};
+
+use crate::config::{AgentSettings, Hooks, KillHooksBy};
 use tokio_util::sync::CancellationToken;
 
 use super::{AgentError, locked};

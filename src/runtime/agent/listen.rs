@@ -4,8 +4,9 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use biplane_config::AgentSettings;
-use biplane_edge::agent::{AgentStatusSource, serve_tcp, serve_unix};
+use biplane_io::agent::{AgentStatusSource, serve_tcp, serve_unix};
+
+use crate::config::AgentSettings;
 use tokio::net::{TcpListener, UnixListener};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;

@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use biplane_edge::agent::{
+use biplane_io::agent::{
     AgentStatus, AgentStatusSource, GroupStatus, MayAct, PeerKey, Ready, Signed,
 };
-use biplane_edge::kernel_gate::KernelGate;
-use biplane_edge::telemetry::Metrics;
-use biplane_edge::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING, AGENT_DATABASE_ROLE};
-use biplane_kernel::domain::{GroupName, HolderName, PlaneName, whole_ms};
-use biplane_kernel::lease::{Agent, DatabaseRole, Phase};
+use biplane_io::packet_filter::KernelGate;
+use biplane_io::telemetry::Metrics;
+use biplane_io::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING, AGENT_DATABASE_ROLE};
+use biplane_kernel::lease::{Agent, Phase};
+use biplane_model::{DatabaseRole, GroupName, HolderName, PlaneName, whole_ms};
 
 use super::database::{Databases, answer_peer};
 use super::hooks::HookRunner;
@@ -19,7 +19,7 @@ use super::watchdog::AgentWatchdog;
 use super::{guard, locked};
 use crate::clock::Clock;
 use crate::holder_client::{LastRequestError, OccupiedGroups};
-use crate::kernel_gate;
+use crate::packet_filter as kernel_gate;
 
 /// The source of an agent's responses. Each response uses a fresh clock reading.
 #[derive(Debug)]

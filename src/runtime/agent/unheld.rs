@@ -6,10 +6,11 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use biplane_config::AgentSettings;
 use biplane_kernel::controller::RouteTable;
-use biplane_kernel::domain::{Epoch, GroupName, Moment};
 use biplane_kernel::lease::Agent;
+use biplane_model::{Epoch, GroupName, Moment};
+
+use crate::config::AgentSettings;
 
 use super::{database, locked};
 
@@ -103,8 +104,8 @@ fn barred(group: &GroupName, data_dir: &Path, (fenced, says): (Epoch, Epoch)) ->
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::PlaneName;
     use biplane_kernel::lease::AgentInput;
+    use biplane_model::PlaneName;
 
     use super::*;
 

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use biplane_edge::agent::{Watchdog, WatchdogError, WatchdogState, WatchdogStatus};
-use biplane_edge::telemetry::names::{AGENT_WATCHDOG_FAILURES, AGENT_WATCHDOG_OPEN};
-use biplane_kernel::domain::{Moment, whole_ms};
+use biplane_io::agent::{Watchdog, WatchdogError, WatchdogState, WatchdogStatus};
+use biplane_io::telemetry::names::{AGENT_WATCHDOG_FAILURES, AGENT_WATCHDOG_OPEN};
+use biplane_model::{Moment, whole_ms};
 
 use super::locked;
 use crate::clock::Clock;

@@ -3,13 +3,12 @@
 
 use std::sync::Arc;
 
-use biplane_config::DriverSettings;
-use biplane_edge::actuate::TargetSettings;
-use biplane_edge::api::PartyKind;
-use biplane_edge::api::client::{
-    ApiClient, ClientTimes, KnownControllers, NewestLog, SharedConnections,
-};
-use biplane_edge::identity::{Current, Trust, trusting_client_tls};
+use biplane_api::client::{ApiClient, ClientTimes, KnownControllers, NewestLog, SharedConnections};
+use biplane_drivers::TargetSettings;
+use biplane_kernel::rotation::PartyKind;
+use biplane_net::identity::{Current, Trust, trusting_client_tls};
+
+use crate::config::DriverSettings;
 
 use crate::holder_client::credential;
 use crate::limits::{REPORT_ANSWER, REPORT_CONNECT, WATCH_SILENCE};

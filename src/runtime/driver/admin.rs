@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use biplane_config::DriverSettings;
-use biplane_edge::actuate::{State, Status};
-use biplane_edge::telemetry::Metrics;
 use biplane_gateway::Page;
+use biplane_io::telemetry::Metrics;
+use biplane_kernel::driver::{State, Status};
+
+use crate::config::DriverSettings;
 use serde_json::{Map, json};
 use tokio::sync::watch;
 

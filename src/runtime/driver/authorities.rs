@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use biplane_edge::actuate::TargetSettings;
-use biplane_edge::identity::{Current, watch_bundle};
-use biplane_kernel::controller::WatchedCertificate;
+use biplane_drivers::TargetSettings;
+use biplane_model::WatchedCertificate;
+use biplane_net::identity::{Current, watch_bundle};
 
 use crate::limits::CERTIFICATE_FILES_EVERY;
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use biplane_edge::identity::{watch_bundle, watch_listener};
 use biplane_gateway::Listen;
-use biplane_kernel::controller::WatchedCertificate;
+use biplane_model::WatchedCertificate;
+use biplane_net::identity::{watch_bundle, watch_listener};
 
 /// The state of a gateway's files.
 #[derive(Clone, Debug)]

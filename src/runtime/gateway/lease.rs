@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use biplane_edge::agent::{AgentStoreError, FenceStore};
-use biplane_edge::api::client::ApiClient;
-use biplane_edge::kernel_gate::{GateSettings, KernelGate};
+use biplane_api::client::ApiClient;
 use biplane_gateway::Gateway;
+use biplane_io::agent::{AgentStoreError, FenceStore};
+use biplane_io::packet_filter::{GateSettings, KernelGate};
 use biplane_kernel::controller::RouteTable;
-use biplane_kernel::domain::{GroupName, HolderName, HostName, Moment, PlaneName};
 use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
+use biplane_model::{GroupName, HolderName, HostName, Moment, PlaneName};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -20,8 +20,8 @@ use tokio_util::task::TaskTracker;
 use super::unleased::UnleasedGroups;
 use crate::clock::Clock;
 use crate::holder_client::{HolderClient, LastRequestError};
-use crate::kernel_gate;
 use crate::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY};
+use crate::packet_filter as kernel_gate;
 use crate::previous_runs::{PreviousRuns, RegistrationKey};
 
 /// An input for one plane's state machine.

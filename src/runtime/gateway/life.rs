@@ -6,13 +6,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use biplane_config::{self as config, parse_gateway, text_of};
-use biplane_edge::agent::AgentStoreError;
-use biplane_edge::telemetry::Metrics;
+use biplane_config::text_of;
 use biplane_gateway::{
     Gateway, GatewayError, Predecessor, Sockets, Successor, TakeoverFault, TakeoverListener,
     TlsError, hand_over,
 };
+use biplane_io::agent::AgentStoreError;
+use biplane_io::telemetry::Metrics;
+
+use crate::config;
+use crate::config::parse_gateway;
 use tokio::process::Command;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;

@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_config as config;
-use biplane_edge::agent::AgentStoreError;
-use biplane_edge::api::PartyKind;
-use biplane_edge::api::client::ApiClient;
-use biplane_edge::identity::{IdentityError, Trust, trusting_client_tls};
-use biplane_edge::kernel_gate::{GateError, GateSettings};
-use biplane_edge::telemetry::Metrics;
+use biplane_api::client::ApiClient;
 use biplane_gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
-use biplane_kernel::domain::{Address, HostName, Incarnation};
+use biplane_io::agent::AgentStoreError;
+use biplane_io::packet_filter::{GateError, GateSettings};
+use biplane_io::telemetry::Metrics;
+use biplane_kernel::rotation::PartyKind;
+use biplane_model::{Address, HostName, Incarnation};
+use biplane_net::identity::{IdentityError, Trust, trusting_client_tls};
 
+use crate::config;
 use crate::holder_client::credential;
 
 /// A gateway's settings, with the contents of all files that they name.

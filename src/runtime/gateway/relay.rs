@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use biplane_edge::api::client::{ApiClient, ApiError};
-use biplane_edge::api::{NamesBody, NamesWanted};
+use biplane_api::client::{ApiClient, ApiError};
+use biplane_api::{NamesBody, NamesWanted};
 use biplane_kernel::controller::NameTable;
 use tokio::sync::watch;
 use tokio::task::JoinSet;

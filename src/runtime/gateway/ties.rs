@@ -4,19 +4,19 @@
 use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
 
-use biplane_edge::api::client::{ApiClient, Watch, WatchEvent};
-use biplane_edge::kernel_gate::KernelGate;
-use biplane_edge::telemetry::names::GATEWAY_ROUTES_AGE;
-use biplane_edge::telemetry::{Metrics, UPKEEP_INTERVAL};
+use biplane_api::client::{ApiClient, Watch, WatchEvent};
 use biplane_gateway::{Gateway, RoutesFrom};
+use biplane_io::packet_filter::KernelGate;
+use biplane_io::telemetry::names::GATEWAY_ROUTES_AGE;
+use biplane_io::telemetry::{Metrics, UPKEEP_INTERVAL};
 use biplane_kernel::controller::{DataPlaneHint, RouteTable};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::gateway::relay::Relay;
-use crate::kernel_gate;
 use crate::limits::REPORT_EVERY;
+use crate::packet_filter as kernel_gate;
 
 /// A task that can be cancelled and awaited.
 #[derive(Debug)]

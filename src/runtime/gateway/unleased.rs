@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_gateway::Gateway;
 use biplane_kernel::controller::RouteTable;
-use biplane_kernel::domain::{GroupName, Moment, PlaneName};
+use biplane_model::{GroupName, Moment, PlaneName};
 
 /// Each served group that needs no lease, with the plane to which its connections pass.
 #[derive(Debug, Default)]

@@ -9,9 +9,9 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::thread::JoinHandle;
 use std::time::Instant;
 
-use biplane_edge::audit::Archive;
-use biplane_edge::telemetry::names::QUEUE_DROPPED;
+use biplane_io::telemetry::names::QUEUE_DROPPED;
 use biplane_kernel::ledger::AuditRecord;
+use biplane_storage::audit::Archive;
 
 use crate::limits::{AUDIT_BYTES, AUDIT_RECORDS, AUDIT_RETRY, AUDIT_SYNC};
 
@@ -140,8 +140,8 @@ impl Writer {
 
 #[cfg(test)]
 mod tests {
-    use biplane_edge::audit::page;
     use biplane_kernel::ledger::Audit;
+    use biplane_storage::audit::page;
 
     use super::*;
 
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn unwritable_audit_directory_does_not_block() {
         let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join(biplane_edge::audit::AUDIT_DIR), "a file").unwrap();
+        std::fs::write(dir.path().join(biplane_storage::audit::AUDIT_DIR), "a file").unwrap();
         let (queue, thread) = AuditThread::start(dir.path(), 1 << 20).unwrap();
         let mut audit = Audit::default();
         (1..=100).for_each(|index| queue.push(record(&mut audit, index)));

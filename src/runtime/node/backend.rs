@@ -7,15 +7,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use biplane_edge::api::{Backend, Party, Period, ReceiverTest, Recorded, Visit};
-use biplane_edge::audit::page;
-use biplane_edge::telemetry::Metrics;
+use biplane_api::{Backend, ConsoleFile, Period, ReceiverTest, Recorded, Visit};
+use biplane_io::telemetry::Metrics;
 use biplane_kernel::controller::{
     Action, CarrierReport, ClientRequest, DataPlaneHint, GatewayReport, NameTable, Offer, Refusal,
     RefusalKind, Response, View,
 };
-use biplane_kernel::domain::{GroupName, Lineage, Moment, NotifyName, WallTime, whole_ms};
 use biplane_kernel::ledger::AuditPage;
+use biplane_kernel::rotation::Party;
+use biplane_model::{GroupName, Lineage, Moment, NotifyName, WallTime, whole_ms};
+use biplane_storage::audit::page;
 use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use tokio::sync::{Semaphore, watch};
 
@@ -89,6 +90,10 @@ pub struct CaughtUp {
 }
 
 impl Backend for NodeBackend {
+    fn console_file(&self, name: &str) -> Option<ConsoleFile> {
+        Some(ConsoleFile { text: biplane_console::file(name)?, tag: &biplane_console::TAG })
+    }
+
     fn ask(&self, principal: String, action: Action) -> BoxFuture<'static, Response> {
         self.command(principal, action, None)
     }

@@ -7,13 +7,14 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use biplane_config::BackupSettings;
-use biplane_edge::api::Backend as _;
-use biplane_edge::storage::write_whole;
-use biplane_edge::telemetry::names::{BACKUP_AGE, BACKUP_FAILURES};
+use biplane_api::Backend as _;
+use biplane_io::telemetry::names::{BACKUP_AGE, BACKUP_FAILURES};
 use biplane_kernel::controller::{Action, BackupTrouble, Response};
-use biplane_kernel::domain::{WallTime, whole_ms};
 use biplane_kernel::ledger::{Backup, Ledger};
+use biplane_model::{WallTime, whole_ms};
+use biplane_storage::write_whole;
+
+use crate::config::BackupSettings;
 
 use crate::limits::{BACKUP_GRACE, BACKUP_RETRY};
 use crate::node::backend::NodeBackend;

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use biplane_edge::storage::{Identity, RedbStore, STORE_FILE, Store as _, StoreError, open_dir};
 use biplane_kernel::consensus::Recovered;
 use biplane_kernel::controller::Boot;
 use biplane_kernel::controller::limits::LOG_ENTRIES;
-use biplane_kernel::domain::MemberId;
 use biplane_kernel::ledger::RULESET;
+use biplane_model::MemberId;
+use biplane_storage::{Identity, RedbStore, STORE_FILE, Store as _, StoreError, open_dir};
 
 use crate::clock::Clock;
-use crate::node::NodeError;
-use crate::node::learned;
 use crate::node::parts::NodeParts;
+use crate::node::{NodeError, learned};
 
 /// Opens the store, and returns it with its recovered contents and the founding members.
 pub(crate) async fn open_store(

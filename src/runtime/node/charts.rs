@@ -19,10 +19,10 @@ use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
-use biplane_edge::api::{Period, Recorded};
+use biplane_api::{Period, Recorded};
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, Moment};
 use biplane_kernel::ledger::Cluster;
+use biplane_model::{GroupName, Moment};
 use tokio::sync::watch;
 
 use self::checks::ChartedChecks;

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use biplane_edge::identity::{Current, watch_bundle};
-use biplane_kernel::controller::{View, WatchedCertificate};
+use biplane_kernel::controller::View;
 use biplane_kernel::ledger::Cluster;
+use biplane_model::WatchedCertificate;
+use biplane_net::identity::{Current, watch_bundle};
 use tokio::sync::watch;
 
 use crate::limits::CERTIFICATE_FILES_EVERY;

@@ -1,7 +1,7 @@
 //! The certificate that a controller presents to browsers, reloaded when its files change.
 
-use biplane_edge::identity::{CompanyError, CompanyFiles, CompanyTls, Current};
-use biplane_kernel::controller::WatchedCertificate;
+use biplane_model::WatchedCertificate;
+use biplane_net::identity::{CompanyError, CompanyFiles, CompanyTls, Current};
 use rustls::pki_types::UnixTime;
 
 use crate::clock::Clock;

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use biplane_edge::identity::Current;
-use biplane_edge::transport::ConnectedPeers;
-use biplane_kernel::controller::{ControllerReport, CredentialReport, View, WatchedCertificate};
+use biplane_io::transport::ConnectedPeers;
+use biplane_kernel::controller::{ControllerReport, CredentialReport, View};
+use biplane_model::WatchedCertificate;
+use biplane_net::identity::Current;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 

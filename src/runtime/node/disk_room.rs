@@ -7,7 +7,7 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
-use biplane_edge::storage::STORE_FILE;
+use biplane_storage::STORE_FILE;
 use tokio::sync::watch;
 
 use crate::limits::{FREE_SPACE_POLL_EVERY, ROOM_BYTES};

@@ -3,12 +3,13 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
-use biplane_config::{NodeSettings, SecondarySettings};
-use biplane_edge::dns::{
+use biplane_io::dns::{
     DnsServer, Identity as DnsIdentity, KeyConflict, Published, Secondary, Transfers, TsigKey,
 };
-use biplane_edge::identity::TsigError;
+use biplane_net::identity::TsigError;
+
+use crate::config::{NodeSettings, SecondarySettings};
+use arc_swap::ArcSwap;
 
 use crate::clock::Clock;
 use crate::node::parts::NodeParts;

@@ -2,8 +2,8 @@
 
 use std::sync::Weak;
 
-use biplane_edge::dns::DnsServer;
-use biplane_edge::telemetry::names::{
+use biplane_io::dns::DnsServer;
+use biplane_io::telemetry::names::{
     DNS_ANSWERS, DNS_DROPPED, DNS_LIMITED, DNS_PANICS, DNS_QUERIES,
 };
 

@@ -7,17 +7,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::device::Devices;
-use biplane_edge::dns::QueryError;
-use biplane_edge::identity::Current;
-use biplane_edge::names::Names;
-use biplane_edge::notify::{DeliveryError, Notification, Notifier, TimeSource};
-use biplane_edge::probe::Programs;
-use biplane_edge::telemetry::names::QUEUE_DROPPED;
+use biplane_io::device::Devices;
+use biplane_io::dns::QueryError;
+use biplane_io::notify::{DeliveryError, Notification, Notifier, TimeSource};
+use biplane_io::probe::Programs;
+use biplane_io::telemetry::names::QUEUE_DROPPED;
 use biplane_kernel::controller::{Effect, EffectOrder, HookOrder, Receipt, ReceiptOutcome};
-use biplane_kernel::domain::{MetricSample, ProbeTarget};
 use biplane_kernel::health::limits::TRAVEL;
 use biplane_kernel::zone::EpochRecord;
+use biplane_model::{MetricSample, ProbeTarget};
+use biplane_net::identity::Current;
+use biplane_net::names::Names;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -242,7 +242,7 @@ mod tests {
     use std::net::Ipv4Addr;
 
     use biplane_kernel::controller::{EffectId, Input};
-    use biplane_kernel::domain::{Endpoint, Epoch, GroupName, MemberId, PlaneName, ProbeKind};
+    use biplane_model::{Endpoint, Epoch, GroupName, MemberId, PlaneName, ProbeKind};
 
     use super::*;
     use crate::node::inbox::InboxPoll;
@@ -274,7 +274,7 @@ mod tests {
     }
 
     fn dns() -> Effect {
-        let server = biplane_kernel::domain::Address::Socket((Ipv4Addr::LOCALHOST, 53).into());
+        let server = biplane_model::Address::Socket((Ipv4Addr::LOCALHOST, 53).into());
         Effect::AskDns { member: MemberId(1), server, name: "shop.test".to_owned() }
     }
 

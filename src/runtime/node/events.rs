@@ -3,8 +3,8 @@
 use std::io;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 
-use biplane_edge::telemetry::names::QUEUE_DROPPED;
-use biplane_edge::telemetry::record_event;
+use biplane_io::telemetry::names::QUEUE_DROPPED;
+use biplane_io::telemetry::record_event;
 use biplane_kernel::controller::Event;
 
 use crate::limits::EVENTS;

@@ -9,12 +9,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use biplane_edge::api::client::{ApiClient, ClientTimes, WatchEvent};
-use biplane_edge::dns::{Published, Pulse, Withheld, ask_serial};
-use biplane_edge::identity::Current;
-use biplane_edge::names::Names;
+use biplane_api::client::{ApiClient, ClientTimes, WatchEvent};
+use biplane_io::dns::{Published, Pulse, Withheld, ask_serial};
 use biplane_kernel::controller::{Following, NameTable, Offer, SerialQuestion, ServedZones, View};
-use biplane_kernel::domain::{Address, MemberId, Moment};
+use biplane_model::{Address, MemberId, Moment};
+use biplane_net::identity::Current;
+use biplane_net::names::Names;
 use futures_util::future::join_all;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{MissedTickBehavior, interval};

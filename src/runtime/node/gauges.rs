@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use biplane_edge::telemetry::names::{FRAMES_DROPPED, FRAMES_SENT, MEMBERS_CONNECTED};
-use biplane_edge::telemetry::{
+use biplane_io::telemetry::names::{FRAMES_DROPPED, FRAMES_SENT, MEMBERS_CONNECTED};
+use biplane_io::telemetry::{
     LABELLED_GROUPS, Metrics, StatusGauges, UPKEEP_INTERVAL, begin_counters,
 };
-use biplane_edge::transport::Transport;
+use biplane_io::transport::Transport;
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::Moment;
+use biplane_model::Moment;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use biplane_edge::storage::StoreCheck;
-use biplane_edge::transport::Clones;
+use biplane_io::transport::Clones;
 use biplane_kernel::controller::{ControllerReport, IdentityReport, StoreTrouble};
-use biplane_kernel::domain::MemberName;
+use biplane_model::MemberName;
+use biplane_storage::StoreCheck;
 use tokio::sync::watch;
 
 use crate::limits::IDENTITY_CHECK_EVERY;

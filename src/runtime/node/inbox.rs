@@ -5,13 +5,13 @@ use std::net::IpAddr;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use biplane_edge::telemetry::names::{QUEUE_DEPTH, QUEUE_DROPPED};
+use biplane_io::telemetry::names::{QUEUE_DEPTH, QUEUE_DROPPED};
 use biplane_kernel::controller::{
     CarrierReport, ClientRequest, ControllerReport, CredentialReport, DataPlaneHint, GatewayReport,
     Input, Receipt, UpkeepReport,
 };
-use biplane_kernel::domain::{GatewayName, Incarnation, ProbeResult, WallTime};
 use biplane_kernel::ledger::Cluster;
+use biplane_model::{GatewayName, Incarnation, ProbeResult, WallTime};
 use tokio::sync::Notify;
 
 use crate::limits::{

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 
-use biplane_edge::journal::{Beginning, End, Gap, Turn};
 use biplane_kernel::controller::{Action, Controller, Input, Output, OutputDigest};
-use biplane_kernel::domain::{Moment, WallTime, whole_ms};
+use biplane_model::{Moment, WallTime, whole_ms};
+use biplane_storage::journal::{Beginning, End, Gap, Turn};
 
 use crate::limits::{JOURNAL_BYTES, JOURNAL_NOTES, JOURNAL_PANIC_FLUSH, JOURNAL_PAUSE};
 
@@ -219,7 +219,7 @@ impl Drop for JournalRecorder {
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::MemberId;
+    use biplane_model::MemberId;
 
     use super::*;
 

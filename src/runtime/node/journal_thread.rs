@@ -12,12 +12,12 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use biplane_edge::journal::{
+use biplane_io::telemetry::names::{JOURNAL_BYTES as BYTES, JOURNAL_GAPS, QUEUE_DEPTH};
+use biplane_kernel::controller::Boot;
+use biplane_model::{Moment, WallTime};
+use biplane_storage::journal::{
     Beginning, End, Gap, Header, Ring, RingError, Turn, Turns, build, write_kernel,
 };
-use biplane_edge::telemetry::names::{JOURNAL_BYTES as BYTES, JOURNAL_GAPS, QUEUE_DEPTH};
-use biplane_kernel::controller::Boot;
-use biplane_kernel::domain::{Moment, WallTime};
 
 use crate::limits::{JOURNAL_BLOCK, JOURNAL_FLUSH, JOURNAL_GATHER, JOURNAL_RETRY, JOURNAL_TURNS};
 use crate::node::journal_recorder::{
@@ -37,7 +37,7 @@ pub struct JournalSettings {
 impl JournalSettings {
     /// Returns the settings for a journal in `data_dir`, or `None` if `mib` is zero.
     pub fn new(data_dir: &std::path::Path, mib: u64) -> Option<Self> {
-        let dir = data_dir.join(biplane_edge::journal::JOURNAL_DIR);
+        let dir = data_dir.join(biplane_storage::journal::JOURNAL_DIR);
         (mib > 0).then_some(Self { dir, limit: mib << 20, retry: JOURNAL_RETRY })
     }
 }

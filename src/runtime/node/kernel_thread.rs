@@ -9,9 +9,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use biplane_edge::telemetry::names::{HANDLE_SECONDS, STALL_SECONDS};
+use biplane_io::telemetry::names::{HANDLE_SECONDS, STALL_SECONDS};
 use biplane_kernel::controller::{Controller, Input, Output};
-use biplane_kernel::domain::{Moment, Timer};
+use biplane_model::{Moment, Timer};
 
 use crate::clock::Clock;
 use crate::limits::{BUSY_LOOP_TURNS, LONGEST_SLEEP, SHORTEST_SLEEP};

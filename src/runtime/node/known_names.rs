@@ -3,11 +3,10 @@
 
 use std::sync::Arc;
 
-use biplane_edge::names::Names;
-use biplane_edge::notify::Address;
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::Endpoint;
 use biplane_kernel::ledger::{Cluster, NotifyKind};
+use biplane_model::{Endpoint, Url};
+use biplane_net::names::Names;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -30,7 +29,7 @@ pub(crate) async fn keep(names: Names, views: watch::Receiver<Option<Arc<View>>>
 fn needed(cluster: &Cluster) -> impl Iterator<Item = Endpoint> {
     let webhooks = cluster.notify.values().filter_map(|notify| match &notify.kind {
         NotifyKind::Webhook { url } => {
-            let Address { host, port, .. } = Address::parse(url).ok()?;
+            let Url { host, port, .. } = Url::parse(url).ok()?;
             Some(Endpoint { host, port })
         }
         NotifyKind::Program {} => None,

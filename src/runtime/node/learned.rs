@@ -7,9 +7,9 @@ use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use biplane_edge::storage::write_whole;
-use biplane_edge::telemetry::{LABELLED_GROUPS, record_comparison};
+use biplane_io::telemetry::{LABELLED_GROUPS, record_comparison};
 use biplane_kernel::controller::{Learned, View};
+use biplane_storage::write_whole;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 

@@ -4,10 +4,10 @@
 
 use std::sync::Arc;
 
-use biplane_edge::telemetry::names::{APPLY_SECONDS, COMMIT_SECONDS, STEP_SECONDS};
-use biplane_edge::transport::Transport;
+use biplane_io::telemetry::names::{APPLY_SECONDS, COMMIT_SECONDS, STEP_SECONDS};
+use biplane_io::transport::Transport;
 use biplane_kernel::controller::{Measure, Output, View};
-use biplane_kernel::domain::ProbeOrder;
+use biplane_model::ProbeOrder;
 use tokio::sync::watch;
 
 use crate::node::audit_thread::AuditQueue;

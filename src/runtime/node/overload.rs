@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use biplane_edge::probe::ProbeBacklog;
-use biplane_edge::telemetry::names::OVERLOADED;
+use biplane_io::probe::ProbeBacklog;
+use biplane_io::telemetry::names::OVERLOADED;
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::limits::{OVERLOAD_BEGINS, OVERLOAD_CHECK_EVERY, OVERLOAD_DELAY, OVERLOAD_ENDS};

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::api::{Party, PartyKind, Visit};
-use biplane_edge::identity::{Current, Tokens};
-use biplane_edge::transport::ConnectedPeers;
-use biplane_kernel::controller::limits::CERTIFICATE_DAYS;
+use biplane_api::Visit;
+use biplane_io::transport::ConnectedPeers;
 use biplane_kernel::controller::{Login, View};
-use biplane_kernel::domain::{MemberId, PersonId, WallTime, whole_ms};
 use biplane_kernel::lease::RegistrationState;
 use biplane_kernel::ledger::Ledger;
+use biplane_kernel::rotation::{Party, PartyKind};
+use biplane_model::{CERTIFICATE_DAYS, MemberId, PersonId, WallTime, whole_ms};
+use biplane_net::identity::{Current, Tokens};
 
 use crate::certificates::Certificates;
 use crate::clock::Clock;

@@ -6,22 +6,23 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use biplane_config::{BackupSettings, NodeSettings, PullSettings};
-use biplane_edge::api::{self, CheckCertificate};
-use biplane_edge::device::Devices;
-use biplane_edge::dns::Transfers;
-use biplane_edge::headers::RequestHeaders;
-use biplane_edge::identity::{
+use biplane_api::{self as api, CheckCertificate};
+use biplane_io::device::Devices;
+use biplane_io::dns::Transfers;
+use biplane_io::notify::{self, Notifier};
+use biplane_io::probe::ProbeSettings;
+use biplane_io::telemetry::Metrics;
+use biplane_io::transport::Identify;
+use biplane_kernel::controller::{Raise, View};
+use biplane_kernel::ledger::{Cluster, Member};
+use biplane_model::{AccessRole, Address, Principal, PrincipalName};
+use biplane_net::headers::RequestHeaders;
+use biplane_net::identity::{
     IdentityError, TlsFiles, chain_ends, member_server_name, peer_client, peer_member, read_secret,
     read_token, webhook_tls,
 };
-use biplane_edge::notify::{self, Notifier};
-use biplane_edge::probe::ProbeSettings;
-use biplane_edge::telemetry::Metrics;
-use biplane_edge::transport::Identify;
-use biplane_kernel::controller::{Raise, View};
-use biplane_kernel::domain::{AccessRole, Address, Principal, PrincipalName};
-use biplane_kernel::ledger::{Cluster, Member};
+
+use crate::config::{BackupSettings, NodeSettings, PullSettings};
 use tokio::sync::watch;
 
 use crate::certificates::Certificates;

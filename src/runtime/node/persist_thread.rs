@@ -6,9 +6,7 @@ use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Instant;
 
-use biplane_edge::telemetry::names::{
-    PERSIST_BYTES as BYTES_WRITTEN, PERSIST_SECONDS, QUEUE_DEPTH,
-};
+use biplane_io::telemetry::names::{PERSIST_BYTES as BYTES_WRITTEN, PERSIST_SECONDS, QUEUE_DEPTH};
 use biplane_kernel::consensus::PersistBatch;
 
 use crate::limits::{PERSIST_BATCHES, PERSIST_BYTES};

@@ -4,8 +4,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use biplane_edge::names::Names;
-use biplane_edge::pull::{Interfaces, bind};
+use biplane_drivers::pull::{Interfaces, bind};
+use biplane_net::names::Names;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::node::parts::NodeParts;

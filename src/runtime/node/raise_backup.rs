@@ -4,10 +4,10 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use biplane_edge::storage::{read_backup, write_whole};
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::WallTime;
 use biplane_kernel::ledger::{Backup, Ledger};
+use biplane_model::WallTime;
+use biplane_storage::{read_backup, write_whole};
 use tokio::sync::watch;
 
 /// Writes the backup into the data directory once every member supports a newer ruleset, and again

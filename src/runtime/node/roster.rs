@@ -6,12 +6,12 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 
-use biplane_edge::identity::member_server_name;
-use biplane_edge::storage::STORE_FILE;
-use biplane_edge::transport::{Gone, Peer, Roster, Rosters};
+use biplane_io::transport::{Gone, Peer, Roster, Rosters};
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{MemberId, MemberName};
 use biplane_kernel::ledger::{self, Cluster, Ledger, Member};
+use biplane_model::{MemberId, MemberName};
+use biplane_net::identity::member_server_name;
+use biplane_storage::STORE_FILE;
 use tokio::sync::watch;
 
 use crate::limits::ROSTER_EVERY;

@@ -7,15 +7,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use biplane_config::{LocalNotify, NodeSettings, parse_node, text_of};
-use biplane_edge::api::SingleSignOn;
-use biplane_edge::dns::Transfers;
-use biplane_edge::identity::{Current, OwnCertificate, TokenFileError, Tokens, watch_bundle};
-use biplane_edge::names::Names;
-use biplane_edge::notify::Notifier;
-use biplane_edge::outbound::Outbound;
-use biplane_kernel::controller::WatchedCertificate;
-use biplane_kernel::domain::{FieldValue, NotifyName};
+use biplane_api::SingleSignOn;
+use biplane_config::text_of;
+use biplane_io::dns::Transfers;
+use biplane_io::notify::Notifier;
+use biplane_model::{FieldValue, NotifyName, WatchedCertificate};
+use biplane_net::identity::{Current, OwnCertificate, TokenFileError, Tokens, watch_bundle};
+use biplane_net::names::Names;
+use biplane_net::outbound::Outbound;
+
+use crate::config::{LocalNotify, NodeSettings, parse_node};
 
 use crate::node::NodeError;
 use crate::node::dns::transfers;
@@ -219,8 +220,8 @@ fn authorities(settings: &NodeSettings) -> Vec<WatchedCertificate> {
 
 #[cfg(test)]
 mod tests {
-    use biplane_edge::identity::token_hash;
-    use biplane_kernel::domain::WallTime;
+    use biplane_model::WallTime;
+    use biplane_net::identity::token_hash;
     use tempfile::TempDir;
 
     use super::*;

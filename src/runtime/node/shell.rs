@@ -8,12 +8,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::notify::TimeSource;
-use biplane_edge::telemetry::Metrics;
-use biplane_edge::transport::{Incoming, Transport};
+use biplane_io::notify::TimeSource;
+use biplane_io::telemetry::Metrics;
+use biplane_io::transport::{Incoming, Transport};
 use biplane_kernel::consensus::PersistBatch;
 use biplane_kernel::controller::{Boot, Controller, Input, StartError, View};
-use biplane_kernel::domain::ProbeResult;
+use biplane_model::ProbeResult;
 use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use biplane_edge::notify::{DeliveryError, Notification, Notifier};
-use biplane_kernel::domain::{EventId, MemberName, NotifyName};
+use biplane_io::notify::{DeliveryError, Notification, Notifier};
 use biplane_kernel::ledger::{Cluster, Format, Notify, NotifyKind};
+use biplane_model::{EventId, MemberName, NotifyName};
 use serde_json::json;
 
 use crate::clock::Clock;

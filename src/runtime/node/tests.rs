@@ -8,16 +8,18 @@ use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use biplane_config::{self as config, LogSettings};
-use biplane_edge::api::client::ApiClient;
-use biplane_edge::dns::ask_addresses;
-use biplane_edge::identity::{Authority, api_client_tls, token_hash};
-use biplane_edge::storage::BIRTH_TOKEN_FILE;
-use biplane_edge::telemetry::LABELLED_GROUPS;
+use biplane_api::client::ApiClient;
 use biplane_gateway::Listen;
+use biplane_io::dns::ask_addresses;
+use biplane_io::telemetry::LABELLED_GROUPS;
 use biplane_kernel::controller::{Status, SwitchoverRecord};
-use biplane_kernel::domain::{Endpoint, GatewayName, GroupName, PlaneName, ServiceName};
 use biplane_kernel::ledger::GatewayRoute;
+use biplane_model::{Endpoint, GatewayName, GroupName, PlaneName, ServiceName};
+use biplane_net::identity::{Authority, api_client_tls, token_hash};
+use biplane_storage::BIRTH_TOKEN_FILE;
+
+use crate::config;
+use crate::config::LogSettings;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

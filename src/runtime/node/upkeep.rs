@@ -3,17 +3,16 @@
 
 use std::sync::Arc;
 
-use biplane_edge::telemetry::names::{RULESET as IN_FORCE, RULESET_KNOWN};
+use biplane_io::telemetry::names::{RULESET as IN_FORCE, RULESET_KNOWN};
 use biplane_kernel::controller::UpkeepReport;
 use biplane_kernel::ledger::RULESET;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::limits::UPKEEP_EVERY;
 use crate::node::backups::Backups;
-use crate::node::learned;
 use crate::node::parts::NodeParts;
-use crate::node::raise_backup;
 use crate::node::shell::Shell;
+use crate::node::{learned, raise_backup};
 
 /// Starts the tasks. They end when the handles are dropped.
 pub(crate) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<()>> {

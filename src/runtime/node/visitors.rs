@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use biplane_edge::api::{PartyKind, Visit};
+use biplane_api::Visit;
 use biplane_kernel::controller::limits::LOGINS_REPORTED;
-use biplane_kernel::domain::Moment;
+use biplane_kernel::rotation::PartyKind;
+use biplane_model::Moment;
 
 use crate::limits::VISITOR_LIFE;
 
@@ -44,8 +45,8 @@ impl Visitors {
 
 #[cfg(test)]
 mod tests {
-    use biplane_edge::api::Party;
-    use biplane_kernel::domain::PrincipalName;
+    use biplane_kernel::rotation::Party;
+    use biplane_model::PrincipalName;
 
     use super::*;
 

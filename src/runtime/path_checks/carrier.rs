@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use biplane_edge::api::client::ApiClient;
+use biplane_api::client::ApiClient;
 use biplane_kernel::controller::{
     CarrierReport, GroupUsers, PathCheck, PathResult, PlaneChecked, RoutePaths, limits as kernel,
 };
-use biplane_kernel::domain::{Endpoint, Epoch, PlaneName, ServiceName};
+use biplane_model::{Endpoint, Epoch, PlaneName, ServiceName};
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};

@@ -9,15 +9,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::dns::{Transfers, ask_serial};
-use biplane_edge::names::Names;
-use biplane_edge::names::knock;
-use biplane_edge::probe::{PathProber, unconnected};
+use biplane_io::dns::{Transfers, ask_serial};
+use biplane_io::probe::{PathProber, unconnected};
 use biplane_kernel::controller::{
     AddressCheck, AddressChecked, ControllerReport, HttpCheck, PathCheck, PathResult, View,
 };
-use biplane_kernel::domain::{Address, Endpoint, Epoch, GroupName};
 use biplane_kernel::ledger::Cluster;
+use biplane_model::{Address, Endpoint, Epoch, GroupName};
+use biplane_net::names::{Names, knock};
 use futures_util::future::{join_all, select_ok};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use tokio::sync::watch;

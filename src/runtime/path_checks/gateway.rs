@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_edge::identity::Current;
-use biplane_edge::probe::local_addresses;
 use biplane_gateway::Gateway;
+use biplane_io::probe::local_addresses;
 use biplane_kernel::controller::limits::LISTENERS_REPORTED;
 use biplane_kernel::controller::{CarrierKind, CarrierReport, GroupUsers, PathCheck, UserCounts};
-use biplane_kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, ServiceName};
 use biplane_kernel::shift::Traffic;
+use biplane_model::{Endpoint, Epoch, GroupName, PlaneName, ServiceName};
+use biplane_net::identity::Current;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;

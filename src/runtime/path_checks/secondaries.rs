@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use biplane_edge::dns::{SecondaryAddress, Transfers, ask_serial};
+use biplane_io::dns::{SecondaryAddress, Transfers, ask_serial};
 use biplane_kernel::controller::limits::{VERIFY_PAUSE, ZONES_ASKED};
 use biplane_kernel::controller::{ControllerReport, SecondaryChecked, View};
 use biplane_kernel::zone::is_newer;

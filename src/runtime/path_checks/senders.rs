@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::api::client::ApiClient;
+use biplane_api::client::ApiClient;
 use biplane_kernel::controller::limits::PATH_REPORT_LIFE;
 use biplane_kernel::controller::{CarrierChecks, CarrierReport};
-use biplane_kernel::domain::{Address, MemberName};
+use biplane_model::{Address, MemberName};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;

@@ -4,15 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_edge::actuate::{Kind, State, Status, TargetSettings};
-use biplane_edge::identity::Current;
-use biplane_edge::names::Names;
-use biplane_edge::probe::PathProber;
-use biplane_edge::probe::local_addresses;
-use biplane_kernel::controller::{
-    CarrierKind, CarrierReport, PathCheck, RequiredTarget, WatchedCertificate,
-};
-use biplane_kernel::domain::{Incarnation, PlaneName, ServiceName, whole_ms};
+use biplane_drivers::{Kind, TargetSettings};
+use biplane_io::probe::{PathProber, local_addresses};
+use biplane_kernel::controller::{CarrierKind, CarrierReport, PathCheck, RequiredTarget};
+use biplane_kernel::driver::{State, Status};
+use biplane_model::{Incarnation, PlaneName, ServiceName, WatchedCertificate, whole_ms};
+use biplane_net::identity::Current;
+use biplane_net::names::Names;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use biplane_kernel::domain::{ServiceName, whole_ms};
 use biplane_kernel::ledger::{Budget, Cluster, Mode};
 use biplane_kernel::switchover::Hooks;
+use biplane_model::{ServiceName, whole_ms};
 
 use super::group;
 

@@ -11,10 +11,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::actuate::{
+use biplane_kernel::driver::{
     Call, CallId, CallResult, Failure, Reconciler, Request, Timing, Wanted,
 };
-use biplane_kernel::domain::{Endpoint, Epoch, GroupName, Moment, PlaneName, ServiceName};
+use biplane_model::{Endpoint, Epoch, GroupName, Moment, PlaneName, ServiceName};
 
 use super::queue::{MS, Micros, Queue, SECOND};
 use super::rng::{Rng, Stream};

@@ -1,8 +1,8 @@
 //! A simulated target of a driver. It stores a `Stamp`, which identifies the route last written,
 //! and two values, like the A and AAAA records of a DNS name.
 
-use biplane_edge::actuate::{Observed, Stamp, Wanted};
-use biplane_kernel::domain::{Epoch, PlaneName};
+use biplane_kernel::driver::{Observed, Stamp, Wanted};
+use biplane_model::{Epoch, PlaneName};
 
 /// A violation of the contract for targets, which a run must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,11 +5,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_kernel::controller::{CopyCounts, GatewayReport, MirrorReport, RouteEntry, View};
-use biplane_kernel::domain::{DrillId, GroupName, Moment, PlaneName, lot};
-use biplane_kernel::drill::InjectedFault;
+use biplane_kernel::controller::{CopyCounts, GatewayReport, MirrorReport, View};
 use biplane_kernel::experiment::{Arm, Experiment, Observation, Outcome, Plan, Request};
 use biplane_kernel::shift::{Tally, Traffic, WorstClient};
+use biplane_model::{DrillId, GroupName, InjectedFault, Moment, PlaneName, RouteEntry, lot};
 
 use crate::rng::Rng;
 use crate::workload::{GROUP, HttpRequest};

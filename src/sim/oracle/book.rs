@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use biplane_kernel::consensus::{PersistBatch, Recovered};
-use biplane_kernel::domain::{GroupName, Incarnation, MemberId, WallTime};
 use biplane_kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger};
 use biplane_kernel::switchover::Switchover;
+use biplane_model::{GroupName, Incarnation, MemberId, WallTime};
 
 use super::{Memberships, Reports, Settings};
 use crate::queue::Micros;

@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{AskId, GroupName, HealthState, ServiceName, SwitchoverId};
 use biplane_kernel::ledger::{Cluster, Command, FAILBACK};
 use biplane_kernel::shift::Relief;
 use biplane_kernel::switchover::{Event, Kind, Switchover};
+use biplane_model::{AskId, GroupName, HealthState, ServiceName, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::{MS, Micros, SECOND};

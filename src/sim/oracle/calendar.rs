@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{DrillId, GroupName, WallTime};
 use biplane_kernel::ledger::{Cluster, Command, FreezeWindow};
+use biplane_model::{DrillId, GroupName, WallTime};
 
 use super::{Book, Committed, End, Finding, Oracle};
 use crate::queue::{Micros, SECOND};

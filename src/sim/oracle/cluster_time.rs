@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{MemberId, WallTime};
 use biplane_kernel::ledger::MAJORITY_TIME_SINCE;
+use biplane_model::{MemberId, WallTime};
 
 use super::{Book, Committed, End, Finding, Oracle, majority};
 use crate::queue::{MS, Micros, SECOND};

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{AskId, GroupName, RuleName, SwitchoverId};
 use biplane_kernel::lease::FencedBy;
 use biplane_kernel::ledger::{
     ApprovalRequest, AskState, Command, FOLLOWS, InterveneCommand, SwitchCommand,
 };
 use biplane_kernel::switchover::{Intervention, Kind, Switchover};
+use biplane_model::{AskId, GroupName, RuleName, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;

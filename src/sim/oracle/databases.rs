@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::Epoch;
-use biplane_kernel::lease::{Database, MaxLoss, Rejoin};
+use biplane_kernel::lease::{Database, Rejoin};
 use biplane_kernel::ledger::Command;
 use biplane_kernel::switchover::{AcceptedLoss, Switchover};
+use biplane_model::{Epoch, MaxLoss};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::database::Observation;

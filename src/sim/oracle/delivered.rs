@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{EventId, NotifyName};
 use biplane_kernel::ledger::Alarms;
+use biplane_model::{EventId, NotifyName};
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

@@ -9,10 +9,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{DrillId, GroupName, SwitchoverId, Verdict};
 use biplane_kernel::drill::{Drill, DrillKind, State};
 use biplane_kernel::ledger::Command;
 use biplane_kernel::switchover::Switchover;
+use biplane_model::{DrillId, GroupName, SwitchoverId, Verdict};
 
 use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle};

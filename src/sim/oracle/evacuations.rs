@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{EvacuationId, GroupName};
 use biplane_kernel::ledger::Evacuation;
 use biplane_kernel::switchover::{State, Switchover};
+use biplane_model::{EvacuationId, GroupName};
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

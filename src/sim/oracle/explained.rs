@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::SwitchoverId;
 use biplane_kernel::ledger::Mode;
 use biplane_kernel::switchover::{Kind, Switchover};
+use biplane_model::SwitchoverId;
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

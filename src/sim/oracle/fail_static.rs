@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route};
+use biplane_model::{Epoch, GroupName, PlaneName, Route};
 
 use super::{Book, Finding, Oracle};
 use crate::gateway::Gateway;

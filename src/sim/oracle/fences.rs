@@ -2,7 +2,7 @@
 //! names, but not those of a newer epoch. An agent never renews an epoch that its disk records as
 //! fenced, and never stops at a newer epoch because an older one was fenced.
 
-use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_model::{Epoch, GroupName};
 
 use super::{Finding, Oracle};
 use crate::holders::holder_name;

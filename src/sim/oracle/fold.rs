@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::domain::{FreezeName, GroupName, LedgerTime, PlaneName, WallTime, whole_ms};
 use biplane_kernel::ledger::{
     Cluster, Command, FreezeWindow, RequestKey, SAFE_CHANGES_SINCE, limits,
 };
+use biplane_model::{FreezeName, GroupName, LedgerTime, PlaneName, WallTime, whole_ms};
 
 use super::{Book, Committed};
 

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::PlaneName;
 use biplane_kernel::ledger::{Command, RequestKey};
+use biplane_model::PlaneName;
 
 use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle};

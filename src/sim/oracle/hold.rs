@@ -12,9 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{PlaneName, SwitchoverId};
 use biplane_kernel::ledger::{Cluster, Command, SAFE_CHANGES_SINCE};
 use biplane_kernel::switchover::{Event, Kind, Switchover};
+use biplane_model::{PlaneName, SwitchoverId};
 
 use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle};

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::SwitchoverId;
 use biplane_kernel::ledger::FAILBACK;
 use biplane_kernel::ledger::limits::FAILBACK_SHARE;
 use biplane_kernel::switchover::Switchover;
+use biplane_model::SwitchoverId;
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

@@ -8,9 +8,9 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::{Effect, FenceOrder, Size, View};
-use biplane_kernel::domain::GroupName;
 use biplane_kernel::ledger::Group;
 use biplane_kernel::switchover::{Hook, State};
+use biplane_model::GroupName;
 
 use super::{Book, End, Finding, Oracle};
 use crate::queue::Micros;

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use biplane_kernel::domain::SwitchoverId;
+use biplane_model::SwitchoverId;
 
 use crate::queue::Micros;
 

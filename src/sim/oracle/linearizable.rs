@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, SwitchoverId};
 use biplane_kernel::ledger::{Cluster, Command};
 use biplane_kernel::switchover::{Event, Intervention, Kind, Switchover};
+use biplane_model::{GroupName, SwitchoverId};
 
 use super::linear::{GroupOperation, ObservedGroup, SearchResult, Span, search};
 use super::{Book, Committed, End, Finding, Oracle};

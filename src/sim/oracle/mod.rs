@@ -86,9 +86,9 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::consensus::{Membership, PersistBatch};
 use biplane_kernel::controller::{Effect, Size, View};
-use biplane_kernel::domain::{Endpoint, Epoch, EventId, GroupName, NotifyName};
 use biplane_kernel::lease::Renewal;
 use biplane_kernel::ledger::{AuditRecord, Cluster, Ledger};
+use biplane_model::{Endpoint, Epoch, EventId, GroupName, NotifyName};
 
 use super::certificates::Party;
 use super::client::Op;

@@ -1,6 +1,6 @@
 //! Oracle for guarantee P3 (never empty): every DNS answer for a group's name contains an address.
 
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use super::{Finding, Oracle};
 

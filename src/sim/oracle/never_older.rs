@@ -7,9 +7,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route};
 use biplane_kernel::ledger::Cluster;
 use biplane_kernel::zone::{RecordSet, Zone};
+use biplane_model::{Epoch, GroupName, PlaneName, Route};
 
 use super::{Book, Finding, Oracle};
 use crate::gateway::Gateway;

@@ -4,7 +4,7 @@
 //!
 //! It also checks that some server answers as long as resolvers can reach a live one.
 
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use super::{Finding, Oracle};
 use crate::queue::{MS, Micros, SECOND};

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::SwitchoverId;
 use biplane_kernel::ledger::FAILBACK;
 use biplane_kernel::switchover::Kind;
+use biplane_model::SwitchoverId;
 
 use super::{Book, End, Finding, Oracle};
 use crate::client::{ClientOperation, ClientResponse};

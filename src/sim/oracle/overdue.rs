@@ -10,11 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::controller::{View, limits};
-use biplane_kernel::domain::{LedgerTime, Moment};
 use biplane_kernel::drill;
 use biplane_kernel::ledger::{AlarmKind, Ledger};
 use biplane_kernel::shift::{self, Shift};
 use biplane_kernel::switchover::{State, Switchover};
+use biplane_model::{LedgerTime, Moment};
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::SwitchoverId;
 use biplane_kernel::ledger::Command;
 use biplane_kernel::switchover::{Intervention, StepTime, Switchover};
+use biplane_model::SwitchoverId;
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;

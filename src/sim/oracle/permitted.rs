@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, PlaneName, Stamp, SwitchoverId, Verdict, whole_ms};
 use biplane_kernel::drill::{Drill, DrillKind};
 use biplane_kernel::ledger::{Command, Mode, limits};
 use biplane_kernel::switchover::{Kind, Switchover};
+use biplane_model::{GroupName, PlaneName, Stamp, SwitchoverId, Verdict, whole_ms};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
@@ -123,7 +123,7 @@ impl Oracle for Permitted {
 
 #[cfg(test)]
 mod tests {
-    use biplane_kernel::domain::{LedgerTime, WallTime};
+    use biplane_model::{LedgerTime, WallTime};
 
     use super::*;
 

@@ -9,8 +9,8 @@
 use std::collections::BTreeSet;
 
 use biplane_kernel::controller::{Effect, View};
-use biplane_kernel::domain::SwitchoverId;
 use biplane_kernel::switchover::{Hook, Hooks, Kind, State, Switchover};
+use biplane_model::SwitchoverId;
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

@@ -13,12 +13,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{
+use biplane_kernel::ledger::{Cluster, Command, FAILBACK};
+use biplane_kernel::switchover::{Event, Kind, Switchover};
+use biplane_model::{
     Epoch, GroupName, HealthState, Incarnation, MemberId, PlaneName, QuestionId, ServiceName,
     SiteName, StatePair, SwitchoverId,
 };
-use biplane_kernel::ledger::{Cluster, Command, FAILBACK};
-use biplane_kernel::switchover::{Event, Kind, Switchover};
 
 use super::{Book, Committed, Finding, Oracle, majority};
 use crate::queue::Micros;

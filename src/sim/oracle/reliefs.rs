@@ -11,9 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::ShiftId;
 use biplane_kernel::ledger::{Command, Mode, WhenSlow};
 use biplane_kernel::shift::{Relief, Shift};
+use biplane_model::ShiftId;
 
 use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle, majority};

@@ -4,8 +4,8 @@
 
 use biplane_kernel::consensus::PersistBatch;
 use biplane_kernel::controller::{Boot, Controller, Input, Output, Response, View};
-use biplane_kernel::domain::Moment;
 use biplane_kernel::ledger::AuditRecord;
+use biplane_model::Moment;
 
 use super::resumed::Resumed;
 use crate::states::States;

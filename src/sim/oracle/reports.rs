@@ -3,10 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::domain::{
-    GroupName, HealthState, Incarnation, MemberId, ServiceName, StatePair,
-};
 use biplane_kernel::ledger::{Cluster, Command, MemberCommand};
+use biplane_model::{GroupName, HealthState, Incarnation, MemberId, ServiceName, StatePair};
 
 use super::{Committed, Settings, majority};
 

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::GroupName;
 use biplane_kernel::ledger::{Command, Ledger};
+use biplane_model::GroupName;
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;

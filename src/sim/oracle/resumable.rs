@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route, SwitchoverId};
 use biplane_kernel::ledger::AlarmKind;
 use biplane_kernel::switchover::{State, Switchover};
+use biplane_model::{Epoch, GroupName, PlaneName, Route, SwitchoverId};
 
 use super::{Book, End, Finding, Oracle};
 use crate::queue::Micros;

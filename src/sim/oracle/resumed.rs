@@ -3,8 +3,8 @@
 //! identical state.
 
 use biplane_kernel::controller::{Controller, Input};
-use biplane_kernel::domain::Moment;
-use biplane_kernel::domain::bits::next_splitmix;
+use biplane_model::Moment;
+use biplane_model::bits::next_splitmix;
 
 use crate::states::States;
 use crate::trace::Digest;
@@ -125,7 +125,7 @@ mod tests {
 
     use biplane_kernel::consensus::Recovered;
     use biplane_kernel::controller::Boot;
-    use biplane_kernel::domain::MemberId;
+    use biplane_model::MemberId;
 
     use super::*;
     use crate::cluster::{Shape, cluster};

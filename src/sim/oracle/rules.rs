@@ -10,10 +10,10 @@
 use std::collections::BTreeSet;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, LedgerTime, PlaneName, SwitchoverId};
 use biplane_kernel::ledger::Cluster;
 use biplane_kernel::policy::{Demand, Rule};
 use biplane_kernel::switchover::{DONE_STEPS, Kind, State, Switchover};
+use biplane_model::{GroupName, LedgerTime, PlaneName, SwitchoverId};
 
 use super::{Book, Finding, Oracle};
 use crate::queue::{Micros, SECOND};

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::GroupName;
 use biplane_kernel::ledger::{Cluster, Command, NewFile};
+use biplane_model::GroupName;
 
 use super::{Committed, Finding};
 

@@ -12,11 +12,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Epoch, GroupName, Route, ShiftId, SwitchoverId};
 use biplane_kernel::ledger::{AlarmKind, Command, Evidence, Mode, SPLIT, ShiftControl};
 use biplane_kernel::shift::{
     Compared, PlaneTrafficSummary, Shift, ShiftStep, State, StepComparisonResult,
 };
+use biplane_model::{Epoch, GroupName, Route, ShiftId, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::{Micros, SECOND};

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_model::{Epoch, GroupName};
 
 use super::{Finding, Oracle};
 use crate::queue::Micros;

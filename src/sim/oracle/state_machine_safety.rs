@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, Route};
+use biplane_model::{GroupName, Route};
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, LedgerTime, PlaneName, SwitchoverId};
 use biplane_kernel::ledger::{Command, FAILBACK};
 use biplane_kernel::switchover::{Kind, Switchover};
+use biplane_model::{GroupName, LedgerTime, PlaneName, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;

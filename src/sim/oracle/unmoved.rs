@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName};
 use biplane_kernel::ledger::SAFE_CHANGES_SINCE;
 use biplane_kernel::switchover::State;
+use biplane_model::{Epoch, GroupName, PlaneName};
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

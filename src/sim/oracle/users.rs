@@ -11,10 +11,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{LedgerTime, PlaneName, SwitchoverId};
 use biplane_kernel::ledger::{Command, FAILBACK};
 use biplane_kernel::shift::Shift;
 use biplane_kernel::switchover::{Event, Switchover};
+use biplane_model::{LedgerTime, PlaneName, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::{MS, Micros, SECOND};

@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Endpoint, Epoch, GatewayName, GroupName, Route, SwitchoverId};
 use biplane_kernel::ledger::Command;
 use biplane_kernel::switchover::{Event, Intervention, State, Switchover};
+use biplane_model::{Endpoint, Epoch, GatewayName, GroupName, Route, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::gateway::Gateway;

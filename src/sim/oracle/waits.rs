@@ -10,9 +10,9 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Epoch, GroupName, SwitchoverId};
 use biplane_kernel::lease::{Proof, Renewal};
 use biplane_kernel::ledger::{Command, FenceProof};
+use biplane_model::{Epoch, GroupName, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;

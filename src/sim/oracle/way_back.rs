@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::SwitchoverId;
 use biplane_kernel::switchover::Switchover;
+use biplane_model::SwitchoverId;
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

@@ -7,8 +7,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, PlaneName, Route, lot};
 use biplane_kernel::zone::{RecordSet, Zone, ZoneName};
+use biplane_model::{GroupName, PlaneName, Route, lot};
 
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;

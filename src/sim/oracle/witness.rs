@@ -14,11 +14,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::{ReadinessResult, ReadinessTopic, View};
-use biplane_kernel::domain::{
-    DrillId, GroupName, SwitchoverId, Verdict, Verification, VerificationResult,
-};
 use biplane_kernel::ledger::Command;
 use biplane_kernel::switchover::{Event, State, Switchover};
+use biplane_model::{DrillId, GroupName, SwitchoverId, Verdict, Verification, VerificationResult};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::gateway;

@@ -7,9 +7,9 @@
 use std::sync::Arc;
 
 use biplane_kernel::controller::{Event as Said, Level, View};
-use biplane_kernel::domain::{GroupName, MemberId, PlaneName, Reason};
 use biplane_kernel::ledger::{Ballot, Question};
 use biplane_kernel::switchover::Switchover;
+use biplane_model::{GroupName, MemberId, PlaneName, Reason};
 
 use super::model::Class;
 use super::recorder::{ROUTE, Recorder, SWITCHOVER};
@@ -173,12 +173,12 @@ fn ballots(view: &View, question: &Question) -> String {
     if all.is_empty() { "no ballots".to_owned() } else { all.join("; ") }
 }
 
-fn both(pair: biplane_kernel::domain::StatePair) -> String {
+fn both(pair: biplane_model::StatePair) -> String {
     let word = |state| match state {
-        biplane_kernel::domain::HealthState::Unknown => "unknown",
-        biplane_kernel::domain::HealthState::Up => "up",
-        biplane_kernel::domain::HealthState::Degraded => "degraded",
-        biplane_kernel::domain::HealthState::Down => "down",
+        biplane_model::HealthState::Unknown => "unknown",
+        biplane_model::HealthState::Up => "up",
+        biplane_model::HealthState::Degraded => "degraded",
+        biplane_model::HealthState::Down => "down",
     };
     pair.0.map(word).join("/")
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::base64;
+use biplane_model::base64;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 

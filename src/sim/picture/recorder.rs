@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_kernel::controller::{Event as Said, View};
-use biplane_kernel::domain::{GroupName, PlaneName, QuestionId, Route, SwitchoverId};
 use biplane_kernel::ledger::Cluster;
 use biplane_kernel::switchover::State;
+use biplane_model::{GroupName, PlaneName, QuestionId, Route, SwitchoverId};
 
 use super::model::{Band, Class, Event, Fate, Lane, LaneKind, Message, Picture, Strip};
 use crate::queue::Micros;

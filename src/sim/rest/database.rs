@@ -2,9 +2,9 @@
 //! follows it, and the log has a guarantee.
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::GroupName;
-use biplane_kernel::lease::{DatabaseRole, MaxLoss, Rejoin};
+use biplane_kernel::lease::Rejoin;
 use biplane_kernel::switchover::Switchover;
+use biplane_model::{DatabaseRole, GroupName, MaxLoss};
 
 use crate::world::World;
 

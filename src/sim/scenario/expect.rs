@@ -4,11 +4,10 @@
 use std::fmt;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, PlaneName, ServiceName, Verdict, VerificationResult};
 use biplane_kernel::health::Verdict as Health;
-use biplane_kernel::lease::DatabaseRole;
 use biplane_kernel::ledger::Evidence;
 use biplane_kernel::switchover::{Kind, State};
+use biplane_model::{DatabaseRole, GroupName, PlaneName, ServiceName, Verdict, VerificationResult};
 
 use super::words::{group, micros, plane, plane_name, service_name, time};
 use crate::certificates::Step;

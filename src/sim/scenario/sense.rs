@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use super::Scenario;
 use super::expect::{Expectation, Fact};

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use biplane_kernel::domain::{GroupName, SiteName};
-use biplane_kernel::lease::{MaxLoss, Rejoin};
+use biplane_kernel::lease::Rejoin;
 use biplane_kernel::ledger::{Budget, FlapLimit, Mode, WhenBothDown};
 use biplane_kernel::policy::{Demand, Rule};
+use biplane_model::{GroupName, MaxLoss, SiteName};
 
 use super::users;
 use super::words::{duration, micros, number, span, thousandths, time};

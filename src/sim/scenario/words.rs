@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
+use biplane_model::{GroupName, PlaneName, ServiceName};
 
 use crate::action::ProcessSelector;
 use crate::cluster::{EXTRA, OBSERVERS, PLANES, SPARE};

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use biplane_kernel::drill::DrillKind;
-use biplane_kernel::lease::{MaxLoss, Rejoin};
+use biplane_kernel::lease::Rejoin;
 use biplane_kernel::switchover::AcceptedLoss;
+use biplane_model::MaxLoss;
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
 use crate::action::{Action, AgentTrouble, ProcessSelector};

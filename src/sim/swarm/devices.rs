@@ -2,7 +2,7 @@
 //! stops halfway, sometimes just when a plane is fenced. The device never falsely reports success,
 //! because fencing relies on that.
 
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
 use crate::action::{Action, AgentTrouble, DeviceTrouble, ProcessSelector};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use biplane_kernel::domain::listed;
+use biplane_model::listed;
 
 use crate::rng::Rng;
 

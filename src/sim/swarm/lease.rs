@@ -2,7 +2,7 @@
 //!
 //! A fence is the revocation of a plane's lease in the replicated log.
 
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use super::{AT_BOUND, FAULTS_FROM, HEALED_AT, Plan};
 use crate::action::{Action, AgentTrouble, ProcessSelector};

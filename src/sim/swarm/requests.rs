@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use biplane_kernel::domain::GroupName;
 use biplane_kernel::drill::DrillKind;
 use biplane_kernel::ledger::{Cluster, Mode, ShiftControl};
 use biplane_kernel::switchover::{AcceptedLoss, Intervention};
+use biplane_model::GroupName;
 
 use super::{HEALED_AT, Plan};
 use crate::action::{Action, ProcessSelector};

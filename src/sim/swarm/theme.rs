@@ -13,8 +13,8 @@ mod people;
 
 use std::time::Duration;
 
-use biplane_kernel::domain::{GroupName, PlaneName};
 use biplane_kernel::ledger::Cluster;
+use biplane_model::{GroupName, PlaneName};
 
 use super::devices::forced_switch;
 use super::{HEALED_AT, Plan};

@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use biplane_kernel::domain::{GroupName, ServiceName};
+use biplane_model::{GroupName, ServiceName};
 
 use super::setting::Setting;
 use super::weather::{

@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
 use biplane_kernel::ledger::{ApprovalRequest, AskState, Cluster, Mode};
 use biplane_kernel::switchover::{Kind, State};
+use biplane_model::{GroupName, PlaneName, ServiceName};
 
 use super::{Complaint, Trial, weather};
 use crate::action::{Action, ProcessSelector};

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_config::limits::{self, NumberLimit, TimeLimit, words};
-use biplane_kernel::domain::{GroupName, ServiceName, whole_ms};
 use biplane_kernel::health::Check;
 use biplane_kernel::ledger::{Cluster, Policy};
 use biplane_kernel::zone::ZoneSettings;
+use biplane_model::{GroupName, ServiceName, whole_ms};
 
 /// A setting of the cluster file, and the direction in which to change it. A check's setting
 /// applies to all checks of the named service, or of all services of the named group.

@@ -5,7 +5,7 @@
 //! plane if the other plane has no room for it.
 
 use biplane_config::parse_cluster;
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use super::*;
 use crate::adopt::adopt;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use biplane_kernel::controller::{
     Action as Asked, ClientRequest, Input, RequestId, Response, View,
 };
-use biplane_kernel::domain::is_before_restore;
 use biplane_kernel::lease::{AgentInput, AgentOutput, RenewalReply};
+use biplane_model::is_before_restore;
 
 use super::agents::{AGENT_POLL_INTERVAL, Holders};
 use super::env::Env;

@@ -1,7 +1,7 @@
 //! Injects faults into the agents of exclusive groups, gateways that hold leases, and their hosts.
 
 use biplane_kernel::lease::AgentInput;
-use biplane_kernel::mutants::{self, Mutant};
+use biplane_model::mutants::{self, Mutant};
 
 use super::agents::Holders;
 use super::env::Env;

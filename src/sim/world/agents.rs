@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use biplane_kernel::controller::RequestId;
-use biplane_kernel::domain::{Epoch, GroupName, PlaneName, first_index_of};
 use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, CheckRule, Holder, HookKind, Run};
+use biplane_model::{Epoch, GroupName, PlaneName, first_index_of};
 
 use super::agent_requests::PendingAgentRequest;
 use super::database::DatabaseWorld;

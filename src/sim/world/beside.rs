@@ -4,7 +4,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use biplane_kernel::controller::{Level, Observer, ObserverBoot, ObserverInput, ObserverOutput};
-use biplane_kernel::domain::{Incarnation, MemberId};
+use biplane_model::{Incarnation, MemberId};
 use bytes::Bytes;
 
 use super::carrying::send_frame;

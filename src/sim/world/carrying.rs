@@ -8,8 +8,8 @@ use biplane_kernel::consensus::PersistBatch;
 use biplane_kernel::controller::{
     Effect, EffectOrder, Input, Level, Output, Receipt, ReceiptOutcome, Traffic, View,
 };
-use biplane_kernel::domain::{EventId, MemberId, NotifyName};
 use biplane_kernel::switchover::Hook;
+use biplane_model::{EventId, MemberId, NotifyName};
 use bytes::Bytes;
 
 use super::World;
@@ -25,8 +25,7 @@ use super::processes::Processes;
 use super::sites::travel;
 use super::truth::adopt;
 use super::watching::Mark;
-use crate::action::Action;
-use crate::action::{CrashPoint, Outsider};
+use crate::action::{Action, CrashPoint, Outsider};
 use crate::cluster::PLANES;
 use crate::counts::Class;
 use crate::frame::{self, Kind};

@@ -4,9 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use biplane_edge::api::client::Census;
-use biplane_edge::api::{Party, PartyKind};
-use biplane_edge::identity::Fingerprint;
+use biplane_kernel::rotation::{Census, Party, PartyKind};
+use biplane_model::Fingerprint;
 
 use super::World;
 use super::certificates::place_of;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_edge::api::client::Gate;
+use biplane_kernel::rotation::Gate;
 
 use super::World;
 use super::census::{self, Visit};

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::{Action, ClientRequest, Input, RequestId, Response};
-use biplane_kernel::domain::{AskId, GroupName};
-use biplane_kernel::lease::DatabaseRole;
 use biplane_kernel::ledger::{AskState, Command, Ledger};
 use biplane_kernel::shift::SPLIT_STEP;
+use biplane_model::{AskId, DatabaseRole, GroupName};
 
 use super::drawing::{draw_answer, draw_request};
 use super::env::Env;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::{EffectId, Input, Receipt, ReceiptOutcome};
-use biplane_kernel::domain::HostName;
+use biplane_model::HostName;
 
 use super::agents::Holders;
 use super::env::Env;

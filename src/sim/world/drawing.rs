@@ -1,7 +1,7 @@
 //! Feeds the timeline (picture) of a run. This never affects the run, and costs only one check if
 //! no timeline is recorded.
 
-use biplane_kernel::domain::{ProbeFault, ProbeOrder};
+use biplane_model::{ProbeFault, ProbeOrder};
 
 use super::env::Env;
 use super::gateways::Gateways;
@@ -115,7 +115,7 @@ const fn struck_by(action: &Action) -> Option<ProcessSelector> {
 }
 
 fn wish(op: &Op) -> String {
-    let all = |groups: &[biplane_kernel::domain::GroupName]| {
+    let all = |groups: &[biplane_model::GroupName]| {
         let names: Vec<&str> = groups.iter().map(|group| group.as_str()).collect();
         if names.is_empty() { "every group".to_owned() } else { names.join(", ") }
     };

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use biplane_kernel::controller::{Action as Asked, EffectId, Input, RequestId, View};
-use biplane_kernel::domain::{Epoch, GroupName, MemberId, Moment, ProbeFault, ProbeOrder};
 use biplane_kernel::lease::AgentInput;
+use biplane_model::{Epoch, GroupName, MemberId, Moment, ProbeFault, ProbeOrder};
 use bytes::Bytes;
 
 use super::database::DatabaseEvent;

@@ -2,8 +2,8 @@
 //!
 //! A fence is the revocation of a plane's lease in the replicated log.
 
-use biplane_kernel::domain::{Epoch, GroupName, Moment};
 use biplane_kernel::lease::{Agent, AgentInput, Refusal, Renewal, RenewalReply};
+use biplane_model::{Epoch, GroupName, Moment};
 
 use super::agents::Holders;
 use super::env::Env;

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use biplane_kernel::controller::{
     Following, Input, Offer, Receipt, ReceiptOutcome, ServedZones, View,
 };
-use biplane_kernel::domain::{Epoch, GroupName, MemberId, Moment};
 use biplane_kernel::zone::EpochRecord;
+use biplane_model::{Epoch, GroupName, MemberId, Moment};
 
 use super::env::Env;
 use super::event::{DnsQuery, Event};

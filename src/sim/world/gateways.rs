@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use biplane_kernel::controller::{Input, View};
-use biplane_kernel::domain::{Moment, PlaneName};
+use biplane_model::{Moment, PlaneName};
 
 use super::env::Env;
 use super::event::Event;

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::consensus::PersistBatch;
 use biplane_kernel::controller::{Controller, Response, View};
-use biplane_kernel::domain::{GroupName, SwitchoverId};
 use biplane_kernel::ledger::{Command, Envelope};
 use biplane_kernel::switchover::Event;
+use biplane_model::{GroupName, SwitchoverId};
 
 use super::env::Env;
 use super::processes::Processes;

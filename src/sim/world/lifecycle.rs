@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use biplane_kernel::consensus::{HardState, PersistBatch, Recovered, SnapshotRecord};
 use biplane_kernel::controller::Boot;
-use biplane_kernel::domain::{Incarnation, Lineage, MemberId};
 use biplane_kernel::ledger::{
     AskState, Ledger, Member, RESTORE_SINCE, RULESET, Restore, first_member_id,
 };
+use biplane_model::{Incarnation, Lineage, MemberId};
 
 use super::goals::Goals;
 use super::old_controllers::{self, Stores};

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use biplane_kernel::consensus::Recovered;
 use biplane_kernel::controller::{Boot, Controller, Input, View};
-use biplane_kernel::domain::{MemberId, Moment};
 use biplane_kernel::ledger::{Cluster, RULESET};
+use biplane_model::{MemberId, Moment};
 
 use super::env::Env;
 use super::event::Event;
@@ -69,7 +69,7 @@ pub(super) struct Node {
     pub(super) doom: Option<(CrashPoint, Micros)>,
     /// Whether the process sent a Raft vote in this turn.
     pub(super) voted: bool,
-    pub(super) incarnation: biplane_kernel::domain::Incarnation,
+    pub(super) incarnation: biplane_model::Incarnation,
     pub(super) recorder: Option<Recorder>,
     pub(super) disk_failed: bool,
     /// Whether bits on its disk were corrupted. The store may then refuse to open, and the node
@@ -104,7 +104,7 @@ impl Node {
             pause: None,
             doom: None,
             voted: false,
-            incarnation: biplane_kernel::domain::Incarnation::default(),
+            incarnation: biplane_model::Incarnation::default(),
             recorder: None,
             disk_failed: false,
             rotten: false,

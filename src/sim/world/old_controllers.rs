@@ -10,13 +10,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_edge::transport::limits::{BACKOFF_MAX, OLD_CONTROLLER_HEARD};
+use biplane_kernel::controller::limits::{OLD_CONTROLLER_SILENCE, RECONNECT_MAX};
 use biplane_kernel::controller::{
     Action as Asked, Boot, ClientRequest, Controller, Input, Output, RequestId, Traffic,
     UpkeepReport, View,
 };
-use biplane_kernel::domain::{Kinship, Lineage, MemberId, Moment, is_before_restore};
 use biplane_kernel::lease::GroupLease;
+use biplane_model::{Kinship, Lineage, MemberId, Moment, is_before_restore};
 
 use super::World;
 use super::agents::AGENT_POLL_INTERVAL;
@@ -151,7 +151,7 @@ pub(super) fn turn(world: &mut World) {
     }
     world.old.running = running;
     let lapsed =
-        |_: &usize, at: &mut Micros| u128::from(now - *at) > OLD_CONTROLLER_HEARD.as_micros();
+        |_: &usize, at: &mut Micros| u128::from(now - *at) > OLD_CONTROLLER_SILENCE.as_micros();
     let lapsed: Vec<_> = world.old.heard.extract_if(.., lapsed).collect();
     for (place, _) in lapsed {
         world.feed(place, Input::Upkeep(UpkeepReport::default()));
@@ -179,7 +179,7 @@ fn survives_hellos(world: &mut World, old: &mut OldController) -> bool {
     if now < old.dials {
         return true;
     }
-    old.dials = now + Micros::try_from(BACKOFF_MAX.as_micros()).expect("a few seconds");
+    old.dials = now + Micros::try_from(RECONNECT_MAX.as_micros()).expect("a few seconds");
     let restored = world.replacements.newest().lineage();
     if restored.meets(world.old.lineage) == Kinship::Older {
         world.old.heard.insert(place, now);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use biplane_config::limits::TIMEOUT;
 use biplane_kernel::controller::Raise;
-use biplane_kernel::domain::{Address, MemberId, MemberName};
 use biplane_kernel::ledger::{Cluster, Member};
+use biplane_model::{Address, MemberId, MemberName};
 
 use crate::cluster::{self, Shape};
 use crate::disk::{DiskLatency, Storage};

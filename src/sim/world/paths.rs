@@ -10,8 +10,8 @@ use biplane_kernel::controller::{
     AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport, GroupUsers, Input,
     PathCheck, PathResult, PlaneChecked, RoutePaths, View,
 };
-use biplane_kernel::domain::{GroupName, Route, ServiceName};
 use biplane_kernel::ledger::Cluster;
+use biplane_model::{GroupName, Route, ServiceName};
 
 use super::env::Env;
 use super::event::Event;

@@ -1,9 +1,9 @@
 //! Finds the steps that long operations take from one published ledger to the next, so that a
 //! scenario can act on each of them.
 
-use biplane_kernel::domain::PlaneName;
 use biplane_kernel::ledger::{AskState, Ledger};
 use biplane_kernel::{drill, shift, switchover};
+use biplane_model::PlaneName;
 
 use super::watching::Mark;
 

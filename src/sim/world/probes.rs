@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use biplane_kernel::controller::{Input, ObserverInput};
-use biplane_kernel::domain::{
-    ProbeFault, ProbeKind, ProbeOrder, ProbeResult, ProbeTimings, RoundTrip,
-};
+use biplane_model::{ProbeFault, ProbeKind, ProbeOrder, ProbeResult, ProbeTimings, RoundTrip};
 
 use super::World;
 use super::drawing::draw_probe;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{Incarnation, MemberId, Moment};
+use biplane_model::{Incarnation, MemberId, Moment};
 
 use super::beside::StandaloneObserver;
 use super::env::Env;

@@ -6,11 +6,11 @@
 
 use std::sync::Arc;
 
-use biplane_kernel::domain::MemberId;
 use biplane_kernel::ledger::{
     Cluster, Ledger, MEMBERS_SINCE, Member, MemberWish, NewFile, Replacement, ReplacementStep,
 };
-use biplane_kernel::mutants::{self, Mutant};
+use biplane_model::MemberId;
+use biplane_model::mutants::{self, Mutant};
 
 use super::World;
 use super::event::Event;

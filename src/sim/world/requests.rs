@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain::{GroupName, Moment};
 use biplane_kernel::ledger::{Mode, WhenSlow};
+use biplane_model::{GroupName, Moment};
 
 use super::env::Env;
 use super::event::Event;

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use biplane_kernel::controller::{Action as Request, ClientRequest, Input, RequestId};
-use biplane_kernel::domain::{ProbeFault, ProbeTarget, WallTime};
 use biplane_kernel::ledger::{Cluster, Ledger};
+use biplane_model::{ProbeFault, ProbeTarget, WallTime};
 
 use super::event::{Event, HolderEvent};
 use super::{Params, Violation, World};

@@ -1,7 +1,7 @@
 //! The sites of members and observers, and which other sites they reach. The oracles use this to
 //! check an observer's claim that it is not isolated.
 
-use biplane_kernel::domain::SiteName;
+use biplane_model::SiteName;
 
 use super::env::Env;
 use super::processes::Processes;

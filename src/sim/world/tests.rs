@@ -13,18 +13,15 @@ use std::time::Duration;
 
 use biplane_kernel::consensus::{LogEntry, PersistBatch};
 use biplane_kernel::controller::{Boot, Controller, Input, View};
-use biplane_kernel::domain::{Epoch, MemberId, Moment};
 use biplane_kernel::ledger::{Audit, AuditRecord, Budget, Command, RequestKey};
+use biplane_model::{Epoch, MemberId, Moment};
 use bytes::Bytes;
 
 use super::*;
 use crate::action::{CrashPoint, ProcessSelector};
-use crate::client::ClientResponse;
-use crate::client::{ClientOperation, Op};
-use crate::cluster::Shape;
-use crate::cluster::{NODES, PLANES, cluster, group, plane};
-use crate::oracle::{self, Book, Finding, Oracle};
-use crate::oracle::{Committed, Recorder, Vote};
+use crate::client::{ClientOperation, ClientResponse, Op};
+use crate::cluster::{NODES, PLANES, Shape, cluster, group, plane};
+use crate::oracle::{self, Book, Committed, Finding, Oracle, Recorder, Vote};
 use crate::plane::ServiceState;
 use crate::queue::SECOND;
 
@@ -282,7 +279,7 @@ fn detects_failover_despite_freeze_unhealthy_target_or_healthy_source() {
     let mut world = world_after_two_failovers();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("hold").as_mut(), &world, &view), Ok(()));
-    let request = RequestKey::new(MemberId(1), biplane_kernel::domain::Incarnation(1), 1);
+    let request = RequestKey::new(MemberId(1), biplane_model::Incarnation(1), 1);
     let envelope = world.env.book.chain.iter().find_map(|entry| entry.envelope.clone());
     let mut envelope = envelope.expect("an entry with commands");
     envelope.commands = vec![Command::Freeze {

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use biplane_kernel::controller::{Input, Output, Size};
-use biplane_kernel::domain::Moment;
+use biplane_model::Moment;
 
 use super::World;
 use super::event::Event;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use biplane_kernel::domain::GroupName;
+use biplane_model::GroupName;
 
 use super::env::Env;
 use super::event::Event;

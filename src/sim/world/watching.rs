@@ -5,15 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::domain;
-use biplane_kernel::domain::VerificationResult;
-use biplane_kernel::domain::{
-    AskId, DrillId, GroupName, MemberId, MemberName, NotifyName, PlaneName, Route, ServiceName,
-    ShiftId, SwitchoverId,
-};
 use biplane_kernel::health::Verdict;
 use biplane_kernel::ledger::{Cluster, Evidence, FAILBACK, Ledger, ObserverState, ReplacementStep};
 use biplane_kernel::switchover::{Kind, State};
+use biplane_model::{
+    AskId, DrillId, GroupName, MemberId, MemberName, NotifyName, PlaneName, Route, ServiceName,
+    ShiftId, SwitchoverId, VerificationResult,
+};
 
 use super::phases::Phase;
 use crate::certificates::Step;
@@ -42,9 +40,9 @@ pub enum Mark {
     /// Approval was requested for a group.
     Asked(GroupName),
     /// A drill ended, with its result and the reason.
-    Drilled(GroupName, domain::Verdict, String),
+    Drilled(GroupName, biplane_model::Verdict, String),
     /// A gradual shift ended, with its result and the reason.
-    Shifted(GroupName, domain::Verdict, String),
+    Shifted(GroupName, biplane_model::Verdict, String),
     /// A switchover continued under another leader.
     Resumed(GroupName),
     /// A node publishes a new active plane for a group.
@@ -348,11 +346,11 @@ impl Watch {
                 && self.shifted.insert(*id)
             {
                 counts.see(match verdict {
-                    domain::Verdict::Succeeded => Class::ShiftSucceeded,
-                    domain::Verdict::Failed | domain::Verdict::Interrupted => {
+                    biplane_model::Verdict::Succeeded => Class::ShiftSucceeded,
+                    biplane_model::Verdict::Failed | biplane_model::Verdict::Interrupted => {
                         Class::ShiftTurnedBack
                     }
-                    domain::Verdict::Refused => Class::ShiftRefused,
+                    biplane_model::Verdict::Refused => Class::ShiftRefused,
                 });
                 self.mark(at, Mark::Shifted(shift.group.clone(), verdict, shift.why.to_string()));
             }
@@ -365,9 +363,11 @@ impl Watch {
                 && self.drilled.insert(*id)
             {
                 counts.see(match verdict {
-                    domain::Verdict::Succeeded => Class::DrillSucceeded,
-                    domain::Verdict::Failed | domain::Verdict::Interrupted => Class::DrillCutShort,
-                    domain::Verdict::Refused => Class::DrillRefused,
+                    biplane_model::Verdict::Succeeded => Class::DrillSucceeded,
+                    biplane_model::Verdict::Failed | biplane_model::Verdict::Interrupted => {
+                        Class::DrillCutShort
+                    }
+                    biplane_model::Verdict::Refused => Class::DrillRefused,
                 });
                 self.mark(at, Mark::Drilled(drill.group.clone(), verdict, drill.why.to_string()));
             }

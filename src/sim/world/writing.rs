@@ -1,7 +1,7 @@
 //! Simulates the writes of exclusive groups as they arrive at two stores: one that accepts
 //! everything, and one that rejects older epochs.
 
-use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_model::{Epoch, GroupName};
 
 use super::agents::{Holders, exclusive};
 use super::env::Env;

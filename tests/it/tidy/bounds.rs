@@ -36,7 +36,7 @@ pub(super) struct Bound {
 pub(super) fn bounds(source: &Source) -> Vec<Bound> {
     let Source { path, .. } = source;
     let outside = path.starts_with("src/sim/") || path == CONFIGURATION || path.contains("/tests");
-    if outside || path.ends_with("/compat.rs") {
+    if outside || path.ends_with("/compat.rs") || path.starts_with("src/facade/") {
         return Vec::new();
     }
     let module = path.trim_start_matches("src/").trim_end_matches(".rs");
@@ -136,15 +136,15 @@ mod tests {
     fn bounds_are_found_in_limits_modules_and_by_name() {
         let one = |key: &str, value: &str| vec![(key.to_owned(), value.to_owned())];
         let text = "/// Seats.\npub const SEATS: usize = 1 << 3;\n";
-        assert_eq!(found("src/edge/x/limits.rs", text), one("edge/x/limits SEATS", "1 << 3"));
-        assert_eq!(found("src/edge/x/mod.rs", text), []);
+        assert_eq!(found("src/io/x/limits.rs", text), one("io/x/limits SEATS", "1 << 3"));
+        assert_eq!(found("src/io/x/mod.rs", text), []);
         let inner = "pub mod limits {\n    /// Seats.\n    pub const SEATS: u32 = 8;\n}\n";
-        assert_eq!(found("src/edge/x/mod.rs", inner), one("edge/x SEATS", "8"));
+        assert_eq!(found("src/io/x/mod.rs", inner), one("io/x SEATS", "8"));
         let named = "const NAME_MAX: usize = 9;\nconst MAXIMAL: usize = 1;\n";
-        assert_eq!(found("src/edge/x/y.rs", named), one("edge/x/y NAME_MAX", "9"));
+        assert_eq!(found("src/io/x/y.rs", named), one("io/x/y NAME_MAX", "9"));
         assert_eq!(found("src/sim/y.rs", named), []);
         let settings = "pub struct Limits {\n    /// Seats.\n    pub seats: usize,\n}\n\
                         impl Default for Limits {\n        seats: 7,\n}\n";
-        assert_eq!(found("src/edge/x/limits.rs", settings), one("edge/x/limits seats", "7"));
+        assert_eq!(found("src/io/x/limits.rs", settings), one("io/x/limits seats", "7"));
     }
 }

@@ -2,8 +2,8 @@
 
 mod bounds;
 mod fences;
-mod floors;
 mod guarantees;
+mod layers;
 mod links;
 mod site;
 mod source;
@@ -54,12 +54,12 @@ fn assert_no_faults(faults: Vec<String>) {
 fn every_module_imports_only_from_lower_layers() {
     let sources = sources("src");
     assert!(sources.len() > 50, "the sources were not found");
-    assert_no_faults(sources.iter().flat_map(floors::faults).collect());
+    assert_no_faults(sources.iter().flat_map(layers::faults).collect());
 }
 
 #[test]
 fn kernel_has_no_clock_randomness_async_io_floats_or_hash_order() {
-    let below = sources("src/kernel");
+    let below = [sources("src/kernel"), sources("src/model")].concat();
     assert!(below.len() > 20, "the kernel was not found");
     assert_no_faults(below.iter().flat_map(Source::kernel_purity_faults).collect());
 }

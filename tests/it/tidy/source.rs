@@ -4,9 +4,9 @@ use std::ops::Range;
 
 /// Tokens that are forbidden in the kernel, each with its reason.
 const BANNED_IN_KERNEL: &[(&str, &str)] = &[
-    ("tokio", "async runtimes live in edge and runtime"),
-    ("async", "below the glass a wish is an Output, not a future"),
-    ("await", "below the glass a wish is an Output, not a future"),
+    ("tokio", "only the shells are async"),
+    ("async", "the kernel asks for I/O with an Output"),
+    ("await", "the kernel asks for I/O with an Output"),
     ("Instant", "time is a Moment that is passed in"),
     ("SystemTime", "wall time is a WallTime that is passed in"),
     ("HashMap", "its order differs from run to run: BTreeMap"),
@@ -16,9 +16,9 @@ const BANNED_IN_KERNEL: &[(&str, &str)] = &[
     ("rand", "entropy comes in through an input"),
     ("f32", "floats differ between machines: whole numbers"),
     ("f64", "floats differ between machines: whole numbers"),
-    ("TcpStream", "sockets live in edge"),
-    ("TcpListener", "sockets live in edge"),
-    ("UdpSocket", "sockets live in edge"),
+    ("TcpStream", "sockets belong into net and io"),
+    ("TcpListener", "sockets belong into net and io"),
+    ("UdpSocket", "sockets belong into net and io"),
     ("thread_local", "state is a value"),
     ("println", "events are outputs"),
     ("eprintln", "events are outputs"),
@@ -102,7 +102,7 @@ impl Source {
             if let Some((_, why)) = BANNED_IN_KERNEL.iter().find(|(bad, _)| *bad == word)
                 && !self.is_test(at)
             {
-                faults.push(format!("{}: `{word}` below the glass: {why}", self.at(at)));
+                faults.push(format!("{}: `{word}` in the kernel: {why}", self.at(at)));
             }
         }
         for path in PATHS_BANNED_IN_KERNEL {
@@ -111,7 +111,7 @@ impl Source {
             }
             for (at, _) in self.code.match_indices(path) {
                 if !self.is_test(at) {
-                    faults.push(format!("{}: `{path}` below the glass", self.at(at)));
+                    faults.push(format!("{}: `{path}` in the kernel", self.at(at)));
                 }
             }
         }

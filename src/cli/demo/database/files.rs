@@ -45,7 +45,8 @@ pub(super) fn agent_file(block: &Block, plane: usize, bin_dir: &Path) -> String 
 
 #[cfg(test)]
 mod tests {
-    use biplane_config::{parse_agent, parse_cluster};
+    use biplane_config::parse_cluster;
+    use biplane_runtime::config::parse_agent;
 
     use super::*;
 

@@ -14,10 +14,10 @@ mod writes;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use biplane_edge::api::RejoinBody;
+use biplane_api::RejoinBody;
 use biplane_kernel::controller::{DatabaseSummary, SwitchoverRecord};
-use biplane_kernel::domain::bits::hex;
-use biplane_kernel::lease::Fork;
+use biplane_model::Fork;
+use biplane_model::bits::hex;
 use biplane_runtime::clock::Clock;
 use client::{DATABASE, Password, Session, USER, Writer};
 use host::Host;

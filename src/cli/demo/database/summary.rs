@@ -1,8 +1,7 @@
 //! The results of the database demo, and the comparison of Biplane's figures with the client's.
 
-use biplane_kernel::domain::whole_ms;
-use biplane_kernel::lease::MaxLoss;
 use biplane_kernel::switchover::DataLoss;
+use biplane_model::{MaxLoss, whole_ms};
 use serde::Serialize;
 
 use super::writes::Measured;

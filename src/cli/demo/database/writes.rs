@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use biplane_kernel::domain::whole_ms;
+use biplane_model::whole_ms;
 use serde::Serialize;
 
 use crate::demo::ports::PLANES;

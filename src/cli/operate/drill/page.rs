@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use biplane_kernel::controller::{DrillReport, SwitchoverRecord};
-use biplane_kernel::domain::{LedgerTime, Verdict, WallTime};
 use biplane_kernel::drill::{Drill, DrillKind};
+use biplane_model::{LedgerTime, Verdict, WallTime};
 
 use crate::output::page::{page as whole, text};
 use crate::output::render::{duration, millis};

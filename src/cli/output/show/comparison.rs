@@ -3,7 +3,7 @@
 use biplane_kernel::controller::{
     Advice, ComparisonResult, ComparisonSummary, GroupComparison, GroupStatus, Measurement,
 };
-use biplane_kernel::domain::{GroupName, ServiceName};
+use biplane_model::{GroupName, ServiceName};
 
 use super::{push, section};
 use crate::output::render::{micros, printable, wrapped};

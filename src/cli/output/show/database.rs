@@ -1,9 +1,8 @@
 //! Pure functions that render databases and their losses for an 80-column terminal.
 
 use biplane_kernel::controller::{DatabaseSummary, HandoverRecord, ServerSummary};
-use biplane_kernel::domain::PlaneName;
-use biplane_kernel::lease::{DatabaseRole, MaxLoss};
 use biplane_kernel::switchover::DataLoss;
+use biplane_model::{DatabaseRole, MaxLoss, PlaneName};
 
 use crate::output::render::{millis, printable, wrapped};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_kernel::controller::{Explanation, GroupStatus, GuardStatus, SwitchoverRecord};
-use biplane_kernel::domain::{HealthState, PlaneName, ServiceName};
 use biplane_kernel::health::SampleSeen;
+use biplane_model::{HealthState, PlaneName, ServiceName};
 
 use super::{
     comparison, database, guards, lag_words, leases, line, push, section, services, shares,

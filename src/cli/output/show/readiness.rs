@@ -1,7 +1,7 @@
 //! Pure functions that render readiness and verification for an 80-column terminal.
 
 use biplane_kernel::controller::{GroupStatus, Readiness, ReadinessCheck, ReadinessResult};
-use biplane_kernel::domain::Verification;
+use biplane_model::Verification;
 
 use super::comparison::labelled;
 use crate::output::render::{printable, wrapped};

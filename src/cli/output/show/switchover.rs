@@ -1,8 +1,8 @@
 //! Renders the records of switchovers.
 
 use biplane_kernel::controller::{HookRecord, StepRecord, SwitchoverRecord};
-use biplane_kernel::domain::WallTime;
 use biplane_kernel::switchover::lag_in_words;
+use biplane_model::WallTime;
 
 use super::{comparison, database, guards, lag_words, leases, line, push, readiness, section};
 use crate::output::render::{duration, millis, printable};

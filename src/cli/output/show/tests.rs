@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::controller::{Explanation, SwitchoverRecord};
-use biplane_kernel::domain::MemberName;
+use biplane_model::MemberName;
 
 use super::*;
 
@@ -120,7 +120,7 @@ fn switchover_shows_its_steps_with_the_time_between_them() {
 fn switch_plan_lists_its_obstacles() {
     let mut shown = Plan {
         advice: None,
-        group: biplane_kernel::domain::GroupName::new("shop").unwrap(),
+        group: biplane_model::GroupName::new("shop").unwrap(),
         epoch: "1.7".parse().unwrap(),
         from: "east".to_owned(),
         to: "west".to_owned(),

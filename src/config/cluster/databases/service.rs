@@ -9,11 +9,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_kernel::domain::{
-    Address, CheckName, GroupName, HttpProbe, PlaneName, ProbeKind, ProbeTarget,
-};
 use biplane_kernel::health::{Check, Require, Service};
 use biplane_kernel::lease::Database;
+use biplane_model::{Address, CheckName, GroupName, HttpProbe, PlaneName, ProbeKind, ProbeTarget};
 
 use crate::limits::{self, NumberLimit, TimeLimit};
 

@@ -6,7 +6,7 @@ mod server;
 
 use std::time::Duration;
 
-use biplane_kernel::lease::MaxLoss;
+use biplane_model::MaxLoss;
 use tokio::time::timeout;
 
 use self::server::Server;

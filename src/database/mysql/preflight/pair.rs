@@ -1,6 +1,6 @@
 //! Checks the replication between the two servers.
 
-use biplane_kernel::lease::MaxLoss;
+use biplane_model::MaxLoss;
 
 use super::Findings;
 use super::server::Server;

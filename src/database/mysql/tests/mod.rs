@@ -6,7 +6,7 @@ mod site;
 use std::fs;
 use std::time::{Duration, Instant};
 
-use biplane_kernel::lease::DatabaseRole::{
+use biplane_model::DatabaseRole::{
     Forked, Primary, Rejoining, Standby, Stopped, Unknown, Unresponsive,
 };
 use rustix::process::Signal;

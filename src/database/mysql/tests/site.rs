@@ -7,8 +7,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use biplane_kernel::domain::PlaneName;
-use biplane_kernel::lease::{DatabaseRole, MaxLoss};
+use biplane_model::{DatabaseRole, MaxLoss, PlaneName};
 use rustix::process::{Signal, kill_process};
 use tempfile::TempDir;
 

@@ -4,8 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use biplane_kernel::domain::{Address, PlaneName};
-use biplane_kernel::lease::{DatabaseRole, DatabaseState, MaxLoss};
+use biplane_model::{Address, DatabaseRole, DatabaseState, MaxLoss, PlaneName};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};

@@ -2,8 +2,7 @@
 
 mod lab;
 
-use biplane_kernel::domain::Epoch;
-use biplane_kernel::lease::{DatabaseRole, Fork, MaxLoss};
+use biplane_model::{DatabaseRole, Epoch, Fork, MaxLoss};
 
 use self::lab::{Lab, Site, until};
 use crate::{Engine as _, Severity, Topology};

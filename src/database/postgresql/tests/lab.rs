@@ -7,8 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_kernel::domain::{Address, PlaneName};
-use biplane_kernel::lease::{DatabaseRole, DatabaseState, MaxLoss};
+use biplane_model::{Address, DatabaseRole, DatabaseState, MaxLoss, PlaneName};
 use rustix::process::{Pid, Signal};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};

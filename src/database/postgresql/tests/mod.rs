@@ -6,7 +6,7 @@ use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
 
-use biplane_kernel::lease::DatabaseRole::{
+use biplane_model::DatabaseRole::{
     Forked, Primary, Rejoining, Standby, Stopped, Unknown, Unresponsive,
 };
 use rustix::process::Signal;

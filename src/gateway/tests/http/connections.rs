@@ -1,6 +1,6 @@
 //! Tests the connections of an `http` listener: reuse, switchovers, leases, limits and closing.
 
-use biplane_kernel::ledger::ProxyProtocol;
+use biplane_model::ProxyProtocol;
 
 use super::*;
 

@@ -2,8 +2,7 @@
 
 use std::time::SystemTime;
 
-use biplane_kernel::domain::{DrillId, WallTime};
-use biplane_kernel::drill::InjectedFault;
+use biplane_model::{DrillId, InjectedFault, WallTime};
 
 use super::*;
 

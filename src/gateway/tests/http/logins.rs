@@ -1,6 +1,6 @@
 //! Tests NTLM and Negotiate: a connection that carries a login is pinned to its client.
 
-use biplane_kernel::ledger::ProxyProtocol;
+use biplane_model::ProxyProtocol;
 
 use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use biplane_edge::identity::{CompanyFiles, api_client_tls, sites_tls};
+use biplane_net::identity::{CompanyFiles, api_client_tls, sites_tls};
 use hyper::server::conn::http2;
 use hyper_util::rt::TokioExecutor;
 use hyper_util::service::TowerToHyperService;

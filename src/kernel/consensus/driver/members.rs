@@ -8,12 +8,12 @@
 //!
 //! [`LogEntry::CHANGE`]: crate::consensus::LogEntry::CHANGE
 
+use biplane_model::mutants::{self, Mutant};
 use raft::eraftpb as pb;
 
 use super::Consensus;
 use crate::consensus::log::from_conf_state;
 use crate::consensus::{ImpossibleChange, Membership, NotProposed};
-use crate::mutants::{self, Mutant};
 
 impl Consensus {
     /// Returns Raft's current membership. It is empty on a new member until its first snapshot.

@@ -19,6 +19,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use biplane_model::{Incarnation, packed};
 use raft::eraftpb as pb;
 use raft::{Inflights, Progress, ProgressState, Raft, RawNode, StateRole};
 use serde::de::Error as _;
@@ -30,7 +31,6 @@ use crate::consensus::ConsensusSettings;
 use crate::consensus::limits::INFLIGHT_MESSAGES;
 use crate::consensus::log::{MemoryLog, SavedLog, from_entry, to_entry};
 use crate::consensus::record::LogEntry;
-use crate::domain::{Incarnation, packed};
 
 /// The complete saved state.
 #[derive(Serialize, Deserialize)]

@@ -1,9 +1,9 @@
 //! Read-only accessors of `Consensus`.
 
+use biplane_model::MemberId;
 use raft::StateRole;
 
 use super::Consensus;
-use crate::domain::MemberId;
 
 impl Consensus {
     /// Returns whether this member is the leader.

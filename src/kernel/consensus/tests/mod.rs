@@ -15,12 +15,12 @@ mod wire;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use biplane_model::{Incarnation, MemberId};
 use bytes::Bytes;
 use raft::eraftpb::MessageType;
 
 use super::codec::decode;
 use super::*;
-use crate::domain::{Incarnation, MemberId};
 
 /// One member and its disk.
 struct Node {

@@ -4,11 +4,11 @@
 
 use std::sync::Arc;
 
+use biplane_model::{AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime};
 use serde::Serialize;
 
 use super::link::link;
 use crate::controller::Context;
-use crate::domain::{AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime};
 use crate::ledger::{Alarm, AlarmKind, Attribution, Cluster, Notice, Notify, Phase};
 
 /// The notification for one alarm.

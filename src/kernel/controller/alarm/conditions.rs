@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::{GroupName, Reason};
+use biplane_model::{GroupName, Reason};
+
 use crate::ledger::{AlarmKind, Condition};
 
 /// The identity of an alarm: its kind and subject.

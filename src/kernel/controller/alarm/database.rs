@@ -1,10 +1,10 @@
 //! The conditions for alarms about databases: a fork, a server whose state cannot be read, and the
 //! lack of a guarantee for a failover.
 
+use biplane_model::{DatabaseRole, GroupName, Reason, WallTime, reasons};
+
 use super::conditions::Conditions;
 use crate::controller::view::database::DatabaseView;
-use crate::domain::{GroupName, Reason, WallTime, reasons};
-use crate::lease::DatabaseRole;
 use crate::ledger::{AlarmKind, Condition, Ledger};
 
 /// The start of the subject of a fork's alarm. No name contains a space.

@@ -1,7 +1,8 @@
 //! Builds the link from a notification to its page in the console.
 
+use biplane_model::SwitchoverId;
+
 use crate::controller::Context;
-use crate::domain::SwitchoverId;
 use crate::ledger::{Alarm, AlarmKind, Condition, Ledger, Member, Notify, Phase};
 
 /// Returns the URL of an alarm's page on the controller that is most likely to be reachable.

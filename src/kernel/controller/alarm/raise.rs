@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{AlarmId, MemberId, Moment, pairs, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::conditions::{AlarmKey, Conditions};
 use super::database::is_fork;
 use crate::controller::{Context, limits};
-use crate::domain::{AlarmId, MemberId, Moment, pairs, reasons};
 use crate::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
 
 /// The number of conditions of each kind that exceed the quota.

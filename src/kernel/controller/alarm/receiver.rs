@@ -7,17 +7,16 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{AlarmId, EventId, Moment, NotifyName, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::bodies::{MessageContext, alive, bundle, message, still_open};
 use crate::controller::retry::backoff;
-use crate::controller::{Context, Sink, limits};
-use crate::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
-use crate::domain::{AlarmId, EventId, Moment, NotifyName, Reason, reasons};
+use crate::controller::{Context, Effect, EffectId, Level, Receipt, ReceiptOutcome, Sink, limits};
 use crate::ledger::{
     Alarm, AlarmKind, ChatService, Cluster, Command, Format, Ledger, Notice, Notify,
 };
-use crate::mutants::{self, Mutant};
 
 /// An event to log, if any. The caller prefixes the text with the receiver's name.
 type DeliveryEvent = Option<(Level, String)>;
@@ -504,8 +503,9 @@ fn describe_notice(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<Re
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::WallTime;
+
     use super::*;
-    use crate::domain::WallTime;
     use crate::ledger::{AlarmKind, Condition};
 
     #[test]

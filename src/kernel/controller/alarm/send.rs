@@ -8,11 +8,11 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{Moment, NotifyName, Reason};
 use serde::{Deserialize, Serialize};
 
 use super::receiver::Receiver;
 use crate::controller::{Context, Receipt, Sink};
-use crate::domain::{Moment, NotifyName, Reason};
 
 /// Delivers notices to every configured receiver.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

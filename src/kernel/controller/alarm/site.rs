@@ -8,14 +8,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::{
+    AlarmId, Field, GroupName, MemberId, Moment, ProbeFault, Reason, ServiceName, SiteName, reasons,
+};
 use serde::{Deserialize, Serialize};
 
 use super::conditions::Conditions;
 use crate::controller::soft_state::SoftState;
 use crate::controller::{Context, limits};
-use crate::domain::{
-    AlarmId, Field, GroupName, MemberId, Moment, ProbeFault, Reason, ServiceName, SiteName, reasons,
-};
 use crate::health::Verdict;
 use crate::ledger::{
     AlarmKind, Cluster, Condition, EVIDENCE_SINCE, Evidence, Ledger, limits as ledger_limits,

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{Field as _, GroupName, PlaneName, Reason, reasons};
+
 use super::conditions::Conditions;
 use super::database::conditions_of_databases;
 use super::raise::Alarming;
@@ -34,7 +36,6 @@ use crate::controller::switchover::followers::gateway_behind_reason;
 use crate::controller::switchover::hooks::RunningHooks;
 use crate::controller::view::show::denied;
 use crate::controller::{Context, limits};
-use crate::domain::{Field as _, GroupName, PlaneName, Reason, reasons};
 use crate::ledger::{AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger};
 use crate::policy::{Decision, Hold};
 use crate::switchover::State;

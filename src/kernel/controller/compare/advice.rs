@@ -2,11 +2,12 @@
 //! advises whether a switchover would help, for `status`, approval requests, dry runs, reports and
 //! the alarm.
 
+use biplane_model::{GroupName, PlaneName, Reason, Reasons, ServiceName, reasons};
+
 use super::group::{Gap, GapKind, GroupComparisonState, SourcedFinding, compared_services};
 use super::learned::Learned;
 use super::shown::{Advice, MeasuredBy};
 use crate::controller::alarm::conditions::Conditions;
-use crate::domain::{GroupName, PlaneName, Reason, Reasons, ServiceName, reasons};
 use crate::insight::{Finding, Signal};
 use crate::ledger::{AlarmKind, ApprovalRequest, Cluster, Evidence, INSIGHT_SINCE, Ledger};
 use crate::switchover::Switchover;

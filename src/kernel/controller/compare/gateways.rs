@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{Epoch, GatewayName, GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::group::Traffic;
 use crate::controller::{Context, limits};
-use crate::domain::{Epoch, GatewayName, GroupName, Moment};
 use crate::insight::Reading;
 use crate::shift::{self, Tally};
 

@@ -4,12 +4,12 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
+use biplane_model::{GroupName, ServiceName, WallTime, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::load::{Load, Unit, WindowLoad};
 use super::mirror::MirrorSummary;
 use super::shown::{MeasuredBy, Measurement};
-use crate::domain::{GroupName, ServiceName, WallTime, whole_ms};
 use crate::insight::{Assessment, Calls, Comparison, Finding, Range, Reading, Unusual};
 use crate::ledger::{Cluster, Group};
 

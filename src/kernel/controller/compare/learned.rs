@@ -5,11 +5,10 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
+use biplane_model::{GroupName, JsonError, PlaneName, Reason, WallTime, read_json, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::group::GroupComparisonState;
-use crate::domain::PlaneName;
-use crate::domain::{GroupName, JsonError, Reason, WallTime, read_json, reasons};
 use crate::drill::DrillKind;
 use crate::insight::Capacity;
 use crate::ledger::{Cluster, Ledger};

@@ -4,11 +4,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use biplane_model::{GroupName, Moment, PlaneName, Reason, Reasons, Route, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
 use crate::controller::paths::received::PathReports;
-use crate::domain::{GroupName, Moment, PlaneName, Reason, Reasons, Route, reasons};
 use crate::shift::Traffic;
 
 /// A path needs this many copies with one result before it is named.
@@ -191,9 +191,10 @@ fn named_paths(
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::Epoch;
+
     use super::*;
     use crate::controller::tests::fixture::plane;
-    use crate::domain::Epoch;
 
     fn counts([alike, different, worse, better]: [u64; 4]) -> CopyCounts {
         CopyCounts { alike, different, worse, better }

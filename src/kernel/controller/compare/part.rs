@@ -6,6 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{
+    DrillId, GatewayName, GroupName, HealthState, Moment, ProbeFault, ProbeResult, ServiceName,
+};
 use serde::{Deserialize, Serialize};
 
 use super::gateways::GatewayFeeds;
@@ -16,9 +19,6 @@ use super::mirror::MirrorSummary;
 use super::queries::{Queries, Results};
 use crate::controller::paths::received::PathReports;
 use crate::controller::{CarrierReport, Context, Receipt, Sink, limits};
-use crate::domain::{
-    DrillId, GatewayName, GroupName, HealthState, Moment, ProbeFault, ProbeResult, ServiceName,
-};
 use crate::health::{Prober, Verdict};
 use crate::insight::{Calls, Reading, Window};
 use crate::ledger::{Cluster, Group};

@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::{MetricSample, ServiceName};
 use serde::{Deserialize, Serialize};
 
 use super::group::Traffic;
 use crate::controller::{Effect, EffectId, Receipt, ReceiptOutcome, Sink};
-use crate::domain::{MetricSample, ServiceName};
 use crate::insight::Reading;
 use crate::ledger::{Cluster, Metric, MetricSource};
 
@@ -229,9 +229,10 @@ fn unknown(source: &MetricSource, asked: PendingQuery, sample: &MetricSample) ->
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::{Endpoint, PrometheusProbe};
+
     use super::*;
     use crate::controller::tests::fixture::*;
-    use crate::domain::{Endpoint, PrometheusProbe};
     use crate::ledger::MetricLabels;
 
     /// Returns a configuration with a server per plane and queries for latency, requests and

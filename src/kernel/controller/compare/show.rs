@@ -1,5 +1,7 @@
 //! Renders the plane comparison for the API.
 
+use biplane_model::{GroupName, PlaneName, Reasons, ServiceName, reasons, whole_ms};
+
 use super::advice;
 use super::group::{GapKind, GroupComparisonState, compared_services};
 use super::shown::{
@@ -7,7 +9,6 @@ use super::shown::{
     ServiceMeasured,
 };
 use crate::controller::View;
-use crate::domain::{GroupName, PlaneName, Reasons, ServiceName, reasons, whole_ms};
 use crate::insight::{self, Side, Unusual};
 use crate::ledger::Cluster;
 

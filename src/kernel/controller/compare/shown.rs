@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{GroupName, PlaneName, Reasons, ServiceName, WallTime, named};
 use serde::{Deserialize, Serialize};
 
 use super::mirror::MirrorSummary;
-use crate::domain::{GroupName, PlaneName, Reasons, ServiceName, WallTime, named};
 
 /// The result of the plane comparison for a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

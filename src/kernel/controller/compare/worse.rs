@@ -1,8 +1,9 @@
 //! The findings of the plane comparison that `when_slow` acts on.
 
+use biplane_model::{GroupName, Reason};
+
 use super::advice::described;
 use super::learned::Learned;
-use crate::domain::{GroupName, Reason};
 use crate::insight::Capacity;
 use crate::ledger::Ledger;
 

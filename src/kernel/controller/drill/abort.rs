@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use biplane_model::{DrillId, GroupName, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::retry::Retry;
 use crate::controller::shift::compare::Shifting;
 use crate::controller::switchover::losses::Losses;
 use crate::controller::{Context, Effect, Receipt, Sink, limits};
-use crate::domain::{DrillId, GroupName, Moment, Reason, reasons};
 use crate::drill::{AbortRule, State};
 use crate::ledger::Command;
 

@@ -1,8 +1,8 @@
 //! Computes the next scheduled drill and freeze window (a scheduled freeze).
 
+use biplane_model::{FreezeName, GroupName, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{FreezeName, GroupName, WallTime};
 use crate::ledger::Ledger;
 use crate::schedule::{Schedule, ScheduleSpec};
 

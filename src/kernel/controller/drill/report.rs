@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{
+    DrillId, GroupName, PlaneName, Reason, RuleName, SwitchoverId, Verdict, reasons,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::switchover::plan::waking_warning;
 use crate::controller::{Context, DrillRequest, SwitchoverRecord, View};
-use crate::domain::{
-    DrillId, GroupName, PlaneName, Reason, RuleName, SwitchoverId, Verdict, reasons,
-};
 use crate::drill::{Drill, DrillKind, FaultRequest, State};
 use crate::ledger::{Group, Ledger, Mode, awaited_row};
 use crate::switchover::Switchover;

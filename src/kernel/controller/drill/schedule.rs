@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{FreezeName, GroupName, Moment, WallTime, reasons, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{FreezeName, GroupName, Moment, WallTime, reasons, whole_ms};
 use crate::drill::RegularDrill;
 use crate::ledger::{Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
 use crate::schedule::Schedule;
@@ -154,9 +154,10 @@ impl Schedules {
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::MemberId;
+
     use super::*;
     use crate::controller::tests::fixture::*;
-    use crate::domain::MemberId;
 
     fn proposed(after: Duration, other_clock_ms: u64) -> Vec<Command> {
         let mut f = Fixture::new(with_scheduled_drill("15 22 * * *", Vec::new()));

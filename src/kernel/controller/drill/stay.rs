@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{DrillId, LedgerTime, Moment};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::switchover::witnesses::RouteEvidence;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{DrillId, LedgerTime, Moment};
 use crate::drill::State;
 use crate::ledger::Command;
 

@@ -4,10 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{Epoch, GatewayName, GroupName, reasons};
+
 use super::registry::{EpochsAhead, Gateways};
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::{Sink, limits};
-use crate::domain::{Epoch, GatewayName, GroupName, reasons};
 use crate::ledger::{AlarmKind, Command, Ledger, WATCHED_SINCE};
 
 /// Returns the gateways that are still ahead, by name, each with the cluster's own epoch.

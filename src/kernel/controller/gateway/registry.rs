@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{Epoch, GatewayName, GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::shown::GatewaysShown;
 use super::twins::Twins;
 use crate::controller::{CarrierKind, Context, GatewayReport, Level, Sink, limits};
-use crate::domain::{Epoch, GatewayName, GroupName, Moment};
 use crate::ledger::{AlarmKind, Ledger};
 
 /// A summary of the groups for which a gateway follows an outdated route.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::{Epoch, GatewayName, GroupName, Moment};
+use biplane_model::{Epoch, GatewayName, GroupName, Moment};
 
 /// For each gateway, the epoch that it follows per group and the time of its last report.
 pub type GatewaysShown = BTreeMap<GatewayName, (BTreeMap<GroupName, Epoch>, Moment)>;

@@ -1,12 +1,13 @@
 //! The alarm for silent gateways. It stays open until the gateway reports again, signs off or is
 //! removed by an operator, however long that takes, because users may still be sent through it.
 
+use biplane_model::reasons;
+
 use super::registry::Gateways;
 use super::twins::has_silent_twin;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::paths::received::PathReports;
 use crate::controller::{Action, Context, Refusal, RefusalKind, limits};
-use crate::domain::reasons;
 use crate::ledger::AlarmKind;
 
 pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut Conditions) {

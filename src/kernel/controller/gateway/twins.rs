@@ -7,12 +7,12 @@
 
 use std::time::Duration;
 
+use biplane_model::{GatewayName, GroupName, Incarnation, Moment, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::registry::Gateways;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::{CarrierKind, Context, GatewayReport, limits};
-use crate::domain::{GatewayName, GroupName, Incarnation, Moment, reasons};
 use crate::ledger::AlarmKind;
 
 /// A process that reports under the same name as a main process.
@@ -143,12 +143,13 @@ pub(crate) fn conditions_of_twins(cx: &Context, gateways: &Gateways, all: &mut C
 mod tests {
     use std::collections::BTreeMap;
 
+    use biplane_model::Epoch;
+
     use super::*;
     use crate::controller::Action;
     use crate::controller::gateway::silent::refuse_gateway_removal;
     use crate::controller::switchover::followers::followers;
     use crate::controller::tests::fixture::*;
-    use crate::domain::Epoch;
     use crate::ledger::Command;
 
     const SECOND: Duration = Duration::from_secs(1);

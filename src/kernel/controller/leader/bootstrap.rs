@@ -1,11 +1,11 @@
 //! The first configuration of a new cluster: the leader logs its own cluster file, and then the
 //! file's text.
 
+use biplane_model::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::controller::member::cluster_file::ClusterFile;
 use crate::controller::{Context, Level, Sink, limits};
-use crate::domain::Moment;
 use crate::ledger::{Command, RECONFIGURE_SINCE};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

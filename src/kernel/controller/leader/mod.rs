@@ -13,6 +13,8 @@ mod rewind;
 
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
 use bootstrap::Bootstrap;
 use office::Office;
 use rewind::Rewinding;
@@ -48,12 +50,10 @@ use super::switchover::wake::WakeHooks;
 use super::switchover::witnesses::RouteEvidence;
 use super::{Context, Level, Receipt, Sink, limits};
 use crate::consensus::Consensus;
-use crate::domain::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
 use crate::ledger::{
     ALARMS_SINCE, AlarmKind, Command, EVIDENCE_SINCE, Ledger, MemberCommand,
     limits as ledger_limits,
 };
-use crate::mutants::{self, Mutant};
 use crate::switchover::{State, Switchover};
 
 /// Dispatches time, receipts and applied entries to the components that only a leader runs.

@@ -1,6 +1,7 @@
 //! The leader's access to the log. It stamps entries with ledger time, and proposes ticks (entries
 //! that do nothing else) to advance that time while a timer depends on it.
 
+use biplane_model::{LedgerTime, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::pace::Pace;
@@ -8,7 +9,6 @@ use crate::consensus::{Consensus, Membership, NotProposed};
 use crate::controller::lease::waits::LeaseWaits;
 use crate::controller::member::proposals::Proposals;
 use crate::controller::{Context, Level, Measure, Output, Sink, limits};
-use crate::domain::{LedgerTime, Moment};
 use crate::ledger::{self, Command, Envelope, FORMAT, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

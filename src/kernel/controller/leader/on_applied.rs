@@ -1,11 +1,12 @@
 //! Dispatches each change of the ledger to the leader's components.
 
+use biplane_model::{AskId, GroupName, QuestionId, SwitchoverId, reasons};
+
 use super::Leader;
 use crate::controller::switchover::hooks::wants_after;
 use crate::controller::switchover::precheck::Prechecks;
 use crate::controller::switchover::verify::Verifying;
 use crate::controller::{Context, Level, Measure, Output, Sink};
-use crate::domain::{AskId, GroupName, QuestionId, SwitchoverId, reasons};
 use crate::ledger::{Applied, AskState, Evidence, Ledger, RefusalReason, Refused};
 use crate::switchover::{State, Switchover};
 

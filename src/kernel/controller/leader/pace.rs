@@ -7,10 +7,10 @@
 
 use std::time::Duration;
 
+use biplane_model::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
-use crate::domain::Moment;
 
 /// A token bucket for log entries. A single operation fits into its burst, and is not delayed.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]

@@ -1,13 +1,13 @@
 //! Notices that the log's wall time (the date and time that its entries carry) is ahead of the
 //! clocks of a majority, and proposes to set it back (a rewind).
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{Moment, Reason, reasons};
 use crate::ledger::{AlarmKind, Command, MAJORITY_TIME_SINCE};
-use crate::mutants::{self, Mutant};
 
 /// The subject of the alarm. It has a space, so that no controller has this name.
 const SUBJECT: &str = "cluster time";

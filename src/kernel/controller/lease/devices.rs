@@ -8,17 +8,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{DeviceName, GroupName, HostName, Moment, PlaneName, Reason, pairs, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::waits::LeaseWaits;
 use crate::controller::question::standby::is_up_by_reports;
 use crate::controller::retry::backoff;
-use crate::controller::{Context, Sink, limits};
-use crate::controller::{Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome};
-use crate::domain::{DeviceName, GroupName, HostName, Moment, PlaneName, Reason, pairs, reasons};
+use crate::controller::{
+    Context, Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome, Sink, limits,
+};
 use crate::lease::{GroupLease, RegistrationState};
 use crate::ledger::{Command, Device, Ledger};
-use crate::mutants::{self, Mutant};
 use crate::switchover::{Kind, State, Switchover};
 
 /// The log index of each group's fence: the entry that ended a plane's right to run the group.

@@ -6,15 +6,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, Moment, Reason, SwitchoverId};
 use serde::{Deserialize, Serialize};
 
 use super::waits::LeaseWaits;
 use crate::controller::switchover::steps::Steps;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{GroupName, Moment, Reason, SwitchoverId};
 use crate::lease::RegisteredHolder;
 use crate::ledger::Command;
-use crate::mutants::{self, Mutant};
 use crate::switchover::State;
 
 /// The leader's waits for each switchover of an exclusive group.
@@ -162,9 +162,10 @@ impl SeatRelease {
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::HolderName;
+
     use super::*;
     use crate::controller::tests::fixture::*;
-    use crate::domain::HolderName;
 
     #[test]
     fn time_without_active_plane_counts_from_first_reason_until_fencing_ends() {

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{Moment, pairs};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
-use crate::domain::{Moment, pairs};
 use crate::lease::limits::STANDBY_RENEW_FACTOR;
 use crate::lease::{GroupLease, Holder, RegisteredHolder};
 

@@ -7,14 +7,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_model::{GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::heard::HolderLiveness;
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
-use crate::controller::{Action, HolderContacts, Refusal, RefusalKind};
-use crate::controller::{Context, Sink, limits};
-use crate::domain::{GroupName, Moment};
+use crate::controller::{Action, Context, HolderContacts, Refusal, RefusalKind, Sink, limits};
 use crate::lease::limits::{GROUPS_TOGETHER, RUNS_TOGETHER};
 use crate::lease::{
     GroupLease, Holder, RegisteredHolder, Registration, RegistrationState, Renewal, RenewalReply,

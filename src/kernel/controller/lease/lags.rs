@@ -5,12 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{GroupName, Moment, PlaneName, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::retry::Retry;
 use crate::controller::switchover::hooks::receipt_of;
 use crate::controller::{Context, Effect, HookOrder, Receipt, Sink, limits};
-use crate::domain::{GroupName, Moment, PlaneName, Reason, reasons};
 use crate::ledger::{Command, Ledger};
 use crate::switchover::{Hook, Replication};
 
@@ -169,9 +169,8 @@ fn replication<'a>(ledger: &'a Ledger, group: &GroupName) -> Option<&'a Replicat
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::EffectId;
-    use crate::controller::ReceiptOutcome;
     use crate::controller::tests::fixture::*;
+    use crate::controller::{EffectId, ReceiptOutcome};
 
     fn poll(f: &mut Fixture, lags: &mut Lags, text: &str) {
         f.pass(MS * 2_000);

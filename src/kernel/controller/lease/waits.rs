@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::{Context, limits};
-use crate::domain::{GroupName, Moment, Reason, reasons};
 use crate::lease::FenceTimes;
 use crate::ledger::{Command, FenceProof, Ledger};
-use crate::mutants::{self, Mutant};
 use crate::switchover::Event;
 
 /// The times at which this process applied fences. Every member records them, so that a new leader

@@ -7,12 +7,12 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{MemberId, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Level, Sink, limits};
-use crate::domain::{MemberId, Moment};
 use crate::ledger::{Command, Envelope, FORMAT, Ledger};
 
 /// Compares digests and rulesets. An error from any method says why this member must leave

@@ -8,11 +8,11 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{MemberId, Moment, WallTime, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::{Context, limits};
-use crate::domain::{MemberId, Moment, WallTime, whole_ms};
-use crate::mutants::{self, Mutant};
 
 /// The largest difference, in milliseconds, at which two times count as the same.
 const SAME_MS: u64 = limits::CLOCK_DIFFERENCE_MS.unsigned_abs();

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{MemberId, Moment, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
@@ -10,7 +11,6 @@ use crate::controller::alarm::conditions::Conditions;
 use crate::controller::credential_report::{CredentialReport, Login};
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{MemberId, Moment, reasons};
 use crate::ledger::AlarmKind;
 
 /// First ruleset in which members understand [`CredentialReport`].

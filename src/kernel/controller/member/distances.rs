@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{MemberId, Moment, RoundTrip, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::RoundTrips;
-use crate::domain::{MemberId, Moment, RoundTrip, whole_ms};
 
 /// Flag in a request's id that marks it as a round-trip measurement.
 pub(super) const ECHO: u64 = 1 << 63;

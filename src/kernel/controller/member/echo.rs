@@ -4,11 +4,12 @@
 //! Controllers and observers of every version respond to that message at once, so this also works
 //! during an upgrade.
 
+use biplane_model::{GroupName, RoundTrip};
+
 use super::distances::ECHO;
 use super::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{GroupName, RoundTrip};
 use crate::ledger::EVIDENCE_SINCE;
 
 /// The group name used in measurements. If such a group exists, the response is merely larger.
@@ -41,10 +42,11 @@ fn share(cx: &Context, out: &mut Sink, peers: &Peers) {
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::MemberId;
+
     use super::*;
     use crate::controller::member::health::Cards;
     use crate::controller::tests::fixture::*;
-    use crate::domain::MemberId;
 
     #[test]
     fn clock_offset_excludes_travel_time() {

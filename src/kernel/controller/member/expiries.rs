@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{
+    Expiry, MemberId, MemberName, Moment, Reason, WallTime, WatchedCertificate, reasons,
+};
+
 use crate::controller::CarrierKind;
 use crate::controller::alarm::conditions::Conditions;
-use crate::controller::credential_report::{Expiry, WatchedCertificate};
 use crate::controller::member::health::days_left;
 use crate::controller::paths::received::PathReports;
-use crate::domain::{MemberId, MemberName, Moment, Reason, WallTime, reasons};
 use crate::ledger::{AlarmKind, Cluster, OPERATIONS_SINCE};
 
 /// One controller's knowledge of certificates at one moment.
@@ -118,10 +120,11 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
+    use biplane_model::{GatewayName, Incarnation, whole_ms};
+
     use super::*;
     use crate::controller::tests::fixture::{Fixture, shared};
     use crate::controller::{CarrierKind, CarrierReport, ControllerReport, limits};
-    use crate::domain::{GatewayName, Incarnation, whole_ms};
 
     const fn days(count: u64) -> Duration {
         Duration::from_hours(24 * count)
@@ -192,7 +195,7 @@ mod tests {
             file: format!("/etc/{name}.crt"),
             expiry: ending(&f, left, 90, None),
         };
-        let mut certificates = vec![listener("fresh", 80); limits::CERTIFICATES_REPORTED];
+        let mut certificates = vec![listener("fresh", 80); biplane_model::CERTIFICATES_REPORTED];
         certificates.push(listener("shop", 1));
         let name = GatewayName::new("edge").expect("a name");
         let report = CarrierReport {

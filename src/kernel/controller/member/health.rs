@@ -9,14 +9,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{
+    Incarnation, MemberId, MemberName, Moment, Reason, WallTime, reasons, whole_ms,
+};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, MemberHealth, Sink, limits};
-use crate::domain::{
-    Incarnation, MemberId, MemberName, Moment, Reason, WallTime, reasons, whole_ms,
-};
 
 /// First ruleset in which members understand cards, the messages with a member's clock and
 /// certificate expiry.
@@ -221,7 +221,7 @@ pub(crate) fn card_warnings(
         }
     });
     let days = card.and_then(|card| days_left(now, card.certificate_until?));
-    let certificate = days.filter(|days| *days <= limits::CERTIFICATE_DAYS).map(|days| {
+    let certificate = days.filter(|days| *days <= biplane_model::CERTIFICATE_DAYS).map(|days| {
         if days < 0 {
             reasons::certificate_expired(&name)
         } else {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::reasons;
+
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::paths::received::PathReports;
 use crate::controller::{Context, limits};
-use crate::domain::reasons;
 use crate::ledger::AlarmKind;
 
 /// The subject of the one alarm about outdated files. When a controller's address changes, all of
@@ -51,10 +52,11 @@ mod tests {
     use std::net::IpAddr;
     use std::sync::Arc;
 
+    use biplane_model::MemberId;
+
     use super::*;
     use crate::controller::tests::fixture::*;
     use crate::controller::{ControllerReport, IdentityReport, StoreTrouble};
-    use crate::domain::MemberId;
 
     #[test]
     fn findings_of_several_controllers_are_merged_and_expire() {

@@ -12,10 +12,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use biplane_model::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::controller::{Context, Level, Sink};
-use crate::domain::Moment;
 
 /// A node stops taking part in consensus while a disk write has taken more than this many times
 /// `election_max`.

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{MemberId, Moment};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::controller::{Context, Level, Sink};
-use crate::domain::{MemberId, Moment};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Peers {

@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use biplane_model::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
-use crate::domain::Moment;
 
 /// The entries that a leader has proposed in its term and not yet applied. They are applied in the
 /// order of their proposals.

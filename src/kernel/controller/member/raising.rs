@@ -4,15 +4,15 @@
 //! The wait is not in the log, whose entries older members must understand. Each member times it
 //! locally and starts over after a restart, so the wait can only be longer than configured.
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{MemberId, MemberName, Moment, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::versions::{Raise, UpgradeShown};
 use crate::controller::{Action, Context, Refusal, RefusalKind, Sink, limits};
-use crate::domain::{MemberId, MemberName, Moment, reasons};
 use crate::ledger::{AlarmKind, RESTORE_SINCE, RULESET};
-use crate::mutants::{self, Mutant};
 
 /// The default of [`crate::controller::Boot::ruleset`].
 pub(crate) const fn newest_ruleset() -> u32 {

@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{MemberId, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
 use crate::controller::{Context, limits};
-use crate::domain::{MemberId, Moment, Reason, reasons};
 
 /// The leader's record of one member's progress.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

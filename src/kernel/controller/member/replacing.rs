@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{MemberId, Moment, Reason, WallTime, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::expiries::Expiries;
@@ -10,11 +12,9 @@ use super::health::card_warnings;
 use super::peers::Peers;
 use crate::consensus::Membership;
 use crate::controller::{Context, MemberHealth, PathReports, Sink, limits};
-use crate::domain::{MemberId, Moment, Reason, WallTime, reasons};
 use crate::ledger::{
     Cluster, Command, Ledger, MemberCommand, Replacement, ReplacementStep as Step, Transition,
 };
-use crate::mutants::{self, Mutant};
 
 /// One controller's knowledge of the others from their heartbeats. Heartbeats go to all members, so
 /// each can report what a replacement is waiting for.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{MemberId, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
@@ -10,7 +11,6 @@ use crate::controller::alarm::conditions::Conditions;
 use crate::controller::peer::PeerMessage;
 use crate::controller::upkeep_report::{BackupTrouble, UpkeepReport};
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{MemberId, Moment, Reason, reasons};
 use crate::ledger::{AlarmKind, RESTORE_SINCE, TOKENS_RESTORED};
 
 /// The reports of all controllers.

@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{GroupName, MemberId, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::turn::LocalObserver;
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, RequestId, Sink, limits};
-use crate::domain::{GroupName, MemberId, Moment};
 use crate::health::ObservedChecks;
 use crate::ledger::ALARMS_SINCE;
 
@@ -19,7 +19,7 @@ use crate::ledger::ALARMS_SINCE;
 struct PendingExplain {
     request: RequestId,
     waiting: BTreeSet<MemberId>,
-    #[serde(with = "crate::domain::as_text")]
+    #[serde(with = "biplane_model::as_text")]
     seen: BTreeMap<MemberId, Arc<ObservedChecks>>,
     until: Moment,
 }

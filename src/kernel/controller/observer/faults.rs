@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::domain::{CheckName, HealthState, MemberId, Moment, ProbeFault, ServiceName};
+use biplane_model::{CheckName, HealthState, MemberId, Moment, ProbeFault, ServiceName};
+
 use crate::health::{CheckSeen, Prober};
 use crate::ledger::{Command, Fault, SharedFault, limits};
 
@@ -67,8 +68,9 @@ fn group_by_fault<'a>(
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::ProbeFault;
+
     use super::*;
-    use crate::domain::ProbeFault;
     use crate::health::SampleSeen;
 
     fn check(state: &str, newest_first: &[Option<ProbeFault>]) -> CheckSeen {

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{MemberId, Moment};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::{Context, Sink};
-use crate::domain::{MemberId, Moment};
 use crate::ledger::Command;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -8,6 +8,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use biplane_model::{
+    Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName, WallTime,
+    read_json, whole_ms,
+};
 use bytes::Bytes;
 
 use super::own_reports::{ObserverView, OwnReports};
@@ -16,10 +20,6 @@ use super::turn::{landmarks_of, references_of};
 use super::unmade::UnrunnableReportTimer;
 use crate::controller::peer::{Brief, ObserverHeartbeat, PeerMessage};
 use crate::controller::{Event, Level, limits};
-use crate::domain::{
-    Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName, WallTime,
-    read_json, whole_ms,
-};
 use crate::health::{Changes, Prober};
 use crate::ledger::{Ballot, Cluster, Member, ObserverState};
 

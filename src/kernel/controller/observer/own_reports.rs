@@ -4,13 +4,13 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Incarnation, MemberId, Moment, QuestionId, ServiceName, StatePair};
 use serde::{Deserialize, Serialize};
 
 use super::retransmit::Outgoing;
-use crate::domain::{Incarnation, MemberId, Moment, QuestionId, ServiceName, StatePair};
 use crate::health::{Changes, Prober};
 use crate::ledger::{Ballot, Command, ObserverState};
-use crate::mutants::{self, Mutant};
 
 /// An observer's identity and check results at one moment.
 #[derive(Clone, Copy, Debug)]

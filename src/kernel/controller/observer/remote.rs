@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{MemberId, Moment, read_json};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +16,6 @@ use super::turn::services_of;
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::{Brief, ObserverHeartbeat, PeerMessage};
 use crate::controller::{Context, Level, Sink, limits};
-use crate::domain::{MemberId, Moment, read_json};
 use crate::ledger::{Command, Ledger};
 
 /// One standalone observer.

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::{Moment, ServiceName, StatePair};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
-use crate::domain::{Moment, ServiceName, StatePair};
 
 /// Service states that have yet to reach the ledger.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -132,8 +132,9 @@ impl Outgoing {
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::HealthState;
+
     use super::*;
-    use crate::domain::HealthState;
 
     fn service(name: &str) -> ServiceName {
         ServiceName::new(name).expect("a good name")

@@ -1,10 +1,10 @@
 //! Summarises an observer's recent check results for other members.
 
+use biplane_model::{GroupName, HealthState, Moment, ServiceName};
 use bytes::Bytes;
 
 use crate::controller::limits;
 use crate::controller::peer::PeerMessage;
-use crate::domain::{GroupName, HealthState, Moment, ServiceName};
 use crate::health::{CheckSeen, ObservedChecks, Prober};
 use crate::ledger::Cluster;
 

@@ -4,18 +4,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
+    Endpoint, GroupName, MemberId, Moment, PlaneName, ProbeResult, QuestionId, ServiceName,
+    SiteName, Timer,
+};
 use serde::{Deserialize, Serialize};
 
 use super::own_reports::{ObserverView, OwnReports};
 use super::seen::seen_of;
 use crate::controller::{Context, Output, Sink};
-use crate::domain::{
-    Endpoint, GroupName, MemberId, Moment, PlaneName, ProbeResult, QuestionId, ServiceName,
-    SiteName, Timer,
-};
 use crate::health::{Changes, ObservedChecks, Prober};
 use crate::ledger::{Cluster, Command, Ledger, Member};
-use crate::mutants::{self, Mutant};
 
 /// This member as an observer: its health checks, and the results that the ledger still lacks.
 #[derive(Clone, Debug, Serialize, Deserialize)]

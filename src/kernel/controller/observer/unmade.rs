@@ -5,6 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{
+    CheckName, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, reasons,
+};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -13,9 +16,6 @@ use super::turn::LocalObserver;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::member::peers::Peers;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{
-    CheckName, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, reasons,
-};
 use crate::health::{CheckSeen, ObservedChecks, Prober};
 use crate::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
 
@@ -65,7 +65,7 @@ struct UnrunnableSummary {
 /// The other observers' reports of unrunnable checks.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct UnrunnableChecks {
-    #[serde(with = "crate::domain::as_text")]
+    #[serde(with = "biplane_model::as_text")]
     told: BTreeMap<MemberId, (Moment, Arc<ObservedChecks>)>,
     telling: UnrunnableReportTimer,
 }

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{GroupName, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::readiness::Inspector;
 use super::survey::texts;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::limits;
-use crate::domain::{GroupName, Reason, reasons};
 use crate::ledger::AlarmKind;
 
 const KINDS: [AlarmKind; 2] = [AlarmKind::NotReady, AlarmKind::PathBroken];

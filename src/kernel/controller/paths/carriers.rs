@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Endpoint, Epoch, GatewayName, Reason, ServiceName, reasons};
+
 use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::location::Location;
 use super::report::{CarrierKind, CarrierReport, PathResult, PlaneChecked, RoutePaths};
 use super::survey::{Survey, Target};
 use crate::controller::limits;
-use crate::domain::{Endpoint, Epoch, GatewayName, Reason, ServiceName, reasons};
 use crate::lease::Enforcement;
 use crate::ledger::GatewayRoute;
-use crate::mutants::{self, Mutant};
 
 pub(super) const NAME_THE_PLANE: &str = "use the address of a health check, or add an HTTP check whose answer names the plane: \
                                          body_contains = \"${plane}\"";

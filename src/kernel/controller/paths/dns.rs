@@ -4,13 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{MemberId, reasons};
+
 use super::carriers::NAME_THE_PLANE;
 use super::finding::Finding;
 use super::finding::ReadinessTopic::{Address, Dns, Secondary};
 use super::location::Location;
 use super::report::{AddressChecked, CarrierKind, PathResult, SecondaryChecked};
 use super::survey::{Survey, Target};
-use crate::domain::{MemberId, reasons};
 use crate::zone::is_newer;
 
 const CORRECT_ADDRESS: &str = "correct the plane's address for this name in the cluster file";

@@ -1,8 +1,9 @@
 //! Judges whether the gateways of a group could inject the fault of a drill, and notice it.
 
+use biplane_model::{GroupName, Reason, reasons};
+
 use super::report::CarrierReport;
 use super::survey::Survey;
-use crate::domain::{GroupName, Reason, reasons};
 use crate::drill::DrillKind;
 use crate::experiment::limits::WITNESSES;
 

@@ -1,8 +1,7 @@
 //! A finding: the result of judging one path, or another precondition of a failover.
 
+use biplane_model::{Reason, named};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{Reason, named};
 
 named! {
     /// The subject of a readiness check.

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::domain::{Endpoint, GroupName, PlaneName, ProbeKind};
+use biplane_model::{Endpoint, GroupName, PlaneName, ProbeKind};
+
 use crate::health::Check;
 use crate::ledger::Cluster;
 

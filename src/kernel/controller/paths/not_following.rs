@@ -1,12 +1,13 @@
 //! The alarm `gateway-behind` for a gateway or a driver's target that would not follow the next
 //! switchover, whatever epoch it reports now.
 
+use biplane_model::reasons;
+
 use super::carriers::label;
 use super::received::PathReports;
 use crate::controller::Context;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::gateway::registry::Gateways;
-use crate::domain::reasons;
 use crate::ledger::{AlarmKind, EVIDENCE_SINCE};
 
 pub(crate) fn conditions_of_not_following(
@@ -36,10 +37,11 @@ pub(crate) fn conditions_of_not_following(
 mod tests {
     use std::collections::BTreeMap;
 
+    use biplane_model::{GatewayName, Incarnation, ServiceName};
+
     use super::super::report::{CarrierKind, CarrierReport, RoutePaths};
     use super::*;
     use crate::controller::tests::fixture::*;
-    use crate::domain::{GatewayName, Incarnation, ServiceName};
 
     fn alarms_after(f: &mut Fixture, route: Option<&str>, fault: Option<&str>) -> Vec<String> {
         f.pass(MS);

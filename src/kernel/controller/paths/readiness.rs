@@ -3,6 +3,10 @@
 
 use std::time::Duration;
 
+use biplane_model::{
+    Field, GroupName, HealthState, MaxLoss, MemberId, MemberName, PlaneName, ProbeKind, Reason,
+    Reasons, ServiceName, SiteName, WallTime, reasons, spoken_span, whole_ms,
+};
 use serde::{Deserialize, Serialize};
 
 use super::carriers::Carrier;
@@ -16,11 +20,7 @@ use super::wiring::names_plane;
 use crate::controller::lease::heard::HolderLiveness;
 use crate::controller::limits;
 use crate::controller::view::database::{DatabaseView, NoGuarantee};
-use crate::domain::{
-    Field, GroupName, HealthState, MemberId, MemberName, PlaneName, ProbeKind, Reason, Reasons,
-    ServiceName, SiteName, WallTime, reasons, spoken_span, whole_ms,
-};
-use crate::lease::{MaxLoss, RegistrationState};
+use crate::lease::RegistrationState;
 use crate::ledger::{AlarmKind, Evidence, Group, Mode};
 use crate::policy::{Hold, holds_in_outage};
 use crate::switchover::FailedCheck;

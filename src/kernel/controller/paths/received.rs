@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{GatewayName, GroupName, MemberId, Moment, PlaneName, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::report::{CarrierKind, CarrierReport, ControllerReport};
 use crate::controller::gateway::shown::GatewaysShown;
 use crate::controller::limits;
-use crate::domain::{GatewayName, GroupName, MemberId, Moment, PlaneName, WallTime};
 
 /// A report, and when it arrived.
 #[derive(Clone, Debug, Serialize, Deserialize)]

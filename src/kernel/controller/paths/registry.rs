@@ -3,16 +3,17 @@
 
 use std::sync::Arc;
 
+use biplane_model::{
+    GatewayName, GroupName, MemberId, Moment, PlaneName, WatchedCertificate, legible,
+};
 use serde::{Deserialize, Serialize};
 
 use super::received::{PathReports, Received};
 use super::report::{CarrierReport, ControllerReport, PathResult};
 use super::wiring::Wiring;
-use crate::controller::credential_report::WatchedCertificate;
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{GatewayName, GroupName, MemberId, Moment, PlaneName, legible};
 use crate::ledger::{Cluster, EVIDENCE_SINCE, Ledger};
 
 /// Receives path reports, and passes them on to the other controllers.

@@ -5,15 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 
+use biplane_model::{
+    Endpoint, Epoch, Expiry, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
+    PlaneName, ServiceName, WatchedCertificate,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::compare::mirror::MirrorReport;
-use crate::controller::credential_report::{Expiry, WatchedCertificate};
 use crate::controller::identity_report::IdentityReport;
-use crate::domain::{
-    Endpoint, Epoch, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
-    PlaneName, ServiceName,
-};
 
 /// An HTTP health check as it is run along a path. It has no secrets and does not judge
 /// certificates.

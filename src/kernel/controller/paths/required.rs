@@ -7,10 +7,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{Epoch, GroupName, Reason, reasons};
+
 use super::report::CarrierReport;
 use super::survey::Survey;
 use crate::controller::limits;
-use crate::domain::{Epoch, GroupName, Reason, reasons};
 use crate::ledger::DATABASES_SINCE;
 use crate::switchover::Switchover;
 

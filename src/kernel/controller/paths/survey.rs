@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use biplane_model::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, reasons};
+
 use super::finding::{Finding, ReadinessTopic};
 use super::location::{Locator, Resolved};
 use super::received::PathReports;
@@ -9,7 +11,6 @@ use super::report::ControllerReport;
 use super::wiring::{GroupWiring, Wiring};
 use crate::controller::gateway::shown::GatewaysShown;
 use crate::controller::{Context, limits};
-use crate::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, reasons};
 use crate::ledger::{Cluster, EVIDENCE_SINCE, Evidence, Ledger};
 
 /// The reports, with the state by which they are judged.

@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::VerificationResult::{Broken, Unverified, Verified};
+use biplane_model::{Endpoint, Epoch, GatewayName, Incarnation, MemberId, PlaneName, RuleName};
+
 use super::finding::{ReadinessResult, ReadinessTopic};
 use super::readiness::{Inspector, Readiness};
 use super::report::*;
@@ -12,8 +15,6 @@ use super::verdict::{NewRoute, VerificationProgress};
 use crate::controller::lease::heard::{HolderContacts, HolderLiveness};
 use crate::controller::tests::fixture::*;
 use crate::controller::{GatewayReport, limits};
-use crate::domain::VerificationResult::{Broken, Unverified, Verified};
-use crate::domain::{Endpoint, Epoch, GatewayName, Incarnation, MemberId, PlaneName, RuleName};
 use crate::ledger::{Cluster, Command, ConfigCommand, GatewayRoute};
 use crate::policy::{Demand, Mode, Rule};
 use crate::switchover::{Kind, State};

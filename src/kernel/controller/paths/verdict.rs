@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
+    Epoch, GroupName, MemberName, PlaneName, Reason, ServiceName, Verification, VerificationResult,
+    reasons,
+};
+
 use super::carriers::{Carrier, NAME_THE_PLANE};
 use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::registry::own_requests;
 use super::report::{GroupUsers, UserCounts};
 use super::survey::{Survey, Target, texts};
 use crate::controller::limits;
-use crate::domain::{
-    Epoch, GroupName, MemberName, PlaneName, Reason, ServiceName, Verification, VerificationResult,
-    reasons,
-};
 use crate::ledger::{Evidence, GatewayRoute};
-use crate::mutants::{self, Mutant};
 
 /// A route whose paths are to be judged.
 pub(crate) struct NewRoute<'a> {

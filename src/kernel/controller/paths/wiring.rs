@@ -3,12 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{
+    Endpoint, GroupName, HttpProbe, PlaneName, ProbeKind, ProbeTarget, ServiceName,
+};
+
 use super::location::{Location, Locator, checks_of};
 use super::report::{AddressCheck, HttpCheck, PathCheck};
 use crate::controller::limits;
-use crate::domain::{
-    Endpoint, GroupName, HttpProbe, PlaneName, ProbeKind, ProbeTarget, ServiceName,
-};
 use crate::health::Check;
 use crate::ledger::{Cluster, GatewayRoute};
 

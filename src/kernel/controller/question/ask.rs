@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::{GroupName, HealthState, MemberId, Moment, Reason, ServiceName, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::times::AskTimes;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{GroupName, HealthState, MemberId, Moment, Reason, ServiceName, reasons};
 use crate::ledger::{Command, Evidence, Ledger};
 use crate::policy::Decision;
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{GroupName, PlaneName, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{GroupName, PlaneName, Reason, reasons};
 use crate::ledger::{Evidence, Ledger};
 use crate::switchover::FailedCheck;
 

@@ -3,9 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{GroupName, Moment};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{GroupName, Moment};
 
 /// The queue. Each group is in both collections, with the same time.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use biplane_model::bits::hex;
+use biplane_model::{Moment, pairs};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -15,10 +17,9 @@ use crate::controller::output::{Output, Refusal, RefusalKind, Response};
 use crate::controller::sink::LeaderAt;
 use crate::controller::soft_state::SoftState;
 use crate::controller::switchover::plan::plan;
-use crate::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
-use crate::controller::{Context, RequestId, Sink};
-use crate::domain::bits::hex;
-use crate::domain::{Moment, pairs};
+use crate::controller::{
+    Action, ClientRequest, ConfigRequest, Context, RequestId, Sink, SwitchKind, SwitchRequest,
+};
 use crate::ledger::{
     AbortEvacuationCommand, Authorization, ClientKey, Command, EvacuateCommand, Evidence,
     InterveneCommand, KEYS_SINCE, Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey,

@@ -1,12 +1,12 @@
 //! Failed logins. Each node periodically reports to the leader how many its API has rejected, so
 //! that they appear in the audit log and raise an alarm.
 
+use biplane_model::{MemberId, Moment, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::sink::LeaderAt;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{MemberId, Moment, reasons};
 use crate::ledger::{ALARMS_SINCE, AlarmKind, Command};
 
 const DAY_MS: u64 = 86_400_000;
@@ -77,7 +77,7 @@ impl Logins {
 /// locked out, and an agent would stop its service.
 pub(crate) fn conditions_of_tokens(cx: &Context, all: &mut Conditions) {
     let now = cx.wall_now();
-    let soon = limits::CERTIFICATE_DAYS.unsigned_abs() * DAY_MS;
+    let soon = biplane_model::CERTIFICATE_DAYS.unsigned_abs() * DAY_MS;
     for (name, token) in cx.ledger.tokens().iter() {
         let Some(until) = token.expires.filter(|_| token.revoked.is_none()) else { continue };
         let lasts = until.0.saturating_sub(token.made.at.0) > 2 * soon;

@@ -6,12 +6,12 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Incarnation, Moment};
 use serde::{Deserialize, Serialize};
 
 use crate::consensus::ReadContext;
 use crate::controller::{Context, RequestId, limits};
-use crate::domain::{Incarnation, Moment};
-use crate::mutants::{self, Mutant};
 
 /// Time after which an unconfirmed round of reads is followed by another, with a new context. The
 /// earlier round stays valid.

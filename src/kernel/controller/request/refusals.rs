@@ -1,7 +1,8 @@
 //! Turns the ledger's refusals into messages for operators, with advice on what to do next.
 
+use biplane_model::{Field, GroupName, RuleName, SwitchoverId, nearest};
+
 use crate::controller::{Refusal, RefusalKind};
-use crate::domain::{Field, GroupName, RuleName, SwitchoverId, nearest};
 use crate::ledger::{Ledger, RefusalReason};
 use crate::policy::Hold;
 

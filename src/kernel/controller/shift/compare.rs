@@ -6,15 +6,15 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
+    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, reasons,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, GatewayReport, Sink, SoFar, limits};
-use crate::domain::{
-    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, reasons,
-};
 use crate::ledger::{Command, DRILLS_SINCE, Ledger, is_automatic_return};
-use crate::mutants::{self, Mutant};
 use crate::shift::{
     Compared, ComparisonStage, PlaneTrafficSummary, Shift, State, StepComparisonResult, Tally,
     Traffic, Windows, judge_relief, limits as of_shifts, much_worse, required_answers, worse,

@@ -1,9 +1,10 @@
 //! Plans, progress reports and alarm texts for gradual shifts.
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, Reason, ShiftId, reasons};
+
 use crate::controller::{ShiftPlan, ShiftReport, View};
-use crate::domain::{GroupName, Reason, ShiftId, reasons};
 use crate::ledger::{Course, Evidence, Ledger};
-use crate::mutants::{self, Mutant};
 use crate::shift::{Shift, State};
 
 impl View {

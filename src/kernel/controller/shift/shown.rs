@@ -1,8 +1,8 @@
 //! API types of gradual shifts.
 
+use biplane_model::{GroupName, PlaneName};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{GroupName, PlaneName};
 use crate::shift::{PlaneTrafficSummary, Shift};
 
 /// The plan of a gradual shift, if it were started at this moment.

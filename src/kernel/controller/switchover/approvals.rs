@@ -4,11 +4,11 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
+use biplane_model::{AskId, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::question::ask::Questions;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{AskId, Reason, reasons};
 use crate::ledger::{ApprovalRequest, AskState, Command, Evidence, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{Moment, SwitchoverId};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{Moment, SwitchoverId};
 use crate::ledger::HEALTH_SINCE;
 
 /// For each switchover, descriptions of the DNS servers, gateways and public endpoints that do not

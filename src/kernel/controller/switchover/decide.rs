@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{GroupName, LedgerTime, QuestionId, ServiceName, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::steps::Steps;
 use crate::controller::{Context, Level, Sink, limits};
-use crate::domain::{GroupName, LedgerTime, QuestionId, ServiceName, reasons};
 use crate::ledger::{ALARMS_SINCE, Command, Evidence, Ledger, Move};
 use crate::policy::{Decision, Hold};
 

@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, SwitchoverId, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::retry::Retry;
 use crate::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
-use crate::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, SwitchoverId, reasons};
 use crate::ledger::{Ledger, WATCHED_SINCE};
 
 /// A server's last response.

@@ -6,6 +6,9 @@
 
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{MaxLoss, Moment, QuestionId, Reason, reasons};
+
 use super::hooks::{CatchUp, RunningHooks};
 use super::precheck::{Precheck, Prechecks};
 use super::steps::Steps;
@@ -16,11 +19,9 @@ use crate::controller::lease::waits::LeaseWaits;
 use crate::controller::question::ask::Questions;
 use crate::controller::question::standby::is_up_by_reports;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{Moment, QuestionId, Reason, reasons};
 use crate::health::Verdict;
-use crate::lease::{MaxLoss, Proof};
+use crate::lease::Proof;
 use crate::ledger::{Evidence, FenceProof};
-use crate::mutants::{self, Mutant};
 use crate::switchover::{Event, Hook, Kind, State, Switchover};
 
 /// The health votes' verdict on the target of a switchover that is fencing.

@@ -6,10 +6,11 @@
 
 use std::time::Duration;
 
+use biplane_model::{Epoch, GatewayName, GroupName, Reason, reasons};
+
 use crate::controller::gateway::registry::{EpochsBehind, Gateways, LastGatewayReport};
 use crate::controller::gateway::twins::has_forgotten_twin;
 use crate::controller::{Context, limits};
-use crate::domain::{Epoch, GatewayName, GroupName, Reason, reasons};
 
 /// How gateways follow the route of one switchover.
 #[derive(Default)]

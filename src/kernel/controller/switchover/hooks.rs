@@ -4,14 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{Field, Moment, Reason, SwitchoverId, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::steps::Steps;
 use crate::controller::lease::waits::LeaseWaits;
 use crate::controller::retry::Retry;
-use crate::controller::{Context, Sink, limits};
-use crate::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
-use crate::domain::{Field, Moment, Reason, SwitchoverId, reasons};
+use crate::controller::{Context, Effect, HookOrder, Level, Receipt, ReceiptOutcome, Sink, limits};
 use crate::ledger::{Command, HookReceipt, Ledger};
 use crate::switchover::{Hook, Replication, State, Switchover, parse_lag};
 

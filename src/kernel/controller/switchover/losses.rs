@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use biplane_model::{GatewayName, GroupName, Incarnation, Moment, SwitchoverId};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::gateway::registry::Gateways;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, GatewayReport, Sink, limits};
-use crate::domain::{GatewayName, GroupName, Incarnation, Moment, SwitchoverId};
 use crate::ledger::{Command, DRILLS_SINCE, Ledger};
 
 /// Samples of one group's total lost connections since this process started. The oldest sample

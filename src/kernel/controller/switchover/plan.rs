@@ -1,5 +1,7 @@
 //! The dry run of a switchover: its steps, obstacles and warnings.
 
+use biplane_model::{Field as _, GroupName, MaxLoss, PlaneName};
+
 use crate::controller::compare::advice;
 use crate::controller::compare::shown::Advice;
 use crate::controller::lease::holders::Holders;
@@ -7,8 +9,6 @@ use crate::controller::question::standby::is_up_by_reports;
 use crate::controller::request::refusals::refusal;
 use crate::controller::soft_state::SoftState;
 use crate::controller::{Context, Plan, Response};
-use crate::domain::{Field as _, GroupName, PlaneName};
-use crate::lease::MaxLoss;
 use crate::ledger::{Authorization, Evidence, Ledger, Move, RefusalReason, SwitchCommand};
 use crate::policy::{Facts, WhenBothDown};
 use crate::switchover::{

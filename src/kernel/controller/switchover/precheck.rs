@@ -4,11 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{GroupName, Moment, QuestionId, Reason, SwitchoverId, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::question::ask::Questions;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{GroupName, Moment, QuestionId, Reason, SwitchoverId, reasons};
 use crate::health::Verdict;
 use crate::ledger::{Evidence, Ledger};
 use crate::switchover::{Kind, Switchover};

@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{GroupName, QuestionId, Reason, SwitchoverId, Verification};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::Sink;
-use crate::domain::{GroupName, QuestionId, Reason, SwitchoverId, Verification};
 use crate::ledger::{Command, FenceProof, Ledger};
 use crate::switchover::Event;
 

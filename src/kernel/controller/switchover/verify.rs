@@ -16,6 +16,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
+    Endpoint, GroupName, MemberId, MemberName, Moment, ProbeTarget, Quorum, Reason, SwitchoverId,
+    Verification, VerificationResult, pairs, reasons,
+};
 use serde::{Deserialize, Serialize};
 
 use super::awaited::AwaitedShown;
@@ -27,13 +32,8 @@ use crate::controller::paths::survey::Survey;
 use crate::controller::paths::verdict::{NewRoute, VerificationProgress};
 use crate::controller::question::standby::is_up_by_reports;
 use crate::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
-use crate::domain::{
-    Endpoint, GroupName, MemberId, MemberName, Moment, ProbeTarget, Quorum, Reason, SwitchoverId,
-    Verification, VerificationResult, pairs, reasons,
-};
 use crate::health::limits::TRAVEL;
 use crate::ledger::{Cluster, Ledger};
-use crate::mutants::{self, Mutant};
 use crate::switchover::{Event, Kind, Switchover};
 
 /// A place at which the new route is checked: one name at a DNS server, or a public endpoint (front
@@ -550,12 +550,13 @@ fn all_vantages(config: &Cluster) -> BTreeMap<GroupName, Arc<[Vantage]>> {
 
 #[cfg(test)]
 mod tests {
+    use biplane_model::{Epoch, GatewayName, Incarnation};
+
     use super::*;
     use crate::controller::tests::fixture::*;
     use crate::controller::{
         CarrierKind, CarrierReport, GatewayReport, RequiredTarget, RoutePaths,
     };
-    use crate::domain::{Epoch, GatewayName, Incarnation};
     use crate::ledger::{Command, GatewayRoute};
     use crate::switchover::State;
 

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::hooks::receipt_of;
 use crate::controller::retry::Retry;
 use crate::controller::{Context, Effect, HookOrder, Level, Receipt, Sink, limits};
-use crate::domain::{GroupName, Moment};
 use crate::ledger::{Command, Ledger};
 use crate::switchover::Hook;
 

@@ -1,8 +1,9 @@
 //! Tests of approval requests, alarms and notifications, with three controllers and across changes
 //! of leader.
 
+use biplane_model::{AlarmId, AskId, NotifyName};
+
 use super::*;
-use crate::domain::{AlarmId, AskId, NotifyName};
 use crate::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
 
 /// Returns a cluster that sends alarms and heartbeats to the receiver `pager`.

@@ -3,8 +3,9 @@
 //! A *trio* is the test harness: three controllers on a virtual clock. An *effect* is external work
 //! for the runtime, such as a DNS query. A command's *weight* is its approximate size.
 
+use biplane_model::{ServiceName, StatePair};
+
 use super::*;
-use crate::domain::{ServiceName, StatePair};
 use crate::ledger::{Command, Envelope};
 
 /// Returns a cluster with this many groups on east, each with one service and one DNS name.

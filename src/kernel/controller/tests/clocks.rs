@@ -1,7 +1,8 @@
 //! Tests of cluster time with three controllers whose wall clocks jump.
 
+use biplane_model::{FreezeName, Verdict};
+
 use super::*;
-use crate::domain::{FreezeName, Verdict};
 use crate::drill::DrillKind;
 use crate::ledger::{AlarmKind, FreezeWindow, Ledger, MAJORITY_TIME_SINCE};
 use crate::schedule::ScheduleSpec;

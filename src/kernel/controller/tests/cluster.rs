@@ -7,13 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use biplane_model::{
+    Endpoint, GroupName, HostName, PlaneName, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings,
+};
+
 use super::super::peer::PeerMessage;
 use super::super::*;
 use super::visitors::StandaloneObservers;
 use super::written::write;
-use crate::domain::{
-    Endpoint, GroupName, HostName, PlaneName, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings,
-};
 use crate::policy::Mode;
 use crate::switchover::Hook;
 use crate::zone::EpochRecord;

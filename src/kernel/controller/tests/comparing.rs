@@ -1,8 +1,9 @@
 //! The comparison of the planes in a running cluster: from probes and gateways to status, alarm,
 //! advice and record.
 
+use biplane_model::{Endpoint, ProbeTarget, ServiceName, WallTime};
+
 use super::*;
-use crate::domain::{Endpoint, ProbeTarget, ServiceName, WallTime};
 use crate::ledger::AlarmKind;
 use crate::shift::{self, Tally};
 

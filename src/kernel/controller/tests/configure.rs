@@ -62,7 +62,7 @@ fn plan_notes_only_a_changed_address() {
     let mut trio = Trio::steady(Mode::Ask);
     let mut moved = slower();
     let member = moved.members.values_mut().next().unwrap();
-    member.member_address = crate::domain::Address::Socket(([192, 0, 2, 9], 7410).into());
+    member.member_address = biplane_model::Address::Socket(([192, 0, 2, 9], 7410).into());
     for (cluster, notes) in [(slower(), 0), (moved, 1)] {
         let plan = trio.ask_action(3, configure_action(cluster, "new", true));
         let Response::ConfigPlan(plan) = plan else { panic!("{plan:?}") };

@@ -1,5 +1,9 @@
 //! Tests of what operators learn about a database: its summary, its alarms and the plan of a switch.
 
+use biplane_model::{
+    Address, DatabaseRole, DatabaseState, EngineKind, Fork, HolderName, HostName, MaxLoss,
+};
+
 use super::fixture::{Fixture, exclusive, shop, web};
 use super::*;
 use crate::controller::alarm::conditions::Conditions;
@@ -7,11 +11,7 @@ use crate::controller::alarm::database::conditions_of_databases;
 use crate::controller::alarm::raise::Alarming;
 use crate::controller::switchover::plan::plan;
 use crate::controller::view::database::DatabaseView;
-use crate::domain::{Address, HolderName, HostName};
-use crate::lease::{
-    Database, DatabaseReport, DatabaseRole, DatabaseState, EngineKind, Fork, Holder, MaxLoss,
-    Rejoin, ReplicationReport, Run,
-};
+use crate::lease::{Database, DatabaseReport, Holder, Rejoin, ReplicationReport, Run};
 use crate::ledger::{Authorization, Command, Move, SwitchCommand};
 use crate::switchover::Kind;
 

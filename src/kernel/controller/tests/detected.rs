@@ -1,8 +1,9 @@
 //! Tests that the cluster detects its own faults: checks that cannot run, and members that receive
 //! nothing.
 
+use biplane_model::CheckName;
+
 use super::*;
-use crate::domain::CheckName;
 use crate::ledger::AlarmKind;
 
 const ALL: [MemberId; 3] = [MemberId(1), MemberId(2), MemberId(3)];

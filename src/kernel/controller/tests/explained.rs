@@ -2,8 +2,9 @@
 //!
 //! A *trio* is the test harness: three controllers on a virtual clock.
 
+use biplane_model::{Endpoint, ServiceName};
+
 use super::*;
-use crate::domain::{Endpoint, ServiceName};
 use crate::ledger::{Cluster, RULESET};
 use crate::policy::{Budget, FlapLimit, OutWhen};
 
@@ -317,7 +318,7 @@ fn explains_hold_for_votes_from_one_site() {
         let third = cluster.members[&MemberId(3)].site.clone();
         for (id, site) in [(4, east.clone()), (5, third)] {
             let member = cluster.members[&MemberId(3)].clone();
-            let name = crate::domain::MemberName::new(&format!("m{id}"));
+            let name = biplane_model::MemberName::new(&format!("m{id}"));
             let name = name.expect("a good name");
             let member = crate::ledger::Member { id: MemberId(id), name, site, ..member };
             cluster.members.insert(MemberId(id), member);

@@ -4,6 +4,8 @@
 //! The context holds the ledger and the time that a component reads. The sink collects the commands
 //! that it proposes, and the work (effects) that it asks of the runtime.
 
+use biplane_model::{GroupName, HolderName, HostName, LedgerTime, Reason, ServiceName, StatePair};
+
 pub(crate) use super::bounds::many;
 pub(crate) use super::cluster::{group, plane};
 pub(crate) use super::hooks::hooked;
@@ -19,12 +21,11 @@ use crate::controller::switchover::precheck::Prechecks;
 use crate::controller::switchover::steps::{Conclusion, Steps};
 use crate::controller::switchover::verify::Verifying;
 use crate::controller::switchover::witnesses::RouteEvidence;
-pub(crate) use crate::domain::HealthState::{Down, Up};
-use crate::domain::{GroupName, HolderName, HostName, LedgerTime, Reason, ServiceName, StatePair};
 use crate::lease::{Holder, Run};
 use crate::ledger::{Applied, Command, Envelope, FORMAT, Move, RULESET, RequestKey, SwitchCommand};
 use crate::switchover::{self, Kind, State, Switchover};
 use crate::zone::EpochRecord;
+pub(crate) use biplane_model::HealthState::{Down, Up};
 
 pub(crate) const MS: Duration = Duration::from_millis(1);
 

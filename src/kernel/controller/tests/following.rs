@@ -93,7 +93,7 @@ fn restored_server_ignores_routes_from_before_restore() {
     let old = trio.view(leader.0).names();
     let mut ledger: serde_json::Value =
         serde_json::from_slice(&restored.ledger.to_bytes()).unwrap();
-    ledger["ledger"]["revision"] = crate::domain::first_index_of(2).into();
+    ledger["ledger"]["revision"] = biplane_model::first_index_of(2).into();
     restored.ledger = Arc::new(Ledger::from_bytes(ledger.to_string().as_bytes()).unwrap());
     following.shown(trio.now, &restored);
     following.told(leader, &old);

@@ -2,8 +2,9 @@
 //!
 //! A *trio* is the test harness: three controllers on a virtual clock.
 
+use biplane_model::{Epoch, GroupName};
+
 use super::*;
-use crate::domain::{Epoch, GroupName};
 
 impl Trio {
     /// Reports to all members that this process of `edge-1` follows `epoch`.

@@ -8,8 +8,9 @@ mod rounds;
 mod troubles;
 mod waits;
 
+use biplane_model::{HolderName, HostName, PlaneName};
+
 use super::*;
-use crate::domain::{HolderName, HostName, PlaneName};
 use crate::lease::{
     Enforcement, Exclusive, HeldLease, Holder, HolderAction, Phase, Renewal, RenewalReply, Run,
     Terms,

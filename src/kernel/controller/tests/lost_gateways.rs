@@ -76,7 +76,7 @@ fn operator_can_remove_lost_gateway_but_not_live_one() {
 fn gateway_ahead_of_log_raises_alarm_and_route_epoch() {
     let mut trio = with_pager(Mode::Auto);
     let own = trio.view(1).routes[&group("shop")].epoch;
-    let newer = crate::domain::Epoch { counter: own.counter + 3, ..own };
+    let newer = biplane_model::Epoch { counter: own.counter + 3, ..own };
     let now = |t: &Trio| t.view(1).routes[&group("shop")].epoch;
     for _ in 0..limits::GATEWAY_BEHIND.as_secs() - 1 {
         trio.gateway_says(1, newer);

@@ -38,10 +38,10 @@ mod written;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::{GatewayName, HealthState, Incarnation};
 use cluster::{Trio, group, plane};
 
 use super::*;
-use crate::domain::{GatewayName, HealthState, Incarnation};
 use crate::policy::Mode;
 
 #[test]

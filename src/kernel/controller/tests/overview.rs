@@ -1,8 +1,9 @@
 //! Tests of what the console uses: the overview, the progress of a verification, and requests with
 //! idempotency keys.
 
+use biplane_model::ServiceName;
+
 use super::*;
-use crate::domain::ServiceName;
 use crate::drill::DrillKind;
 use crate::health::Verdict;
 

@@ -1,8 +1,9 @@
 //! Tests of requests from clients with the proposer role, through a follower and the leader. Such a
 //! client may only read, and request approval of a planned switchover (a proposal).
 
+use biplane_model::{AccessRole, PrincipalName};
+
 use super::*;
-use crate::domain::{AccessRole, PrincipalName};
 use crate::ledger::{PROPOSER_SINCE, TokenChange};
 
 fn proposal(to: &str) -> Action {

@@ -3,12 +3,13 @@
 //! The *outbox* holds the commands that the leader has yet to log, and a command's *weight* is its
 //! approximate size.
 
-use super::*;
-use crate::consensus::SnapshotRecord;
-use crate::domain::{
+use biplane_model::{
     Epoch, LedgerTime, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings, QuestionId, ServiceName,
     StatePair,
 };
+
+use super::*;
+use crate::consensus::SnapshotRecord;
 use crate::ledger::{Command, Envelope, Evidence, FORMAT};
 
 fn web() -> ServiceName {

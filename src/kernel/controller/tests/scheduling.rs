@@ -1,8 +1,9 @@
 //! Tests that scheduled drills start on time and exactly once, across changes of leader.
 
+use biplane_model::{GroupName, RuleName, ServiceName, Verdict};
+
 use super::alarms::skew_clock;
 use super::*;
-use crate::domain::{GroupName, RuleName, ServiceName, Verdict};
 use crate::drill::{DrillKind, RegularDrill};
 use crate::ledger::{AlarmKind, Group};
 use crate::policy::{Demand, Rule};

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::*;
-use crate::domain::{
-    Affinity, CheckName, Endpoint, MemberName, ProbeKind, ProbeTarget, ServiceName, SiteName,
+use biplane_model::{
+    Affinity, CheckName, Endpoint, MemberName, OnSwitch, ProbeKind, ProbeTarget, ServiceName,
+    SiteName,
 };
+
+use super::*;
 use crate::health::{Check, Require, Service};
-use crate::ledger::{Group, Member, OnSwitch, Plane, Role, Timing};
+use crate::ledger::{Group, Member, Plane, Role, Timing};
 use crate::policy::{ASK_EXPIRES, OutWhen, Policy, WhenBothDown};
 use crate::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};
 

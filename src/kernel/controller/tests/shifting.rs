@@ -2,8 +2,9 @@
 //!
 //! A *trio* is the test harness: three controllers on a virtual clock.
 
+use biplane_model::{Epoch, Verdict};
+
 use super::*;
-use crate::domain::{Epoch, Verdict};
 use crate::shift::{Shift, State, Tally, Traffic, Waits, limits as of_shifts};
 
 const BAKE: Duration = Duration::from_secs(10);

@@ -1,8 +1,9 @@
 //! Tests of what `status` and `explain` show in an incident: missing members, stuck switchovers and
 //! stale state.
 
+use biplane_model::Epoch;
+
 use super::*;
-use crate::domain::Epoch;
 
 fn status(trio: &Trio, id: u64) -> Status {
     trio.view(id).status(trio.now)

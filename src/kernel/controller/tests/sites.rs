@@ -2,11 +2,11 @@
 //!
 //! A *trio* is the test harness: three controllers on a virtual clock.
 
+use biplane_model::{NotifyName, ServiceName};
 use serde_json::Value;
 
 use super::alarms::alarm_of;
 use super::*;
-use crate::domain::{NotifyName, ServiceName};
 use crate::ledger::{AlarmKind, Notify, NotifyKind};
 
 const AT_EAST: MemberId = MemberId(1);

@@ -1,8 +1,9 @@
 //! Tests of alarm delivery, with receivers that accept, refuse or delay messages. A *notice*
 //! reports one change of an alarm, and a message can carry several.
 
+use biplane_model::NotifyName;
+
 use super::*;
-use crate::domain::NotifyName;
 use crate::ledger::{AlarmKind, Format, Notify, NotifyKind};
 
 type ReceiverResponse = Result<ReceiptOutcome, String>;

@@ -1,7 +1,8 @@
 //! Tests of delayed ruleset activation (a raise), after a set time or by an operator.
 
+use biplane_model::MemberName;
+
 use super::*;
-use crate::domain::MemberName;
 use crate::ledger::{AlarmKind, RULESET};
 
 const NEXT: u32 = RULESET + 1;

@@ -4,8 +4,9 @@
 //! A *trio* is the test harness: three controllers on a virtual clock. A *receipt* is the runtime's
 //! report of a query's result. Each query in flight takes one of a limited number of *slots*.
 
+use biplane_model::{Epoch, GatewayName};
+
 use super::*;
-use crate::domain::{Epoch, GatewayName};
 use crate::ledger::AlarmKind;
 
 /// Returns a trio with a long `verify_timeout`.

@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use biplane_model::{HealthState, Incarnation, MemberName, ServiceName, SiteName};
 use bytes::Bytes;
 
 use super::super::peer::PeerMessage;
 use super::super::*;
 use super::cluster::{Trio, group, plane};
 use super::settings::cluster;
-use crate::domain::{HealthState, Incarnation, MemberName, ServiceName, SiteName};
 use crate::ledger::{Command, Evidence, Move, Observer as Configured, RequestKey, SwitchCommand};
 use crate::policy::Mode;
 use crate::switchover::Kind;

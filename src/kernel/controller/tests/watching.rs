@@ -1,7 +1,8 @@
 //! Tests of drills that end early because of the group's `abort` table.
 
+use biplane_model::{Endpoint, ProbeKind, ProbeTarget, Verdict};
+
 use super::*;
-use crate::domain::{Endpoint, ProbeKind, ProbeTarget, Verdict};
 use crate::drill::{AbortRule, Drill, DrillKind, State};
 
 const fn secs(seconds: u64) -> Duration {

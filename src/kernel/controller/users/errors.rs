@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{GatewayName, GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, GatewayReport, Sink, limits};
-use crate::domain::{GatewayName, GroupName, Moment};
 use crate::experiment::Observation;
 use crate::ledger::Command;
 

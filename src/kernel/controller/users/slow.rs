@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{DrillId, Epoch, GroupName, MemberId, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::compare::learned::Learned;
@@ -10,7 +11,6 @@ use crate::controller::member::peers::Peers;
 use crate::controller::paths::registry::pass_on;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{DrillId, Epoch, GroupName, MemberId, Moment, Reason, reasons};
 use crate::ledger::{Command, ReliefCommand};
 
 /// One member's finding against a group's active plane.

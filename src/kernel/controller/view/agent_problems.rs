@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{GroupName, PlaneName, Reason, reasons};
+
 use super::leases::{AgentProblem, LeaseStatus, UnreturnedStatus};
 use crate::controller::lease::heard::HolderLiveness;
-use crate::domain::{GroupName, PlaneName, Reason, reasons};
 use crate::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
 use crate::ledger::{Cluster, Ledger};
 

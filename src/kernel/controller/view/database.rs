@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{
+    DatabaseRole, DatabaseState, EngineKind, Field, Fork, GroupName, MaxLoss, PlaneName, Reason,
+    ServiceName, WallTime, reasons,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{Field, GroupName, PlaneName, Reason, ServiceName, WallTime, reasons};
-use crate::lease::{
-    Database, DatabaseReport, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss,
-};
+use crate::lease::{Database, DatabaseReport};
 use crate::ledger::{DatabaseStatus, Ledger, Logged};
 use crate::switchover::DataLoss;
 

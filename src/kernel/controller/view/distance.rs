@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{MemberId, RoundTrip, SiteName, span_words, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
-use crate::domain::{MemberId, RoundTrip, SiteName, span_words, whole_ms};
 use crate::health::{Check, Require};
 use crate::lease::Database;
 use crate::ledger::{Cluster, Plane};

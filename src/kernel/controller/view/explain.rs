@@ -3,15 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{
+    CheckName, Field as _, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName,
+    Reasons, RuleName, ServiceName, SiteName, StatePair,
+};
+
 use super::database::DatabaseView;
 use super::guards::guard_statuses;
 use super::published::View;
 use crate::controller::drill::next::next_freeze;
 use crate::controller::{Explanation, GuardStatus, ObserverExplained, QuestionStatus};
-use crate::domain::{
-    CheckName, Field as _, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName,
-    Reasons, RuleName, ServiceName, SiteName, StatePair,
-};
 use crate::ledger::Cluster;
 use crate::policy::{Facts, Hold, holds};
 use crate::shift::TrialResult;

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{Moment, PlaneName};
+
 use super::published::View;
 use super::status::Status;
-use crate::domain::{Moment, PlaneName};
 use crate::health::Verdict;
 use crate::ledger::Evidence;
 

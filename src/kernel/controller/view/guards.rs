@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
+use biplane_model::{Field, Reasons, reasons, span_words};
+
 use crate::controller::GuardStatus;
-use crate::domain::{Field, Reasons, reasons, span_words};
 use crate::policy::Hold;
 use crate::switchover::Guards;
 

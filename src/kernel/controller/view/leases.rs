@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
-use crate::domain::{
+use biplane_model::{
     DeviceName, Epoch, GroupName, HolderName, HostName, PlaneName, Reason, Reasons, WallTime,
     reasons, whole_ms,
 };
+use serde::{Deserialize, Serialize};
+
 use crate::lease::{
     Exclusive, FencedBy, GroupLease, RegisteredHolder, Registration, RegistrationState,
 };

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{Address, Lineage, MemberId, MemberName, Moment, SiteName, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::controller::member::replacing::PeerStatus;
-use crate::domain::{Address, Lineage, MemberId, MemberName, Moment, SiteName, WallTime};
 use crate::ledger::{ReplacementStep, Retired};
 
 /// The response of `GET /v1/members/changes`.

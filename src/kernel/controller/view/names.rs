@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{GroupName, Route};
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
-use crate::domain::{GroupName, Route};
 
 /// The routes of all groups that have names, and the serials of the zones. The event `names` of
 /// `GET /v1/watch`.

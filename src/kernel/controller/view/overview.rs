@@ -5,6 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{
+    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, WallTime,
+};
 use serde::{Deserialize, Serialize};
 
 use super::database::DatabaseSummary;
@@ -13,9 +16,6 @@ use super::waiting::{AlarmStatus, AskStatus};
 use crate::controller::compare::shown::ComparisonSummary;
 use crate::controller::drill::next::NextDrill;
 use crate::controller::paths::readiness::ReadinessSummary;
-use crate::domain::{
-    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, WallTime,
-};
 use crate::ledger::{LoggedEvent, Mode, RestrictionAuthor};
 
 /// The state of the cluster on one screen.

@@ -1,5 +1,7 @@
 //! Readiness and path checks, as the API shows them.
 
+use biplane_model::{Endpoint, GatewayName, GroupName, Moment, PlaneName};
+
 use super::published::View;
 use crate::controller::lease::heard::HolderLiveness;
 use crate::controller::limits;
@@ -7,7 +9,6 @@ use crate::controller::paths::readiness::{Inspector, Readiness};
 use crate::controller::paths::report::{CarrierChecks, CarrierReport};
 use crate::controller::paths::survey::Survey;
 use crate::controller::paths::wiring::route_checks;
-use crate::domain::{Endpoint, GatewayName, GroupName, Moment, PlaneName};
 
 impl View {
     pub(crate) fn survey(&self, now: Moment) -> Option<Survey<'_>> {

@@ -1,9 +1,9 @@
 //! Shows whether each controller has what it needs to deliver alarms.
 
+use biplane_model::{MemberName, Moment, NotifyName, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
-use crate::domain::{MemberName, Moment, NotifyName, reasons};
 
 /// A receiver of alarms, as each controller last found it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

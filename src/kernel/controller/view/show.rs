@@ -9,10 +9,15 @@ mod records;
 
 use std::collections::BTreeMap;
 
+use biplane_model::{
+    Field as _, GroupName, HealthState, MemberId, MemberName, Moment, OnSwitch, PlaneName,
+    QuestionId, Reason, Reasons, RouteEntry, ServiceName, WallTime, reasons, whole_ms,
+};
+
 use super::database::DatabaseView;
 use super::distance::short_group_timers;
 use super::leases::no_running_agent_reason;
-use super::published::{RouteEntry, RouteTable, View};
+use super::published::{RouteTable, View};
 use super::status::{
     GatewayStatus, GroupStatus, LagStatus, MemberStatus, PlaneStatus, ServiceOnPlane,
     ServiceStatus, Status,
@@ -23,14 +28,10 @@ use crate::controller::member::expiries::Expiries;
 use crate::controller::member::health::{CardWarnings, card_warnings, days_left};
 use crate::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::controller::paths::readiness::Inspector;
-use crate::domain::{
-    Field as _, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId,
-    Reason, Reasons, ServiceName, WallTime, reasons, whole_ms,
-};
 use crate::lease::GroupLease;
 use crate::ledger::{
     self, AlarmKind, ApprovalRequest, Attribution, Cluster, Evidence, GoesHome, GroupState,
-    OnSwitch, RestrictionAuthor,
+    RestrictionAuthor,
 };
 use crate::policy::Decision;
 use crate::switchover::{State, Switchover};

@@ -1,7 +1,8 @@
 //! Shows the standing split of a group.
 
+use biplane_model::{GroupName, LedgerTime, WallTime, spoken_span};
+
 use crate::controller::View;
-use crate::domain::{GroupName, LedgerTime, WallTime, spoken_span};
 use crate::ledger::{SplitStatus, SplitWait, percentages};
 use crate::policy::Decision;
 

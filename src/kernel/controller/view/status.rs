@@ -3,6 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{
+    AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
+    LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName,
+    Verification, WallTime,
+};
 use serde::{Deserialize, Serialize};
 
 use super::database::DatabaseSummary;
@@ -11,11 +16,6 @@ use super::leases::{FencingRecord, LeaseStatus};
 use crate::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
 use crate::controller::drill::next::NextDrill;
 use crate::controller::paths::readiness::ReadinessSummary;
-use crate::domain::{
-    AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
-    LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName,
-    Verification, WallTime,
-};
 use crate::health::ObservedChecks;
 use crate::ledger::{GoesHome, Mode, RestrictionAuthor, SplitStatus};
 use crate::shift::TrialResult;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{MemberName, Moment, spoken_span, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::controller::versions::{Raise, UpgradeShown};
-use crate::domain::{MemberName, Moment, spoken_span, whole_ms};
 
 /// The response of `GET /v1/upgrade`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,15 +5,15 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{
+    AlarmId, AskId, Epoch, Field as _, GroupName, LedgerTime, PlaneName, Reasons, ShiftId,
+    SwitchoverId, WallTime,
+};
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::controller::compare::advice;
 use crate::controller::compare::shown::Advice;
-use crate::domain::{
-    AlarmId, AskId, Epoch, Field as _, GroupName, LedgerTime, PlaneName, Reasons, ShiftId,
-    SwitchoverId, WallTime,
-};
 use crate::ledger::{
     Alarm, AlarmKind, ApprovalRequest, AskState, Attribution, Certifies, Proposal,
 };

@@ -10,11 +10,11 @@ mod unmade;
 
 use std::time::Duration;
 
+use biplane_model::{ProbeKind, ProbeTarget, ProbeTimings};
 use proptest::prelude::*;
 
 use super::super::{Check, Require, limits};
 use super::*;
-use crate::domain::{ProbeKind, ProbeTarget, ProbeTimings};
 
 const SECOND: Duration = Duration::from_secs(1);
 

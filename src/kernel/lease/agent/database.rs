@@ -4,13 +4,13 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
+use biplane_model::{DatabaseRole, DatabaseState, Epoch, GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::exchange::{AgentOutput, HookKind};
 use super::held::AgentGroup;
 use super::reports::Reporter;
-use crate::domain::{Epoch, GroupName, Moment};
-use crate::lease::database::{DatabaseRole, DatabaseState, Guarantor};
+use crate::lease::database::Guarantor;
 use crate::lease::hold::Phase;
 
 /// Time between two readings of the server's state, and between two requests to the other agent.

@@ -5,12 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::{DatabaseState, Epoch, GroupName, Moment, PlaneName, named};
 use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
 use super::super::renewal::{Renewal, RenewalReply};
-use crate::domain::{Epoch, GroupName, Moment, PlaneName, named};
-use crate::lease::database::{DatabaseReport, DatabaseState, PeerReply, PeerRequest};
+use crate::lease::database::{DatabaseReport, PeerReply, PeerRequest};
 use crate::lease::renewal::Unwell;
 
 /// Delay before an agent resends an unanswered request to the controllers, or retries a failed

@@ -7,6 +7,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, GroupName, Moment, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
@@ -17,9 +19,7 @@ use super::super::terms::Terms;
 use super::database::Server;
 use super::exchange::{AgentOutput, CheckRule, HookKind, RETRY_INTERVAL};
 use super::watch::WatchdogState;
-use crate::domain::{Epoch, GroupName, Moment, PlaneName};
 use crate::lease::renewal::Unwell;
-use crate::mutants::{self, Mutant};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct AgentGroup {

@@ -1,10 +1,11 @@
 //! The exchange between the two agents of a database. The primary's agent learns the standby's
 //! position. With `on_loss = "peer"`, it also gets its lease renewed while no controller answers.
 
+use biplane_model::Moment;
+
 use super::Agent;
 use super::database::POLL_INTERVAL;
 use super::held::AgentGroup;
-use crate::domain::Moment;
 use crate::lease::database::{PeerReply, PeerRequest};
 use crate::lease::hold::Phase;
 use crate::lease::renewal::{Holder, Renewal};

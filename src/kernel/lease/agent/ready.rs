@@ -5,11 +5,12 @@
 
 use std::time::Duration;
 
+use biplane_model::{GroupName, Moment, PlaneName};
+
 use super::super::hold::Phase;
 use super::super::limits::STANDBY_RENEW_FACTOR;
 use super::Agent;
 use super::held::AgentGroup;
-use crate::domain::{GroupName, Moment, PlaneName};
 
 impl Agent {
     /// Returns `Ok` if the group's service is running here and healthy, or could be started here,

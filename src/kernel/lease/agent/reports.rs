@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use biplane_model::{DatabaseState, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::exchange::RETRY_INTERVAL;
 use super::held::AgentGroup;
-use crate::domain::Moment;
-use crate::lease::database::{DatabaseReport, DatabaseState, ReplicationReport};
+use crate::lease::database::{DatabaseReport, ReplicationReport};
 
 /// Minimum time between two reports that differ only in lag or progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);

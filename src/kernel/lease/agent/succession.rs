@@ -6,13 +6,13 @@
 
 use std::time::Duration;
 
+use biplane_model::{Epoch, GroupName, MaxLoss, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::Agent;
 use super::database::Server;
 use super::held::AgentGroup;
-use crate::domain::{Epoch, GroupName, Moment};
-use crate::lease::database::{Guarantor, MaxLoss};
+use crate::lease::database::Guarantor;
 use crate::lease::entry::LeaseEntry;
 use crate::lease::hold::Phase;
 

@@ -4,9 +4,10 @@
 //! that force-stops the service. The *lease table* is the controllers' list of the leases of all
 //! exclusive groups.
 
+use biplane_model::{HolderName, HostName};
+
 use super::super::{GroupLease, LeaseEntry, Proof, RegisteredHolder, Run, answer};
 use super::*;
-use crate::domain::{HolderName, HostName};
 use crate::lease::{DeviceRequestId, Terms};
 
 mod anew;

@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{Address, EngineKind, MaxLoss, PlaneName, ServiceName, millis};
 use serde::{Deserialize, Serialize};
-
-use super::settings::{EngineKind, MaxLoss};
-use crate::domain::{Address, PlaneName, ServiceName, millis};
 
 /// A group's database, as its agents see it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,14 +9,12 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{DatabaseRole, DatabaseState, Epoch, MaxLoss, Moment, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::report::{DatabaseReport, ReplicationReport};
-use super::settings::MaxLoss;
-use super::state::{DatabaseRole, DatabaseState};
-use crate::domain::{Epoch, Moment, whole_ms};
 use crate::lease::limits::POSITIONS;
-use crate::mutants::{self, Mutant};
 
 /// The shortest time without a covered sample after which a guarantee is withdrawn. With a healthy
 /// standby, the newest covered sample is up to three polls and a round trip old.

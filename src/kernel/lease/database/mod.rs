@@ -18,13 +18,9 @@ mod guarantee;
 mod peer;
 mod report;
 mod settings;
-mod state;
 
 pub use entry::DatabaseEntry;
 pub(super) use guarantee::Guarantor;
 pub use peer::{PeerReply, PeerRequest};
 pub use report::{DatabaseReport, ReplicationReport};
-pub use settings::{Database, EngineKind, MaxLoss, Rejoin};
-pub use state::{DatabaseRole, DatabaseState, Fork};
-
-crate::domain::text_fields!(DatabaseRole, MaxLoss);
+pub use settings::{Database, Rejoin};

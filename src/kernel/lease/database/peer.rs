@@ -1,9 +1,8 @@
 //! The messages between the two agents of a database.
 
+use biplane_model::{DatabaseState, Epoch, GroupName};
 use serde::{Deserialize, Serialize};
 
-use super::state::DatabaseState;
-use crate::domain::{Epoch, GroupName};
 use crate::lease::renewal::{Holder, Renewal};
 
 /// The primary's agent asks for the standby's position, and perhaps for a renewal of its lease.

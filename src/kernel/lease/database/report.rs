@@ -2,11 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{DatabaseState, Epoch, MaxLoss, PlaneName};
 use serde::{Deserialize, Serialize};
-
-use super::settings::MaxLoss;
-use super::state::DatabaseState;
-use crate::domain::{Epoch, PlaneName};
 
 /// What an agent knows about the database server on its host.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

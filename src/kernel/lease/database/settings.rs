@@ -1,26 +1,10 @@
 //! The settings of a database in the cluster file.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
 
+use biplane_model::{Address, EngineKind, MaxLoss, PlaneName, ServiceName, named};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{Address, PlaneName, ServiceName, lag_in_words, millis, named};
-
-named! {
-    /// The software that an agent uses to control a database.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-    pub enum EngineKind {
-        Postgresql = "postgresql",
-        Mysql = "mysql",
-        /// A Patroni cluster at each site.
-        Patroni = "patroni",
-        /// The user's own hooks.
-        Hooks = "hooks",
-    }
-}
 
 named! {
     /// The handling of a server that has transactions which the primary lacks.
@@ -32,41 +16,6 @@ named! {
         Ask = "ask",
         /// It discards them as soon as they are saved and counted.
         Auto = "auto",
-    }
-}
-
-/// A limit on the acknowledged writes that a failover loses. A stricter limit compares as less.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum MaxLoss {
-    /// No write is lost.
-    None,
-    /// At most the writes of a period of this length are lost.
-    #[serde(rename = "at_most_ms")]
-    AtMost(
-        #[serde(with = "millis")]
-        #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
-        Duration,
-    ),
-}
-
-impl MaxLoss {
-    /// Returns the length of the period whose writes may be lost.
-    pub const fn span(self) -> Duration {
-        match self {
-            Self::None => Duration::ZERO,
-            Self::AtMost(span) => span,
-        }
-    }
-}
-
-impl fmt::Display for MaxLoss {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::None => f.write_str("none"),
-            Self::AtMost(span) => f.write_str(&lag_in_words(span.as_millis())),
-        }
     }
 }
 

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{HostName, PlaneName};
+
 use super::GroupLease;
-use crate::domain::{HostName, PlaneName};
 use crate::lease::fenced_by::DeviceRequestId;
 use crate::lease::tenure_error::{TenureError, TenureResult};
-use crate::mutants::{self, Mutant};
 
 impl GroupLease {
     /// Returns the hosts of the holders that a fence in progress still waits for.

@@ -4,11 +4,11 @@
 //!
 //! A *fence* is the revocation of a plane's lease by a log entry.
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use super::{Fence, GroupLease};
-use crate::domain::{Epoch, PlaneName};
-use crate::mutants::{self, Mutant};
 
 /// The stage of a fence that a restore has set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use biplane_model::{AccessRole, Incarnation, MemberId, PrincipalName, reasons, whole_ms};
+
 use super::person::{end_logins, person};
 use super::token::{TokenChange, TokenState};
-use crate::domain::{AccessRole, Incarnation, MemberId, PrincipalName, reasons, whole_ms};
 use crate::ledger::author::Attribution;
 use crate::ledger::since::EXPIRED_GO_SINCE;
 use crate::ledger::state::{Entry, Ledger};

@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use crate::domain::{AskId, PersonId, PrincipalName, WallTime};
+use biplane_model::{AskId, PersonId, PrincipalName, WallTime};
+
 use crate::ledger::{Attribution, Ledger, PERSONS_SINCE, RefusalReason};
 
 /// Returns the person that a name identifies. In older rulesets, all names are opaque.

@@ -5,7 +5,8 @@
 //! command. The ledger recognises a proposer by its token or, for certificates and token files, by
 //! [`SwitchCommand::proposer`].
 
-use crate::domain::{AccessRole, PrincipalName, reasons};
+use biplane_model::{AccessRole, PrincipalName, reasons};
+
 use crate::ledger::{
     Command, Ledger, MemberCommand, PROPOSER_SINCE, RefusalReason, RequestKey, SwitchCommand,
 };

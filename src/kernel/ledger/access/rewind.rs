@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{PrincipalName, WallTime, whole_ms};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{PrincipalName, WallTime, whole_ms};
 use crate::ledger::{Ledger, limits};
 
 const DAY_MS: u64 = 86_400_000;

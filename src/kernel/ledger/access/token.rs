@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{AccessRole, GroupName, Incarnation, MemberId, PrincipalName, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::person::person;
-use crate::domain::{AccessRole, GroupName, Incarnation, MemberId, PrincipalName, WallTime};
 use crate::ledger::store::store;
 use crate::ledger::{Attribution, RefusalReason, limits};
 

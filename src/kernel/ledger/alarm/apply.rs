@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use biplane_model::{AlarmId, EventId, NotifyName, reasons};
+
 use super::kind::AlarmKind;
 use super::site::covering;
 use super::state::{Alarm, Condition, Notice, Phase};
-use crate::domain::{AlarmId, EventId, NotifyName, reasons};
 use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::question::reports::forget_flaps;
 use crate::ledger::state::{Entry, Ledger};

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use biplane_model::Moment;
+
 use super::format::Format;
-use crate::domain::Moment;
 
 /// A chat service with its own signature, limits and error codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,13 +8,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::apply::{clear_alarm, raise_alarm};
-use super::kind::AlarmKind;
-use super::state::{Alarm, Condition};
-use crate::domain::{
+use biplane_model::{
     Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SwitchoverId,
     VerificationResult, reasons,
 };
+
+use super::apply::{clear_alarm, raise_alarm};
+use super::kind::AlarmKind;
+use super::state::{Alarm, Condition};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
 use crate::switchover::{FailedCheck, Kind, State, Switchover};

@@ -1,8 +1,8 @@
 //! The kinds of alarm, and which of them page an operator.
 
+use biplane_model::named;
 use serde::{Deserialize, Serialize};
 
-use crate::domain::named;
 use crate::ledger::{DATABASES_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 
 named! {

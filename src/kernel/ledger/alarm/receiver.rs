@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use biplane_model::NotifyName;
+
 use super::chat::{Chat, ChatService};
 use super::format::Format;
-use crate::domain::NotifyName;
 use crate::ledger::settings::cluster::{Member, Notify, NotifyKind};
 
 /// Default interval at which open alarms are resent to Alertmanager, which forgets alerts that are

@@ -1,9 +1,10 @@
 //! Finds the alarms that the loss of a site explains. They are listed and counted as usual, but
 //! receivers get only the `site-lost` alarm.
 
+use biplane_model::{AlarmId, SiteName};
+
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
-use crate::domain::{AlarmId, SiteName};
 use crate::ledger::{Evidence, Ledger};
 
 impl Ledger {

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use biplane_model::{AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, WallTime, named};
 use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
-use crate::domain::{AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, WallTime, named};
 use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::store::store;
 use crate::ledger::{Cluster, limits};

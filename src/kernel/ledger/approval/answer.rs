@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{AskId, Field, reasons};
+
 use super::apply::end_ask;
 use super::ask::AskState;
-use crate::domain::{AskId, Field, reasons};
 use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::lease::device::approve_certificate;
 use crate::ledger::question::apply::close_questions;
@@ -13,7 +15,6 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::{Authorization, admit_switch};
 use crate::ledger::switchover::apply::begin_switchover;
 use crate::ledger::{Applied, EventKind, Outcome, Proposal, RefusalReason};
-use crate::mutants::{self, Mutant};
 
 pub(crate) fn answer(
     ledger: &mut Ledger,

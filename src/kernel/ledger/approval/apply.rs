@@ -10,8 +10,9 @@
 
 use std::sync::Arc;
 
+use biplane_model::{AskId, GroupName, QuestionId, Reason, SwitchoverId, reasons};
+
 use super::ask::{ApprovalKey, ApprovalRequest, AskState};
-use crate::domain::{AskId, GroupName, QuestionId, Reason, SwitchoverId, reasons};
 use crate::ledger::author::Attribution;
 use crate::ledger::since::DENIALS_SINCE;
 use crate::ledger::state::{Entry, Ledger};

@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use crate::domain::{
+use biplane_model::{
     AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, ShiftId, SwitchoverId, WallTime,
     reasons,
 };
+use serde::{Deserialize, Serialize};
+
 use crate::ledger::store::store;
 use crate::ledger::{Attribution, Proposal, SwitchCommand, limits};
 

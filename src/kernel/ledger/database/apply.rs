@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{DATABASE_TEXT, DatabaseRole, Fork, GroupName, PlaneName, reasons};
+
 use super::state::{DatabaseKey, DatabaseStatus, Logged};
-use crate::domain::{GroupName, PlaneName, reasons};
-use crate::lease::limits::{DATABASE_TEXT, MARKS};
+use crate::lease::limits::MARKS;
 use crate::lease::{
-    DatabaseReport, DatabaseRole, Fork, GroupLease, Holder, RegisteredHolder, RegistrationState,
-    Rejoin, Run, TenureError,
+    DatabaseReport, GroupLease, Holder, RegisteredHolder, RegistrationState, Rejoin, Run,
+    TenureError,
 };
 use crate::ledger::author::shortened;
 use crate::ledger::state::{Entry, Ledger};

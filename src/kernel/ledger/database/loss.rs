@@ -5,11 +5,12 @@
 
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{DatabaseRole, GroupName, MaxLoss, PlaneName, Reason, reasons, whole_ms};
+
 use super::state::DatabaseStatus;
-use crate::domain::{GroupName, PlaneName, Reason, reasons, whole_ms};
-use crate::lease::{DatabaseRole, Fence, GroupLease, MaxLoss};
+use crate::lease::{Fence, GroupLease};
 use crate::ledger::{DATABASES_SINCE, Ledger};
-use crate::mutants::{self, Mutant};
 use crate::switchover::{AcceptedLoss, DataLoss, Switchover};
 
 /// The lag, in milliseconds, up to which a standby probably has every write of a primary that has

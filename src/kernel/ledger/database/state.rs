@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::{DatabaseState, GroupName, LedgerTime, PlaneName, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{GroupName, LedgerTime, PlaneName, WallTime};
-use crate::lease::{
-    Database, DatabaseEntry, DatabaseReport, DatabaseState, Holder, ReplicationReport,
-};
+use crate::lease::{Database, DatabaseEntry, DatabaseReport, Holder, ReplicationReport};
 use crate::ledger::Ledger;
 
 /// A report, with its author and the time at which it was logged.

@@ -3,13 +3,15 @@
 
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{DrillId, Field, GroupName, LedgerTime, Reason, Reasons, Verdict, reasons};
+
 use super::command::{DrillCommand, DrillParams};
 use super::data::{first_row_within, judged_with_data, new_data};
 use super::fault::{FaultStep, end_of};
 use super::next::{NextDrillStep, next_of_drill};
 use super::state::DrillKey;
 use super::status::rehearses;
-use crate::domain::{DrillId, Field, GroupName, LedgerTime, Reason, Reasons, Verdict, reasons};
 use crate::drill::{self, Drill, DrillKind, Event, State};
 use crate::ledger::approval::apply::{end_ask, let_go_of_ask};
 use crate::ledger::author::shortened;
@@ -22,7 +24,6 @@ use crate::ledger::{
     Applied, AskState, DRILLS_SINCE, EVIDENCE_SINCE, EventKind, MONTHS_SINCE, Move, Outcome,
     RefusalReason,
 };
-use crate::mutants::{self, Mutant};
 use crate::policy::Hold;
 use crate::switchover::{Kind, Switchover};
 

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{GroupName, RuleName, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{GroupName, RuleName, WallTime};
 use crate::drill::{DrillKind, FaultRequest};
 use crate::ledger::RequestKey;
 

@@ -4,10 +4,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use biplane_model::{
+    DatabaseRole, EngineKind, Epoch, GroupName, LedgerTime, PlaneName, Reason, Verdict, reasons,
+};
+
 use super::next::NextDrillStep;
-use crate::domain::{Epoch, GroupName, LedgerTime, PlaneName, Reason, Verdict, reasons};
 use crate::drill::{Drill, DrillData, DrillKind, TestRow, limits};
-use crate::lease::{DatabaseRole, EngineKind};
 use crate::ledger::Ledger;
 
 /// A change to the record of a drill's test rows.

@@ -4,10 +4,13 @@
 //! outage of that drill instead, so the failover is marked as the drill's, and uses neither budget
 //! nor cooldown.
 
+use biplane_model::{
+    DrillId, GroupName, InjectedFault, LedgerTime, Reason, Verdict, WallTime, reasons, whole_ms,
+};
+
 use super::next::{NextDrillStep, reported};
 use super::relief::failed_relief;
-use crate::domain::{DrillId, GroupName, LedgerTime, Reason, Verdict, WallTime, reasons, whole_ms};
-use crate::drill::{Drill, DrillFault, DrillKind, FaultRequest, InjectedFault, State, limits};
+use crate::drill::{Drill, DrillFault, DrillKind, FaultRequest, State, limits};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, Evidence};
 use crate::policy::{Decision, PlaneSum};

@@ -6,12 +6,13 @@
 
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{LedgerTime, PlaneName, Reason, SwitchoverId, Verdict, reasons};
+
 use super::data::{DataStep, after_row, is_rejoining, new_row, next_of_due, next_of_preparing};
 use super::fault::{FaultStep, next_of_fault, next_of_unmoved};
-use crate::domain::{LedgerTime, PlaneName, Reason, SwitchoverId, Verdict, reasons};
 use crate::drill::{Drill, DrillKind, State};
 use crate::ledger::{Evidence, GroupState, Ledger};
-use crate::mutants::{self, Mutant};
 use crate::policy::{Decision, PlaneSum};
 use crate::switchover::{self, Switchover};
 

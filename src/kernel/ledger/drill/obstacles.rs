@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::domain::{Field, GroupName, Reason, RuleName, reasons};
+use biplane_model::{Field, GroupName, Reason, RuleName, reasons};
+
 use crate::drill::DrillKind;
 use crate::ledger::guard::rules::known_rules;
 use crate::ledger::{Evidence, Ledger, RefusalReason, limits};

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use biplane_model::{AskId, DrillId, GroupName, Reason, ShiftId, Verdict, reasons};
+
 use super::fault::FaultStep;
-use crate::domain::{AskId, DrillId, GroupName, Reason, ShiftId, Verdict, reasons};
 use crate::drill::{Drill, DrillKind};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, ApprovalRequest, AskState};

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{GroupName, Stamp, Verdict, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::state::DrillKey;
-use crate::domain::{GroupName, Stamp, Verdict, WallTime};
 use crate::ledger::Ledger;
 
 /// The times of a group that a rewind replaced.

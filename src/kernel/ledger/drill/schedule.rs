@@ -1,13 +1,14 @@
 //! Applies scheduled drills. Each scheduled time is handled once, even across changes of leader.
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, Reason, WallTime, reasons, whole_ms};
+
 use super::apply::begin_drill;
 use super::command::DrillParams;
 use super::state::DrillKey;
-use crate::domain::{GroupName, Reason, WallTime, reasons, whole_ms};
 use crate::drill::{FaultRequest, RegularDrill};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Cluster, DRILLS_SINCE, EventKind, RefusalReason, Refused};
-use crate::mutants::{self, Mutant};
 
 /// The author that the record of a scheduled drill names.
 pub const SCHEDULE: &str = "schedule";

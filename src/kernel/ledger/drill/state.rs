@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::domain::{DrillId, LedgerTime, SwitchoverId};
+use biplane_model::{DrillId, LedgerTime, SwitchoverId};
+
 use crate::drill::{self, Drill, DrillFault, Event, State};
 use crate::ledger::kept::RecordHistory;
 use crate::ledger::limits;

@@ -1,11 +1,12 @@
 //! Queries about drills for other parts of the ledger: simulated (rehearsed) outages and the drill
 //! requirement (licence).
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{DrillId, GroupName, WallTime};
+
 use super::fault::evidence_of;
-use crate::domain::{DrillId, GroupName, WallTime};
 use crate::drill::{Drill, DrillKind, State};
 use crate::ledger::{Evidence, Ledger, MONTHS_SINCE, limits};
-use crate::mutants::{self, Mutant};
 use crate::switchover::Switchover;
 
 /// Returns whether this is an outage drill in its outbound phase, in which the quorum decides to

@@ -7,9 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{EvacuationId, Form, GroupName, LedgerTime, Reasons, SwitchoverId, reasons};
+
 use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
 use super::leaving::{EvacuationProgress, groups_of, has_guests, keeps_guests, leaves};
-use crate::domain::{EvacuationId, Form, GroupName, LedgerTime, Reasons, SwitchoverId, reasons};
 use crate::ledger::author::{OperatorChange, shortened};
 use crate::ledger::facts::is_out;
 use crate::ledger::freeze::drain::place_drain;
@@ -18,7 +20,6 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::fail_on_first;
 use crate::ledger::switchover::apply::begin_switchover;
 use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
-use crate::mutants::{self, Mutant};
 use crate::switchover::{State, Switchover};
 
 pub(crate) fn begin_evacuation(

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{EvacuationId, GroupName, PlaneName, Reason, Reasons, Stamp, SwitchoverId};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{EvacuationId, GroupName, PlaneName, Reason, Reasons, Stamp, SwitchoverId};
 use crate::ledger::RequestKey;
 use crate::ledger::store::store;
 

@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::domain::{Field, GroupName, PlaneName, Reason, SwitchoverId, reasons};
+use biplane_model::{Field, GroupName, PlaneName, Reason, SwitchoverId, reasons};
+
 use crate::ledger::facts::is_out;
 use crate::ledger::guard::rules::{gives_way, goes_before};
 use crate::ledger::switchover::admit::admit;

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::placed::{CALENDAR, CoveredFreeze, FreezeKey, Restriction};
-use crate::domain::{
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
     FreezeName, GroupName, LedgerTime, Reason, SwitchoverId, WallTime, reasons, whole_ms,
 };
+
+use super::placed::{CALENDAR, CoveredFreeze, FreezeKey, Restriction};
 use crate::ledger::author::OperatorChange;
 use crate::ledger::question::apply::close_questions;
 use crate::ledger::since::SAFE_CHANGES_SINCE;
@@ -17,7 +19,6 @@ use crate::ledger::{
     ALARMS_SINCE, Applied, Cluster, EventKind, FreezeWindow, GroupState, KINDS_SINCE, MONTHS_SINCE,
     Outcome, RefusalReason, Refused,
 };
-use crate::mutants::{self, Mutant};
 use crate::switchover::{Event, Switchover};
 
 /// Applies a freeze window that began at `at` and lasts for `left` more milliseconds. Each

@@ -1,8 +1,9 @@
 //! Applies drains. A drained plane is excluded as a target.
 
+use biplane_model::{PlaneName, reasons};
+
 use super::apply::placed_now;
 use super::placed::Restriction;
-use crate::domain::{PlaneName, reasons};
 use crate::ledger::author::OperatorChange;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{ALARMS_SINCE, Applied, EventKind, Outcome, RefusalReason, USERS_SINCE};

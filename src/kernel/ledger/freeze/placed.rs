@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{FreezeName, LedgerTime, PlaneName, Reason, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{FreezeName, LedgerTime, PlaneName, Reason, WallTime};
 use crate::ledger::store::store;
 
 /// The author that `status` shows for a freeze by a freeze window.

@@ -4,8 +4,9 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{GroupName, PlaneName, QuestionId, Reason, RuleName, reasons};
+
 use super::rules::presence;
-use crate::domain::{GroupName, PlaneName, QuestionId, Reason, RuleName, reasons};
 use crate::ledger::since::RECHECKS_SINCE;
 use crate::ledger::{Evidence, Ledger};
 use crate::policy::{Demand, Mode, ProposedMove, Rule};

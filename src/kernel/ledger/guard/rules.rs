@@ -8,11 +8,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::domain::{GroupName, PlaneName, Reason, RuleName, ServiceName};
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, PlaneName, Reason, RuleName, ServiceName};
+
 use crate::health::Verdict;
 use crate::ledger::settings::kept::SettingsStore;
 use crate::ledger::{Ledger, RefusalReason};
-use crate::mutants::{self, Mutant};
 use crate::policy::{Presence, ProposedMove};
 use crate::switchover::{State, Switchover};
 

@@ -1,6 +1,7 @@
 //! Captures the current state of each condition (guard) of a group.
 
-use crate::domain::{GroupName, PlaneName, whole_ms};
+use biplane_model::{GroupName, PlaneName, whole_ms};
+
 use crate::ledger::{Evidence, Ledger};
 use crate::switchover::Guards;
 

@@ -6,8 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, reasons};
+
 use super::fence::change_lease;
-use crate::domain::{AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, reasons};
 use crate::lease::{DeviceRequestId, FencedBy, GroupLease};
 use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
 use crate::ledger::author::{Attribution, shortened};

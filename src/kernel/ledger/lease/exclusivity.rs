@@ -2,8 +2,9 @@
 //! first. A group that was shared may be running on both planes, so its standby plane is fenced
 //! before its active plane gets a lease.
 
+use biplane_model::{GroupName, Reason, reasons};
+
 use super::fence::fence_group;
-use crate::domain::{GroupName, Reason, reasons};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::{begin_switchover, new_switchover};
 use crate::ledger::{Cluster, KINDS_SINCE, Move, RefusalReason};

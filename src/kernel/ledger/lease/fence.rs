@@ -8,9 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, GroupName, HolderName, HostName, PlaneName, reasons};
+
 use super::proof::FenceProof;
 use super::unreturned::{note_replaced, note_silent, unconfirmed_agents};
-use crate::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, reasons};
 use crate::lease::{
     GroupLease, Holder, LeaseEntry, Proof, RegisteredHolder, Run, TenureError, Unwell,
 };
@@ -24,7 +26,6 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
     Applied, Cluster, DRILLS_SINCE, EventKind, KINDS_SINCE, Outcome, RefusalReason, Refused,
 };
-use crate::mutants::{self, Mutant};
 use crate::switchover::Switchover;
 
 type Refusals = BTreeMap<GroupName, RefusalReason>;

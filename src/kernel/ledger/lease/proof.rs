@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_model::{GroupName, HolderName, HostName, PlaneName};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{GroupName, HolderName, HostName, PlaneName};
 use crate::lease::Proof;
 
 /// An agent that never confirmed that it had stopped.

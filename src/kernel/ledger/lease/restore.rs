@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use crate::domain::{Epoch, GroupName, reasons};
+use biplane_model::{Epoch, GroupName, reasons};
+
 use crate::lease::RestoredFence;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::{begin_switchover, new_switchover};

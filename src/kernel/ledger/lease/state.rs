@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{GroupName, HolderName, HostName};
+
 use super::proof::AllUnreturned;
-use crate::domain::{GroupName, HolderName, HostName};
 use crate::lease::GroupLease;
 use crate::ledger::store::store;
 

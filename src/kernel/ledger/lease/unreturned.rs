@@ -8,8 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{Epoch, GroupName, HolderName, HostName, PlaneName, Reason, reasons};
+
 use super::proof::{FenceProof, Unreturned};
-use crate::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, Reason, reasons};
 use crate::lease::{GroupLease, Holder, Proof, RegisteredHolder, Registration, RegistrationState};
 use crate::ledger::{DRILLS_SINCE, Ledger, limits};
 

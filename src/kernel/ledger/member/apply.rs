@@ -9,10 +9,11 @@
 
 use std::sync::Arc;
 
+use biplane_model::{MemberId, Reason, reasons};
+
 use super::command::{MemberWish, NewFile, Transition};
 use super::plan;
 use super::state::{MemberStore, Members, Replacement, ReplacementStep as Step, Retired};
-use crate::domain::{MemberId, Reason, reasons};
 use crate::ledger::author::shortened;
 use crate::ledger::settings::apply::take_config;
 use crate::ledger::state::{Entry, Ledger};

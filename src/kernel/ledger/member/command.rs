@@ -1,8 +1,8 @@
 //! Commands that replace a controller or change its address.
 
+use biplane_model::MemberId;
 use serde::{Deserialize, Serialize};
 
-use crate::domain::MemberId;
 use crate::ledger::RequestKey;
 use crate::ledger::settings::cluster::Cluster;
 

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use biplane_model::{MemberId, Reason, reasons};
+
 use super::command::NewFile;
-use crate::domain::{MemberId, Reason, reasons};
 use crate::ledger::settings::apply::with_addresses_of;
 use crate::ledger::settings::cluster::{Cluster, Member};
 use crate::ledger::{Ledger, RefusalReason};

@@ -1,6 +1,7 @@
 //! Determines which controllers a process talks to, and at which addresses.
 
-use crate::domain::MemberId;
+use biplane_model::MemberId;
+
 use crate::ledger::Ledger;
 use crate::ledger::settings::cluster::{Cluster, Member};
 

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{MemberId, MemberName, Reason, WallTime, named, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::consensus::Membership;
-use crate::domain::{MemberId, MemberName, Reason, WallTime, named, reasons};
 use crate::ledger::limits;
 use crate::ledger::settings::cluster::{Cluster, Member};
 use crate::ledger::store::store;

@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use biplane_model::{GroupName, LedgerTime, Stamp, WallTime};
+
 use super::month::{Downtime, FailedPlane, Month, Months, OutageKey};
 use super::rewind::count_in;
 use super::times::{after_fault, month_of};
-use crate::domain::{GroupName, LedgerTime, Stamp, WallTime};
 use crate::ledger::groups::GroupStore;
 use crate::ledger::{Evidence, INSIGHT_SINCE, Ledger};
 

@@ -5,8 +5,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{GroupName, HealthState, MemberId, ServiceName};
+
 use super::state::{Fault, SharedFault};
-use crate::domain::{GroupName, HealthState, MemberId, ServiceName};
 use crate::health::Verdict;
 use crate::ledger::outage::month::OutageStore;
 use crate::ledger::state::{Entry, Ledger};

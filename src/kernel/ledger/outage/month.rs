@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{PlaneName, Stamp};
 use serde::{Deserialize, Serialize};
 
 use super::state::{Faults, Outages};
-use crate::domain::{PlaneName, Stamp};
 use crate::ledger::store::store;
 
 /// The outage statistics of one month: `GET /v1/months`.

@@ -5,11 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{GroupName, Stamp};
+
 use super::downtime::{begin_downtime, end_downtime};
 use super::month::OutageKey;
 use super::records::{close_record, open_record};
 use super::times::{after_fault, month_of};
-use crate::domain::{GroupName, Stamp};
 use crate::ledger::{DATABASES_SINCE, Ledger, MONTHS_SINCE, limits};
 use crate::switchover::Switchover;
 

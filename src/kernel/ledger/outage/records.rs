@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use biplane_model::{GroupName, MemberId, OutageId, Reasons, Stamp};
+
 use super::faults::store_faults;
 use super::state::{Outage, OutageEnd, OutageResult, Outages, SharedFault};
-use crate::domain::{GroupName, MemberId, OutageId, Reasons, Stamp};
 use crate::ledger::{EVIDENCE_SINCE, Evidence, GroupState, Ledger, limits};
 use crate::switchover::{Delay, FailedCheck, Switchover};
 

@@ -5,9 +5,10 @@
 
 use std::sync::Arc;
 
+use biplane_model::Stamp;
+
 use super::month::{Month, Months, OutageKey};
 use super::times::month_of;
-use crate::domain::Stamp;
 use crate::ledger::rewind::Rewind;
 use crate::ledger::{Ledger, limits};
 

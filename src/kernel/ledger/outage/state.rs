@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use crate::domain::{
+use biplane_model::{
     CheckName, GroupName, MemberId, OutageId, PlaneName, ServiceName, Stamp, SwitchoverId, legible,
     named,
 };
+use serde::{Deserialize, Serialize};
+
 use crate::ledger::limits;
 use crate::switchover::{Delay, FailedCheck};
 

@@ -1,6 +1,7 @@
 //! Estimates when a fault began, and determines the month in which it counts.
 
-use crate::domain::{GroupName, Stamp, WallTime};
+use biplane_model::{GroupName, Stamp, WallTime};
+
 use crate::health::Check;
 use crate::ledger::Ledger;
 

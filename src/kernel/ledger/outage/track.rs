@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{GroupName, HealthState, ServiceName, Stamp};
+
 use super::downtime::look_at_failed_plane;
 use super::month::OutageKey;
 use super::months::{begin_outage, end_outage, first_seen};
 use super::records::{add_failed_checks, close_removed};
-use crate::domain::{GroupName, HealthState, ServiceName, Stamp};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::begin_delays;
 use crate::ledger::switchover::failback::look_home;

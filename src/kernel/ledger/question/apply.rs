@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::reports::emit_observer_event;
-use super::state::{Question, QuestionKey};
-use crate::domain::{
+use biplane_model::{
     GroupName, Incarnation, MemberId, QuestionId, Reason, ServiceName, StatePair, reasons,
 };
+
+use super::reports::emit_observer_event;
+use super::state::{Question, QuestionKey};
 use crate::ledger::since::{LONG_ROUNDS_SINCE, TIME_FOR_MANY_SINCE};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::look_at_delays;

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{GroupName, PlaneName, ServiceName, WallTime, reasons, whole_ms};
+
 use super::state::{RecordedVerdict, VoteStore};
-use crate::domain::{GroupName, PlaneName, ServiceName, WallTime, reasons, whole_ms};
 use crate::health::Verdict;
 use crate::ledger::settings::unproven::note_passed;
 use crate::ledger::since::SERVERS_SINCE;

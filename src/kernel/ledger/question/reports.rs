@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::domain::{
+use biplane_model::{
     Field, GroupName, Incarnation, MemberId, PlaneName, Reason, ServiceName, StatePair, reasons,
 };
+
 use crate::health::Verdict;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, OPERATIONS_SINCE, RefusalReason, Refused};

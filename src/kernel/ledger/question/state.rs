@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use crate::domain::{
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
     GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, StatePair,
     WallTime,
 };
+use serde::{Deserialize, Serialize};
+
 use crate::health::{Service, Verdict};
 use crate::ledger::store::store;
 use crate::ledger::{Cluster, limits};
-use crate::mutants::{self, Mutant};
 
 /// The replicated state of one observer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

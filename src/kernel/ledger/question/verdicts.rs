@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::{GroupName, HealthState, MemberId, QuestionId, ServiceName, StatePair};
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, HealthState, MemberId, QuestionId, ServiceName, StatePair};
+
 use crate::health::{Verdict, verdict};
 use crate::ledger::Ledger;
-use crate::mutants::{self, Mutant};
 use crate::policy::PlaneSum;
 
 /// The evidence from which a verdict is counted.
@@ -37,7 +38,7 @@ impl Ledger {
         let votes = voters.map(|id| self.voice(id, service, plane, evidence));
         if mutants::active(Mutant::M26OneBallotSwitches) {
             let known = votes.into_iter().find(|state| *state != HealthState::Unknown);
-            return verdict(crate::domain::Quorum::of(1), known);
+            return verdict(biplane_model::Quorum::of(1), known);
         }
         if let (true, Evidence::Ballots(_)) = (mutants::active(Mutant::M28CountedTwice), evidence) {
             let voted = |id| self.voice(id, service, plane, evidence) != HealthState::Unknown;

@@ -5,11 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::record::{Restored, TOKENS_RESTORED};
-use crate::domain::{
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
     Epoch, GroupName, Incarnation, Lineage, MemberId, MemberName, PlaneName, RESTORE_GAP, Route,
     Verdict, WallTime, reasons,
 };
+
+use super::record::{Restored, TOKENS_RESTORED};
 use crate::ledger::access::token::AccessStore;
 use crate::ledger::alarm::apply::update_alarms;
 use crate::ledger::approval::apply::{end_ask, let_go_of_ask};
@@ -32,7 +34,6 @@ use crate::ledger::{
     GroupState, KeptConfig, MAJORITY_TIME_SINCE, Member, RESTORE_SINCE, RULESET, RequestKey,
     limits,
 };
-use crate::mutants::{self, Mutant};
 
 /// Amount by which a restore advances DNS serials for each generation.
 const SERIAL_GAP: u32 = 1 << 20;

@@ -1,9 +1,9 @@
 //! The entry that records a restore in the audit log.
 
+use biplane_model::{LedgerTime, MemberId, WallTime, read_json};
 use serde::{Deserialize, Serialize};
 
 use super::record::Restored;
-use crate::domain::{LedgerTime, MemberId, WallTime, read_json};
 use crate::ledger::FORMAT;
 
 /// A line of the audit log, shaped like a log entry with one command. No controller proposes or

@@ -1,9 +1,9 @@
 //! The backup file: one line of JSON, the packed state, and the SHA-256 of both.
 
+use biplane_model::{JsonError, Lineage, MemberName, WallTime, read_json};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::domain::{JsonError, Lineage, MemberName, WallTime, read_json};
 use crate::ledger::{Ledger, RULESET};
 
 /// The backup format that this version writes, which is also the newest that it reads.

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use biplane_model::Lineage;
+
 use super::record::Restored;
-use crate::domain::Lineage;
 use crate::ledger::Ledger;
 
 impl Ledger {

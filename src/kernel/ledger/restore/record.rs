@@ -4,9 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{GroupName, Lineage, MemberId, MemberName, PlaneName, WallTime};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{GroupName, Lineage, MemberId, MemberName, PlaneName, WallTime};
 
 /// The subject of the alarm that asks an operator to check the tokens after a restore.
 pub const TOKENS_RESTORED: &str = "tokens";

@@ -5,11 +5,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, Reason, reasons};
+
 use super::cluster::{Cluster, Member};
 use super::kept::KeptConfig;
 use super::succession::{Succession, emit_group_changes};
 use super::unproven::mark_unproven;
-use crate::domain::{GroupName, Reason, reasons};
 use crate::ledger::approval::apply::{drop_asks_of_gone_groups, void_proposals};
 use crate::ledger::author::shortened;
 use crate::ledger::drill::schedule::configure_schedules;
@@ -23,7 +25,6 @@ use crate::ledger::{
     ALARMS_SINCE, Applied, ConfigCommand, EventKind, Outcome, RECONFIGURE_SINCE, RefusalReason,
     Refused,
 };
-use crate::mutants::{self, Mutant};
 use crate::zone::{DomainName, ZoneName};
 
 pub(crate) fn reconfigure(

@@ -3,22 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::{
+    Address, Affinity, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
+    NotifyName, OnSwitch, PlaneName, ProbeKind, ProxyProtocol, Quorum, RuleName, ServiceName,
+    SiteName, named,
+};
 use serde::{Deserialize, Serialize};
 
 use super::comparison::ComparisonSettings;
-use crate::domain::{
-    Address, Affinity, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
-    NotifyName, PlaneName, ProbeKind, Quorum, RuleName, ServiceName, SiteName, named,
-};
 use crate::drill::{AbortRule, RegularDrill};
 use crate::health::Service;
 use crate::lease::{Database, Exclusive};
 use crate::ledger::alarm::format::Format;
 use crate::ledger::since::{
     ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, KINDS_SINCE,
-    LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, WATCHED_SINCE, WITNESS_SINCE,
+    LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, SERVERS_SINCE, SPLITS_SINCE, WATCHED_SINCE,
+    WITNESS_SINCE,
 };
-use crate::ledger::since::{SERVERS_SINCE, SPLITS_SINCE};
 use crate::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
 use crate::schedule::ScheduleSpec;
 use crate::switchover::Hooks;
@@ -81,19 +82,6 @@ pub struct Observer {
     pub site: SiteName,
 }
 
-/// The handling of a gateway's connections to the old plane after a switchover.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum OnSwitch {
-    /// After a planned switchover, the connections continue until they end. They are cut if the
-    /// switchover is forced or the plane has failed.
-    #[default]
-    Drain,
-    /// The connections are cut.
-    Cut,
-}
-
 /// A group of services that move together.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
@@ -142,18 +130,6 @@ pub struct Group {
     /// The group whose plane this one always moves to. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<GroupName>,
-}
-
-/// A version of the PROXY protocol, which sends the client's address in a header at the start of a
-/// connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(rename_all = "kebab-case")]
-pub enum ProxyProtocol {
-    /// Version 1, a line of text.
-    V1,
-    /// Version 2, a binary header.
-    V2,
 }
 
 /// A gateway route: the group that it follows, and its upstream address on each plane.

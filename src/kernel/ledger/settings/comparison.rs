@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::{Endpoint, GroupName, PlaneName, ProbeKind, ProbeTarget, PrometheusProbe};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{Endpoint, GroupName, PlaneName, ProbeKind, ProbeTarget, PrometheusProbe};
 use crate::insight::{LEARNING_WINDOWS, WINDOW_SECONDS};
 
 /// The settings of the plane comparison.

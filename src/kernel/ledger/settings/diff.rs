@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::GroupName;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::apply::with_addresses_of;
 use super::cluster::Cluster;
 use super::words::{as_written, key_as_written};
-use crate::domain::GroupName;
 use crate::ledger::limits::CHANGES_SHOWN;
 
 /// The key of a list whose order matters. It is always shown as changed as a whole.

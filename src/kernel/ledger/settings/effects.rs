@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
+use biplane_model::{GroupName, reasons, spoken_span};
+
 use super::cluster::{Cluster, Group};
 use super::diff::{Change, changes_with_renames};
 use super::removed::last_plane;
 use super::succession::Succession;
 use super::unproven::{Unproven, newly_unproven};
-use crate::domain::{GroupName, reasons, spoken_span};
 use crate::lease::Rejoin;
 use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::switchover::failback::has_failed_over;

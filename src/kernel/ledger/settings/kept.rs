@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{GroupName, PlaneName, Reason, ServiceName, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, Goals, Group};
 use super::removed::RemovedGroups;
 use super::unproven::Unproven;
-use crate::domain::{GroupName, PlaneName, Reason, ServiceName, WallTime};
 use crate::ledger::store::store;
 use crate::ledger::{Ledger, limits};
 

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{Epoch, GroupName, PlaneName, Reason, ServiceName, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::cluster::Cluster;
-use crate::domain::{Epoch, GroupName, PlaneName, Reason, ServiceName, reasons};
 use crate::ledger::{GroupState, Ledger, limits};
 use crate::switchover::{State, Wakings};
 use crate::zone::DomainName;

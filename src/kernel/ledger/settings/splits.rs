@@ -1,9 +1,10 @@
 //! What a new configuration means for standing splits. It moves no users between the planes of a
 //! split: only a shift or a switchover does.
 
+use biplane_model::{GroupName, reasons};
+
 use super::cluster::Group;
 use super::succession::Succession;
-use crate::domain::{GroupName, reasons};
 use crate::ledger::split::percentages;
 use crate::ledger::{Ledger, RefusalReason};
 

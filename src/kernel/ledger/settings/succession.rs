@@ -4,15 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Epoch, GroupName, PlaneName, Reason, Route, reasons};
+
 use super::cluster::Cluster;
 use super::removed::{Anchor, RemovedGroup, forget_oldest, last_plane, record_of};
-use crate::domain::{Epoch, GroupName, PlaneName, Reason, Route, reasons};
 use crate::ledger::lease::exclusivity::operation_in_progress;
 use crate::ledger::outage::records::rename_outage;
 use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{EventKind, GroupState, RefusalReason, limits};
-use crate::mutants::{self, Mutant};
 
 /// The relation between the groups of two configurations.
 pub(super) struct Succession<'a> {

@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_model::{GroupName, PlaneName, ServiceName};
+
 use super::removed::Anchor;
 use super::succession::Succession;
-use crate::domain::{GroupName, PlaneName, ServiceName};
 use crate::health::{Check, Service, Verdict};
 use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::state::Ledger;

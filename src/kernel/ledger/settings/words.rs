@@ -7,17 +7,17 @@ mod zones;
 
 use std::collections::BTreeMap;
 
+use biplane_model::{
+    BasicAuth, Decimal, Endpoint, OnSwitch, PlaneName, ProbeKind, ProbeTarget, RequestFields,
+};
 use serde_json::{Map, Value, json};
 use values::{filled, named, put, span, table};
 
 use super::cluster::{
     Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind,
-    OnSwitch, PublicEndpointCheck, Timing,
+    PublicEndpointCheck, Timing,
 };
 use super::comparison::{ComparisonSettings, MetricSource};
-use crate::domain::{
-    BasicAuth, Decimal, Endpoint, PlaneName, ProbeKind, ProbeTarget, RequestFields,
-};
 use crate::drill::{AbortRule, RegularDrill};
 use crate::health::{Check, Require, Service};
 use crate::lease::{Exclusive, Terms};

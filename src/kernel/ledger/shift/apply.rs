@@ -7,12 +7,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_model::{
+    Epoch, Field, GroupName, LedgerTime, Reason, Reasons, ShiftId, Verdict, reasons, whole_ms,
+};
+
 use super::command::{ShiftCommand, ShiftControl, SteerCommand};
 use super::next::{NextShiftStep, next_of_shift};
 use super::state::ShiftKey;
-use crate::domain::{
-    Epoch, Field, GroupName, LedgerTime, Reason, Reasons, ShiftId, Verdict, reasons, whole_ms,
-};
 use crate::drill::DrillKind;
 use crate::ledger::author::shortened;
 use crate::ledger::split::comeback::{cancel_return, is_automatic_return, note_shift_end};

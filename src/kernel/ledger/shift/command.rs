@@ -1,8 +1,8 @@
 //! Commands that start and control gradual shifts.
 
+use biplane_model::{GroupName, ShiftId, named};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{GroupName, ShiftId, named};
 use crate::ledger::RequestKey;
 
 /// An operator's request to start a gradual shift.

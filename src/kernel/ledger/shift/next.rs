@@ -1,7 +1,8 @@
 //! Determines the next step of a gradual shift. This module only reads the ledger, so every node
 //! gets the same result.
 
-use crate::domain::{Reason, Verdict, VerificationResult, reasons};
+use biplane_model::{Reason, Verdict, VerificationResult, reasons};
+
 use crate::ledger::facts::is_out;
 use crate::ledger::{Evidence, Ledger, MONTHS_SINCE};
 use crate::policy::PlaneSum;

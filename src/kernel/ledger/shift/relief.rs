@@ -3,15 +3,15 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{
+    AskId, DrillId, Epoch, Field, GroupName, Incarnation, MemberId, Reason, ShiftId, reasons,
+    whole_ms,
+};
 use serde::{Deserialize, Serialize};
 
 use super::apply::begin_shift;
 use super::command::ShiftCommand;
 use super::state::ShiftKey;
-use crate::domain::{
-    AskId, DrillId, Epoch, Field, GroupName, Incarnation, MemberId, Reason, ShiftId, reasons,
-    whole_ms,
-};
 use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
 use crate::ledger::author::Attribution;
 use crate::ledger::drill::relief::{lend_group, note_relief};

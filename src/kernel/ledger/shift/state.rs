@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::domain::{LedgerTime, ShiftId};
+use biplane_model::{LedgerTime, ShiftId};
+
 use crate::ledger::kept::RecordHistory;
 use crate::ledger::limits;
 use crate::ledger::store::store;

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
-use crate::domain::{
+use biplane_model::{
     Field, GroupName, Incarnation, LedgerTime, MemberId, PlaneName, Reason, SwitchoverId, Verdict,
     whole_ms,
 };
+use serde::{Deserialize, Serialize};
+
 use crate::ledger::shift::apply::begin_shift;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Evidence, RequestKey, ShiftCommand, limits};

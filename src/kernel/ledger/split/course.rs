@@ -1,6 +1,7 @@
 //! Determines the direction and the steps of a shift, which may begin at a split or end at one.
 
-use crate::domain::{GroupName, PlaneName, Reason, reasons};
+use biplane_model::{GroupName, PlaneName, Reason, reasons};
+
 use crate::ledger::{Ledger, SPLITS_SINCE};
 use crate::shift::SPLIT_STEP;
 

@@ -8,10 +8,10 @@ pub(super) mod course;
 
 use std::collections::BTreeMap;
 
+use biplane_model::{GroupName, PlaneName, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::{Evidence, Ledger};
-use crate::domain::{GroupName, PlaneName, WallTime};
 
 /// The split of a group that has one in the cluster file, or whose users are still split.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,15 +8,16 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, PlaneName, Reason, RuleName, reasons};
+
 use super::apply::new_switchover;
 use super::checks::check_base;
 use super::command::{Move, SwitchCommand};
-use crate::domain::{GroupName, PlaneName, Reason, RuleName, reasons};
 use crate::ledger::author::shortened;
 use crate::ledger::facts::rules_against_a_wish;
 use crate::ledger::guard::rules::known_rules;
 use crate::ledger::{Evidence, KINDS_SINCE, Ledger, RefusalReason};
-use crate::mutants::{self, Mutant};
 use crate::policy::{Hold, WhenBothDown};
 use crate::switchover::{AcceptedLoss, Kind, State, Switchover, forced_skips};
 

@@ -3,6 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
+    Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SwitchoverId, Verification, reasons,
+};
+
 use super::budget::dwells_from;
 use super::checks::{check_base, check_prepared, check_route, check_target, check_way_back, moved};
 use super::command::Move;
@@ -12,9 +17,6 @@ use super::passed_over::passed_over_by;
 use super::recheck::{check_holds, check_resume};
 use super::step::Step;
 use super::wake::wake_for_switchover;
-use crate::domain::{
-    Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SwitchoverId, Verification, reasons,
-};
 use crate::ledger::approval::apply::{ask_is_moot, end_proposals};
 use crate::ledger::drill::status::{drill_leaves_healthy, of_drill};
 use crate::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
@@ -27,7 +29,6 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
     Applied, EVIDENCE_SINCE, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason, Refused,
 };
-use crate::mutants::{self, Mutant};
 use crate::switchover::{Event, FailedCheck, Handover, Impact, Kind, State, Switchover};
 
 /// Returns the record of a switchover before its first step.

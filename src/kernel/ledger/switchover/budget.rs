@@ -1,8 +1,9 @@
 //! Tracks the budget and the cooldown (dwell) of a group. Only automatic switchovers count, not
 //! those of operators.
 
+use biplane_model::{GroupName, LedgerTime};
+
 use super::kept::{FAILBACK, SwitchoverKey};
-use crate::domain::{GroupName, LedgerTime};
 use crate::ledger::groups::GroupStore;
 use crate::ledger::since::{ALL_TIMES_SINCE, OWN_DWELL_SINCE};
 use crate::ledger::{Ledger, limits};

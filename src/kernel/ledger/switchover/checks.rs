@@ -1,9 +1,10 @@
 //! The preconditions of a switchover's steps. This module only reads the ledger.
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, QuestionId};
+
 use super::command::Move;
-use crate::domain::{GroupName, QuestionId};
 use crate::ledger::{Evidence, Ledger, RefusalReason};
-use crate::mutants::{self, Mutant};
 use crate::policy::{Facts, Hold};
 use crate::switchover::{Kind, Switchover};
 

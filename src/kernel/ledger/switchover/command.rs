@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{Epoch, GroupName, PlaneName, Reason, RuleName, SwitchoverId};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::{Epoch, GroupName, PlaneName, Reason, RuleName, SwitchoverId};
 use crate::ledger::author::RequestKey;
 use crate::switchover::{AcceptedLoss, Hook, Intervention, Kind};
 

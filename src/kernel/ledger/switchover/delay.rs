@@ -4,8 +4,9 @@
 //! The reasons are evaluated when the plane fails, and whenever a confirmation round ends without a
 //! move. Many groups that move at once therefore cost one evaluation each.
 
+use biplane_model::{Field, GroupName, Reason, Reasons, reasons};
+
 use super::kept::{FailoverDelay, SwitchoverKey};
-use crate::domain::{Field, GroupName, Reason, Reasons, reasons};
 use crate::ledger::outage::records::keep_delays;
 use crate::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
 use crate::policy::{Decision, Hold};

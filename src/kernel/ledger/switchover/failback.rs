@@ -2,11 +2,12 @@
 //! continuously healthy for the configured time, a few groups at a time. A group that an operator
 //! moved stays.
 
+use biplane_model::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
+
 use super::admit::admit;
 use super::apply::begin_switchover;
 use super::command::Move;
 use super::kept::{FAILBACK, FailbackWait, GoesHome, SwitchoverKey};
-use crate::domain::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
 use crate::ledger::guard::rules::goes_before;
 use crate::ledger::settings::kept::SettingsStore;
 use crate::ledger::state::{Entry, Ledger};

@@ -6,10 +6,11 @@
 
 use std::sync::Arc;
 
+use biplane_model::{Field, GroupName, PlaneName, Reason, reasons};
+
 use super::admit::admit_home;
 use super::apply::begin_switchover;
 use super::command::Move;
-use crate::domain::{Field, GroupName, PlaneName, Reason, reasons};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Evidence, RefusalReason};
 use crate::policy::Hold;

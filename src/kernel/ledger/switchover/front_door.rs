@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use crate::domain::{Endpoint, PlaneName, ProbeKind, ProbeTarget};
+use biplane_model::{Endpoint, PlaneName, ProbeKind, ProbeTarget};
+
 use crate::health::{Require, Service};
 use crate::ledger::settings::cluster::{Cluster, GatewayRoute, PublicEndpointCheck};
 

@@ -1,8 +1,9 @@
 //! Hooks of a switchover, and replication lag.
 
+use biplane_model::{GroupName, PlaneName, Reason, SwitchoverId, reasons};
+
 use super::command::HookReceipt;
 use super::kept::SwitchoverKey;
-use crate::domain::{GroupName, PlaneName, Reason, SwitchoverId, reasons};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, LEASES_SINCE, RefusalReason, Refused};
 use crate::switchover::{Hook, HookNote, Hooks, Kind, KnownLag, State, Switchover};

@@ -1,8 +1,7 @@
 //! The state that a group keeps between switchovers: its pending failback and its delays.
 
+use biplane_model::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
 use serde::{Deserialize, Serialize};
-
-use crate::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
 
 /// The author that the record of an automatic failback names.
 pub const FAILBACK: &str = "failback";

@@ -6,17 +6,18 @@
 
 use std::sync::Arc;
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{Reason, Verdict, reasons};
+
 use super::admit::{Authorization, admit_switch};
 use super::apply::{begin_switchover, take_step};
 use super::command::{InterveneCommand, SwitchCommand};
 use super::step::{Step, abort_event};
-use crate::domain::{Reason, Verdict, reasons};
 use crate::ledger::author::shortened;
 use crate::ledger::drill::apply::end_drill;
 use crate::ledger::request_outcomes::RequestOutcomes;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, LEASES_SINCE, Outcome, RefusalReason};
-use crate::mutants::{self, Mutant};
 use crate::switchover::{AcceptedLoss, Event, Hook, HookNote, Intervention, State, Switchover};
 
 pub(crate) fn switch(ledger: &mut Ledger, entry: &mut Entry, command: SwitchCommand) -> Outcome {

@@ -1,7 +1,8 @@
 //! Lists the restrictions and operations of other operators that a manual switchover overrides or
 //! ends. The list is shown beforehand, and stored in the switchover's record.
 
-use crate::domain::{GroupName, PlaneName, Reason, reasons};
+use biplane_model::{GroupName, PlaneName, Reason, reasons};
+
 use crate::ledger::{AskState, Evidence, Ledger};
 use crate::switchover::{Event, Kind, Switchover};
 

@@ -6,9 +6,10 @@
 
 use std::sync::Arc;
 
+use biplane_model::{AskId, reasons};
+
 use super::admit::{Authorization, admit_switch, fail_on_first};
 use super::command::{Move, Proposal, SwitchCommand};
-use crate::domain::{AskId, reasons};
 use crate::ledger::access::proposer::is_from_proposer;
 use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
 use crate::ledger::author::shortened;

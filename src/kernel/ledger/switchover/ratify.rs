@@ -1,15 +1,16 @@
 //! Applies automatic decisions. Every node checks (ratifies) the leader's proposal against its own
 //! replicated state.
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{GroupName, QuestionId};
+
 use super::apply::{begin_switchover, new_switchover};
 use super::budget::note_automatic;
 use super::checks::{check_base, check_question};
 use super::command::Move;
-use crate::domain::{GroupName, QuestionId};
 use crate::ledger::question::verdicts::{Evidence, ballots_about};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{AskState, RefusalReason, Refused};
-use crate::mutants::{self, Mutant};
 use crate::policy::{Hold, Mode, holds};
 use crate::switchover::{Kind, Switchover};
 

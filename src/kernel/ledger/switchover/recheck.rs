@@ -3,13 +3,14 @@
 //!
 //! A freeze is not among them: it ends a switchover only with `--abort`.
 
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::reasons;
+
 use super::follows::FOLLOWS;
 use super::kept::FAILBACK;
-use crate::domain::reasons;
 use crate::ledger::facts::rules_against_a_wish;
 use crate::ledger::since::RECHECKS_SINCE;
 use crate::ledger::{Ledger, RefusalReason};
-use crate::mutants::{self, Mutant};
 use crate::policy::Hold;
 use crate::switchover::{Kind, Switchover};
 

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use biplane_model::{GroupName, SwitchoverId, reasons};
+
 use super::kept::SwitchoverKey;
-use crate::domain::{GroupName, SwitchoverId, reasons};
 use crate::ledger::Ledger;
 use crate::switchover::{State, Switchover};
 

@@ -4,7 +4,8 @@
 //! Health checks see no difference. So the standby of a group with a hook `wake` is taken to be
 //! asleep, unless the group left it because it had failed, or its last waking failed.
 
-use crate::domain::{GroupName, PlaneName, Reason, reasons};
+use biplane_model::{GroupName, PlaneName, Reason, reasons};
+
 use crate::ledger::{Evidence, Ledger};
 use crate::policy::PlaneSum;
 use crate::switchover::{LastWaking, Sleep, Wake, Waking, Wakings};

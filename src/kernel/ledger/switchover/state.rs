@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::domain::{DrillId, GroupName, LedgerTime, SwitchoverId, WallTime};
+use biplane_model::{DrillId, GroupName, LedgerTime, SwitchoverId, WallTime};
+
 use crate::ledger::store::store;
 use crate::ledger::{GroupState, limits};
 use crate::switchover::{Fencing, Switchover};

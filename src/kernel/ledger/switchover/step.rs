@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::domain::{QuestionId, Verification};
+use biplane_model::{QuestionId, Verification};
+
 use crate::ledger::{FenceProof, RefusalReason};
 use crate::switchover::{Event, State, Switchover};
 

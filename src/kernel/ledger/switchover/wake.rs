@@ -9,12 +9,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_model::{GroupName, PlaneName, Reason, SwitchoverId, reasons};
+
 use super::apply::advance_switchover;
 use super::command::HookReceipt;
 use super::delay::look_at_delays;
 use super::kept::SwitchoverKey;
 use super::step::Step;
-use crate::domain::{GroupName, PlaneName, Reason, SwitchoverId, reasons};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, Evidence};
 use crate::policy::Mode;

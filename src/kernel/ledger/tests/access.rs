@@ -171,7 +171,7 @@ fn token_command_is_unknown_below_its_ruleset() {
 fn each_revocation_of_a_person_moves_the_end_of_their_logins_forward() {
     let mut book = book();
     let [ann, bob] = ["ann-sso-aaaa00000001", "bob-sso-aaaa00000002"]
-        .map(|name| crate::domain::PersonId::in_name(name).unwrap());
+        .map(|name| biplane_model::PersonId::in_name(name).unwrap());
     let mut last = None;
     for name in ["ann-sso-aaaa00000001", "ann-sso-aaaa00000001", "smith-sso-aaaa00000001"] {
         assert_eq!(settled(&mut book, name, TokenChange::Revoke {}), Outcome::Done {});

@@ -2,10 +2,10 @@
 //! for an event or a refusal as plain text, and ruleset 9 as structured data. The log of every
 //! ledger test is also applied under both rulesets, and the states are compared after each entry.
 
+use biplane_model::{Form, Reason, read_json};
 use serde_json::Value;
 
 use super::*;
-use crate::domain::{Form, Reason, read_json};
 
 /// Two ledgers that apply the same log. `legacy` stores reasons as plain text, and `structured` as
 /// structured data.

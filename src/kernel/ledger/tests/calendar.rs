@@ -1,8 +1,9 @@
 //! Tests of freeze windows, and of switchovers that need two operators.
 
+use biplane_model::FreezeName;
+
 use super::golden::golden;
 use super::*;
-use crate::domain::FreezeName;
 use crate::ledger::{CALENDAR, FreezeWindow, KINDS_SINCE, MONTHS_SINCE};
 use crate::schedule::ScheduleSpec;
 

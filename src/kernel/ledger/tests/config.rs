@@ -1,7 +1,8 @@
 //! Tests of replacing the configuration: its effects, its refusals and its diff.
 
+use biplane_model::{CheckName, Endpoint, ProbeKind, ProbeTarget, TlsProbe};
+
 use super::*;
-use crate::domain::{CheckName, Endpoint, ProbeKind, ProbeTarget, TlsProbe};
 use crate::health::Check;
 use crate::zone::NameServer;
 

@@ -1,8 +1,9 @@
 //! Tests of controller drills. The leader hands over to another controller, and the drill then
 //! watches the group for a set time (the stay). No group moves.
 
+use biplane_model::Verdict;
+
 use super::*;
-use crate::domain::Verdict;
 use crate::drill::{self, DrillKind, State};
 
 #[test]

@@ -1,7 +1,8 @@
 //! Tests of drills that are cut short by their time limit or by a `CutShort` command.
 
+use biplane_model::Verdict;
+
 use super::*;
-use crate::domain::Verdict;
 use crate::drill::{AbortRule, DrillKind, State};
 use crate::switchover;
 

@@ -2,14 +2,12 @@
 
 mod moves;
 
+use biplane_model::{Address, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss};
+
 use super::golden::golden;
 use super::leases::{exclusive, holder};
 use super::*;
-use crate::domain::Address;
-use crate::lease::{
-    Database, DatabaseReport, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss, Proof,
-    Rejoin, ReplicationReport, TenureError,
-};
+use crate::lease::{Database, DatabaseReport, Proof, Rejoin, ReplicationReport, TenureError};
 use crate::policy::Hold;
 use crate::switchover::{AcceptedLoss, Intervention};
 

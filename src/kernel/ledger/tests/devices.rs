@@ -1,9 +1,10 @@
 //! Tests of the log entries for fencing devices and fence certificates, in which operators attest
 //! that a plane has stopped.
 
+use biplane_model::{DeviceName, HostName};
+
 use super::leases::{exclusive, holder};
 use super::*;
-use crate::domain::{DeviceName, HostName};
 use crate::lease::{FencedBy, Proof, TenureError};
 
 fn host(name: &str) -> HostName {

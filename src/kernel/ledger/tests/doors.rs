@@ -1,8 +1,9 @@
 //! Tests of the health checks for public endpoints (front doors). A gateway route either configures
 //! its own check, or inherits the checks of its upstream service.
 
+use biplane_model::{CheckName, Endpoint, ExecProbe, HttpProbe, ProbeKind, ProbeTarget, TlsProbe};
+
 use super::*;
-use crate::domain::{CheckName, Endpoint, ExecProbe, HttpProbe, ProbeKind, ProbeTarget, TlsProbe};
 use crate::health::Check;
 use crate::ledger::{GatewayRoute, PublicEndpointCheck};
 

@@ -4,10 +4,11 @@
 
 mod faults;
 
+use biplane_model::{DrillId, Verdict};
+
 use super::golden::golden;
 use super::schedules::regular;
 use super::*;
-use crate::domain::{DrillId, Verdict};
 use crate::drill::{self, Drill, DrillKind, FaultRequest};
 use crate::switchover::Intervention;
 

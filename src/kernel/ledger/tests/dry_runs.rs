@@ -4,9 +4,10 @@
 //! Safety rules are the cluster file's limits on how many groups may or must be on a plane, and on
 //! the order in which they move.
 
+use biplane_model::bits::next_splitmix;
+use biplane_model::{RuleName, Verdict};
+
 use super::*;
-use crate::domain::bits::next_splitmix;
-use crate::domain::{RuleName, Verdict};
 use crate::drill::DrillKind;
 use crate::policy::{Demand, Hold, Rule};
 

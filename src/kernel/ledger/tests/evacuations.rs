@@ -1,9 +1,10 @@
 //! Tests of evacuations: all groups leave a plane, a limited number at a time, and the result for
 //! each group is recorded.
 
+use biplane_model::EvacuationId;
+
 use super::golden::golden;
 use super::*;
-use crate::domain::EvacuationId;
 use crate::ledger::MONTHS_SINCE;
 use crate::shift::StepComparisonResult;
 

@@ -1,8 +1,9 @@
 //! Tests of the error texts of failed health checks (faults) and of outage records.
 
+use biplane_model::CheckName;
+
 use super::golden::golden;
 use super::*;
-use crate::domain::CheckName;
 
 fn with_ruleset(ruleset: u32) -> TestLedger {
     let mut book = TestLedger::new();

@@ -45,7 +45,7 @@ fn follower_never_leaves_its_leader() {
         let refusal = Outcome::Refused(RefusalReason::Held(held.clone()));
         assert_eq!(book.switch(kind, "mail", "west"), refusal);
     }
-    let why = crate::domain::reasons::hold_follows(&group("shop"));
+    let why = biplane_model::reasons::hold_follows(&group("shop"));
     let none = BTreeSet::new();
     assert!(book.ledger.drill_obstacles(&mail, DrillKind::Outage, &none).contains(&why));
     assert!(book.ledger.against_shift(&mail, &[50, 100]).contains(&why));

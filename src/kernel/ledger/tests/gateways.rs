@@ -1,9 +1,10 @@
 //! Tests of removing a gateway, and of the `Outrank` command. That command raises a route's epoch
 //! when a gateway follows a newer epoch than any in the log.
 
+use biplane_model::GatewayName;
+
 use super::golden::golden;
 use super::*;
-use crate::domain::GatewayName;
 use crate::ledger::WATCHED_SINCE;
 
 fn edge() -> GatewayName {

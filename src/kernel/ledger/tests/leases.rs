@@ -3,8 +3,9 @@
 //! A holder is an agent or a gateway that registers for a group's lease. A fence is the log entry
 //! that revokes a plane's lease.
 
+use biplane_model::{HolderName, HostName};
+
 use super::*;
-use crate::domain::{HolderName, HostName};
 use crate::lease::{
     Enforcement, Exclusive, Holder, Proof, Refusal, RegisteredHolder, Renewal, Run, TenureError,
     Terms,

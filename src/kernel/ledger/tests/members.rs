@@ -1,7 +1,8 @@
 //! Tests of replacing a controller and of changing its address.
 
+use biplane_model::{Address, SiteName};
+
 use super::*;
-use crate::domain::{Address, SiteName};
 
 const OLD: MemberId = MemberId(3);
 

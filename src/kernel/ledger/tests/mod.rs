@@ -52,16 +52,15 @@ mod wakings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_model::{
+    AccessRole, AlarmId, AskId, Epoch, EventId, GroupName, Incarnation, LedgerTime, MemberId,
+    MemberName, NotifyName, PlaneName, PrincipalName, QuestionId, Reason, Reasons, ServiceName,
+    SiteName, StatePair, SwitchoverId, WallTime,
+};
 use both_forms::BothForms;
 use settings::{settings, zone};
 
 use super::*;
-use crate::domain::{
-    AccessRole, AlarmId, AskId, Epoch, EventId, GroupName, Incarnation, LedgerTime, MemberId,
-    MemberName, NotifyName, PlaneName, PrincipalName, QuestionId, ServiceName, SiteName, StatePair,
-    SwitchoverId, WallTime,
-};
-use crate::domain::{Reason, Reasons};
 use crate::health::{Require, Service};
 use crate::switchover::{Event, Kind, State};
 use crate::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};

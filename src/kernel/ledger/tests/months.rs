@@ -4,9 +4,10 @@
 //!
 //! The goals are the configured times for detecting, locating and recovering from an outage.
 
+use biplane_model::RuleName;
+
 use super::golden::golden;
 use super::*;
-use crate::domain::RuleName;
 use crate::drill::DrillKind;
 use crate::ledger::MONTHS_SINCE;
 use crate::policy::{Demand, Rule};

@@ -4,8 +4,9 @@
 //! An observer is isolated if it cannot reach other sites, and lost if it has been silent for too
 //! long.
 
+use biplane_model::HealthState;
+
 use super::*;
-use crate::domain::HealthState;
 use crate::health::Verdict;
 
 fn voice(book: &TestLedger, question: QuestionId, observer: u64) -> HealthState {

@@ -1,9 +1,9 @@
 //! Property tests: applying any log never panics and gives the same state on every member.
 
+use biplane_model::DrillId;
 use proptest::prelude::*;
 
 use super::*;
-use crate::domain::DrillId;
 use crate::drill::DrillKind;
 
 /// Generates commands. Most of their names and ids exist, and a few do not.

@@ -3,13 +3,13 @@
 //! A rewind sets the log's cluster time back. In a certification, operators attest that the old
 //! controllers are off.
 
+use biplane_model::{Lineage, is_before_restore, reasons};
 use proptest::prelude::*;
 use sha2::{Digest as _, Sha256};
 
 use super::leases::holder;
 use super::*;
 use crate::consensus::{HardState, LogEntry, Recovered};
-use crate::domain::{Lineage, is_before_restore, reasons};
 use crate::lease::{Proof, TenureError};
 use crate::zone::is_newer;
 

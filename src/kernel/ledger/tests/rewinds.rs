@@ -2,11 +2,12 @@
 //! clocks of a majority. If the time then jumps forward to where it was, the rewind was wrong and
 //! is undone.
 
+use biplane_model::FreezeName;
+
 use super::months::outage;
 use super::restores::restore_of;
 use super::schedules::regular;
 use super::*;
-use crate::domain::FreezeName;
 use crate::drill::DrillKind;
 use crate::schedule::ScheduleSpec;
 

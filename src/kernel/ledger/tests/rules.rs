@@ -6,8 +6,9 @@
 //! `gate` rule lets groups move to a plane only if certain others are already there. A switch drill
 //! moves a group by a planned switchover.
 
+use biplane_model::{RuleName, Verdict};
+
 use super::*;
-use crate::domain::{RuleName, Verdict};
 use crate::drill::DrillKind;
 use crate::ledger::{InterveneCommand, KINDS_SINCE, RULESET};
 use crate::policy::{Demand, Hold, Rule};

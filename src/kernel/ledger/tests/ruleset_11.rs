@@ -1,9 +1,10 @@
 //! Tests of ruleset 11, which adds the comparison of the planes' latency and error rates: its
 //! settings, its alarm, and its result in switchover records.
 
+use biplane_model::reasons;
+
 use super::golden::golden;
 use super::*;
-use crate::domain::reasons;
 
 fn comparing() -> Cluster {
     let mut cluster = cluster();

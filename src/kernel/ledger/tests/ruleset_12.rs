@@ -1,10 +1,11 @@
 //! Tests of ruleset 12, which stores the result of path verification, adds two alarms about paths,
 //! remembers renamed and removed groups and changed checks, and can set the wall time back.
 
+use biplane_model::{Verification, VerificationResult, reasons};
+
 use super::golden::golden;
 use super::succession::{checking, shop_as};
 use super::*;
-use crate::domain::{Verification, VerificationResult, reasons};
 
 /// Applies a command, and adds its entry to `written`.
 fn append(book: &mut TestLedger, written: &mut Vec<u8>, command: Command) {

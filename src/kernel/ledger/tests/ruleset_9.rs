@@ -1,8 +1,9 @@
 //! Golden-file test of a log that begins under ruleset 8 and is upgraded to ruleset 9.
 
+use biplane_model::reasons;
+
 use super::golden::golden;
 use super::*;
-use crate::domain::reasons;
 
 fn story() -> Vec<u8> {
     let mut book = TestLedger::empty();

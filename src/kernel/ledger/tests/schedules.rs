@@ -1,8 +1,9 @@
 //! Tests of scheduled drills, and of agents that never reported that they had stopped.
 
+use biplane_model::{HolderName, HostName};
+
 use super::leases::holder;
 use super::*;
-use crate::domain::{HolderName, HostName};
 use crate::drill::{DrillKind, RegularDrill};
 use crate::lease::Proof;
 use crate::ledger::SCHEDULE;

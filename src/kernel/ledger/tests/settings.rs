@@ -1,5 +1,7 @@
 //! Group and zone settings for the ledger's test cluster.
 
+use biplane_model::OnSwitch;
+
 use super::*;
 
 pub(super) fn settings(services: &[&str]) -> Group {
@@ -22,7 +24,7 @@ pub(super) fn settings(services: &[&str]) -> Group {
         },
         on_switch: OnSwitch::Drain,
         split: BTreeMap::new(),
-        affinity: crate::domain::Affinity::default(),
+        affinity: biplane_model::Affinity::default(),
         exclusive: None,
         hooks: crate::switchover::Hooks::default(),
         drill: None,

@@ -2,9 +2,10 @@
 //!
 //! A trial is a shift that only tests the other plane: its users return after the last step.
 
+use biplane_model::{ShiftId, Verdict};
+
 use super::golden::golden;
 use super::*;
-use crate::domain::{ShiftId, Verdict};
 use crate::drill::DrillKind;
 use crate::policy::Hold;
 use crate::shift::{self, Compared, PlaneTrafficSummary, Shift, StepComparisonResult};

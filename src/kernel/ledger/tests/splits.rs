@@ -1,7 +1,8 @@
 //! Tests of standing splits: failovers from either plane, and the return of the split.
 
+use biplane_model::{ShiftId, Verdict};
+
 use super::*;
-use crate::domain::{ShiftId, Verdict};
 use crate::policy::{Decision, Hold};
 use crate::shift::{SPLIT_STEP, StepComparisonResult};
 

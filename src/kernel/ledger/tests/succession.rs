@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use biplane_model::{CheckName, Endpoint, ProbeKind, ProbeTarget};
+
 use super::leases::exclusive;
 use super::*;
-use crate::domain::{CheckName, Endpoint, ProbeKind, ProbeTarget};
 use crate::health::Check;
 use crate::lease::Proof;
 use crate::policy::{Decision, Hold};

@@ -1,9 +1,10 @@
 //! Tests of failovers on the gateways' evidence (`max_errors`), and of shifts away from a slow
 //! plane (`when_slow`).
 
+use biplane_model::{GatewayName, ShiftId, Verdict};
+
 use super::golden::golden;
 use super::*;
-use crate::domain::{GatewayName, ShiftId, Verdict};
 use crate::experiment::{Count, Observation, Results};
 use crate::policy::{Decision, Hold};
 use crate::shift::{Compared, PlaneTrafficSummary, Relief, StepComparisonResult};

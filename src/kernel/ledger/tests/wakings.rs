@@ -1,8 +1,9 @@
 //! Tests of a standby that is scaled down: when it is woken, and what follows from the result.
 
+use biplane_model::{ShiftId, Verdict};
+
 use super::golden::golden;
 use super::*;
-use crate::domain::{ShiftId, Verdict};
 use crate::drill::{DrillKind, RegularDrill};
 use crate::policy::{Decision, Hold};
 use crate::switchover::{Hook, HookProgram, Intervention, Sleep, Wake};

@@ -1,7 +1,8 @@
 //! Applies the command that finishes an upgrade, by emitting an event that names the operator.
 
+use biplane_model::reasons;
+
 use super::command::UpgradeCommand;
-use crate::domain::reasons;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{EventKind, Outcome, RefusalReason};
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::MemberName;
 use serde::{Deserialize, Serialize};
 
-use crate::domain::MemberName;
 use crate::ledger::RequestKey;
 
 /// An operator's request to put a ruleset in force at once. The leader logs `Raise` first, which

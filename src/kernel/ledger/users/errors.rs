@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_model::{DrillId, GatewayName, GroupName, LedgerTime, PlaneName, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::UsersKey;
-use crate::domain::{DrillId, GatewayName, GroupName, LedgerTime, PlaneName, Reason, reasons};
 use crate::experiment::{Observation, Proof, judge, refutes};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, Evidence, limits};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use biplane_model::{LedgerTime, PlaneName, RuleName, ServiceName, reasons};
+
 use super::*;
-use crate::domain::reasons;
-use crate::domain::{LedgerTime, PlaneName, RuleName, ServiceName};
 use crate::health::Verdict;
 use crate::policy::{ASK_EXPIRES, Budget, OutWhen, PlaneSum, Policy, WhenBothDown};
 

@@ -5,8 +5,9 @@
 
 use std::time::Duration;
 
+use biplane_model::bits::next_splitmix;
+
 use super::*;
-use crate::domain::bits::next_splitmix;
 
 /// A deterministic pseudo-random generator (Steele and Vigna's `SplitMix64`).
 struct Dice(u64);

@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use biplane_edge::agent::{PeerClient, PeerKey, Signed};
-use biplane_edge::kernel_gate::KernelGate;
-use biplane_edge::names::Names;
-use biplane_kernel::domain::Address;
+use biplane_io::agent::{PeerClient, PeerKey, Signed};
+use biplane_io::packet_filter::KernelGate;
 use biplane_kernel::lease::{Agent, PeerReply, PeerRequest};
+use biplane_model::Address;
+use biplane_net::names::Names;
 use tokio::sync::Semaphore;
 
 use super::{Database, Databases, other_plane};

@@ -4,12 +4,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use biplane_config::AgentSettings;
+use biplane_api::client::ApiError;
 use biplane_database::{EngineContext, EngineSettings, Finding, Severity};
-use biplane_edge::api::client::ApiError;
 use biplane_kernel::controller::RouteTable;
-use biplane_kernel::domain::{Address, GroupName, ServiceName};
-use biplane_kernel::lease::{DatabaseEntry, DatabaseRole, DatabaseState, HookKind, LeaseEntry};
+use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry};
+use biplane_model::{Address, DatabaseRole, DatabaseState, GroupName, ServiceName};
+
+use crate::config::AgentSettings;
 
 use super::{Database, mismatch};
 use crate::agent::hooks::HookRunner;

@@ -1,9 +1,10 @@
 //! Finds where `agent.toml` and the cluster file disagree about a group's database.
 
-use biplane_config::AgentSettings;
 use biplane_database::EngineSettings;
-use biplane_kernel::domain::GroupName;
-use biplane_kernel::lease::{EngineKind, LeaseEntry, MaxLoss};
+use biplane_kernel::lease::LeaseEntry;
+use biplane_model::{EngineKind, GroupName, MaxLoss};
+
+use crate::config::AgentSettings;
 
 /// Returns the disagreement about `group`, with advice, if there is one.
 pub(in crate::agent) fn mismatch(

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex};
 
-use biplane_edge::agent::query_hook;
-use biplane_kernel::domain::Epoch;
-use biplane_kernel::lease::{Agent, AgentInput, DatabaseRole, DatabaseState, HookKind};
+use biplane_io::agent::query_hook;
+use biplane_kernel::lease::{Agent, AgentInput, HookKind};
+use biplane_model::{DatabaseRole, DatabaseState, Epoch};
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};

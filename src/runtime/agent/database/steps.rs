@@ -4,8 +4,9 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::Ordering;
 
 use biplane_database::{Engine, EngineError, Topology};
-use biplane_edge::telemetry::names::AGENT_HOOK_FAILURES;
-use biplane_kernel::lease::{DatabaseRole, HookKind};
+use biplane_io::telemetry::names::AGENT_HOOK_FAILURES;
+use biplane_kernel::lease::HookKind;
+use biplane_model::DatabaseRole;
 use futures_util::FutureExt as _;
 use tokio_util::sync::CancellationToken;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use biplane_kernel::domain::GroupName;
 use biplane_kernel::lease::{Agent, DatabaseSetup, LeaseEntry, LeaseRecord};
+use biplane_model::GroupName;
 
 use super::{Database, Databases};
 use crate::clock::Clock;

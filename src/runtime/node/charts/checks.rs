@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_kernel::domain::{Endpoint, GroupName, ProbeKind, ProbeTarget};
 use biplane_kernel::ledger::Cluster;
+use biplane_model::{Endpoint, GroupName, ProbeKind, ProbeTarget};
 
 use super::limits::{CHARTED_GROUPS, CHARTED_SERVICES};
 

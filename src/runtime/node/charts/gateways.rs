@@ -9,8 +9,8 @@ use std::time::Duration;
 use biplane_gateway::limits::COUNTED_GROUPS;
 use biplane_kernel::controller::RelayedReportPart;
 use biplane_kernel::controller::limits::{GATEWAY_LOST, GATEWAY_TWINS, GATEWAYS};
-use biplane_kernel::domain::{GatewayName, GroupName, Incarnation, MemberId, Moment, PlaneName};
 use biplane_kernel::shift::{Tally, Traffic};
+use biplane_model::{GatewayName, GroupName, Incarnation, MemberId, Moment, PlaneName};
 use bytes::Bytes;
 
 /// A gateway's counts since the route of each group last changed.

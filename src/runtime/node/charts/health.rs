@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use biplane_edge::api::{ChartHealth, HealthPeriod, Period};
-use biplane_kernel::domain::{GroupName, WallTime};
+use biplane_api::{ChartHealth, HealthPeriod, Period};
 use biplane_kernel::health::Verdict;
 use biplane_kernel::ledger::{Cluster, Evidence, Group, Ledger};
 use biplane_kernel::switchover::Sleep;
+use biplane_model::{GroupName, WallTime};
 
 use super::limits::{HEALTH_CHANGES_KEPT, UNKNOWN_PERIODS_KEPT};
 

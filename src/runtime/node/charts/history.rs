@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::api::{Period, Recorded};
-use biplane_kernel::domain::{GroupName, Moment, PlaneName, WallTime, whole_ms};
+use biplane_api::{Period, Recorded};
 use biplane_kernel::ledger::{Cluster, Ledger};
 use biplane_kernel::shift::Tally;
+use biplane_model::{GroupName, Moment, PlaneName, WallTime, whole_ms};
 
 use super::checks::{ChartedChecks, CheckedPlane};
 use super::gateways::{Gateways, Increase};

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use biplane_edge::api::{ChartSeries, ChartValues, Period};
-use biplane_kernel::domain::{GatewayName, PlaneName, WallTime, whole_ms};
+use biplane_api::{ChartSeries, ChartValues, Period};
 use biplane_kernel::shift::Tally;
+use biplane_model::{GatewayName, PlaneName, WallTime, whole_ms};
 
 use super::limits::{COARSE_STEP, FINE_PERIOD, FINE_STEP, KEPT};
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use biplane_kernel::controller::{Controller, Input, Output, RelayedReportPart};
-use biplane_kernel::domain::{MemberId, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult};
+use biplane_model::{MemberId, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult};
 use bytes::Bytes;
 
 use super::checks::{ChartedChecks, CheckedPlane};

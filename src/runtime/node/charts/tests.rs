@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::api::{ChartHealth, ChartSeries, Period, Recorded};
-use biplane_kernel::domain::{
-    Epoch, GatewayName, GroupName, Incarnation, MemberId, Moment, PlaneName, WallTime,
-};
+use biplane_api::{ChartHealth, ChartSeries, Period, Recorded};
 use biplane_kernel::ledger::Cluster;
 use biplane_kernel::shift::{Tally, Traffic};
+use biplane_model::{
+    Epoch, GatewayName, GroupName, Incarnation, MemberId, Moment, PlaneName, WallTime,
+};
 
 use super::checks::CheckedPlane;
 use super::gateways::{GroupCounts, Process};

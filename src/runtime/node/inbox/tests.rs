@@ -6,7 +6,7 @@
 use std::time::Instant;
 
 use biplane_kernel::controller::{Action, EffectId, RequestId};
-use biplane_kernel::domain::{Incarnation, MemberId, Moment, PlaneName, ProbeId, ServiceName};
+use biplane_model::{Incarnation, MemberId, Moment, PlaneName, ProbeId, ServiceName};
 use bytes::Bytes;
 
 use super::*;

@@ -4,7 +4,7 @@
 //! A view is the copy of its state that the kernel publishes.
 
 // Reuses the certificates of the transport's tests.
-#[path = "../../../edge/transport/fixture.rs"]
+#[path = "../../../io/transport/fixture.rs"]
 mod fixture;
 
 use std::collections::BTreeMap;
@@ -13,22 +13,22 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use biplane_edge::api::Backend;
-use biplane_edge::device::Devices;
-use biplane_edge::dns::QueryError;
-use biplane_edge::identity::{Current, MemberTls, Trust};
-use biplane_edge::names::Names;
-use biplane_edge::notify::Notifier;
-use biplane_edge::probe::Programs;
-use biplane_edge::transport::{Identify, Peer, TransportSettings};
+use biplane_api::Backend;
+use biplane_io::device::Devices;
+use biplane_io::dns::QueryError;
+use biplane_io::notify::Notifier;
+use biplane_io::probe::Programs;
+use biplane_io::transport::{Identify, Peer, TransportSettings};
 use biplane_kernel::consensus::Recovered;
 use biplane_kernel::controller::{Action, Output, Response, SwitchKind, SwitchRequest};
-use biplane_kernel::domain::{
+use biplane_kernel::ledger::Cluster;
+use biplane_kernel::zone::EpochRecord;
+use biplane_model::{
     Address, GroupName, Incarnation, MemberId, Moment, ProbeFault, ProbeOrder, ProbeResult,
     ProbeTimings,
 };
-use biplane_kernel::ledger::Cluster;
-use biplane_kernel::zone::EpochRecord;
+use biplane_net::identity::{Current, MemberTls, Trust};
+use biplane_net::names::Names;
 use tokio::net::TcpListener;
 
 use self::fixture::{Ca, identify, name_of};
@@ -121,7 +121,7 @@ impl World {
             tls,
             observers: Arc::new(|_| None),
             identify: identify(),
-            lineage: biplane_kernel::domain::Lineage::default(),
+            lineage: biplane_model::Lineage::default(),
         };
         let (sender, incoming) = mpsc::channel(64);
         let disk = self.disks[index].clone();

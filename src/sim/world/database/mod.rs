@@ -10,10 +10,10 @@ mod troubles;
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::domain::{Epoch, GroupName};
 use biplane_kernel::lease::{
-    AgentInput, DatabaseRole, DatabaseSetup, LeaseEntry, LeaseRecord, PeerReply, PeerRequest,
+    AgentInput, DatabaseSetup, LeaseEntry, LeaseRecord, PeerReply, PeerRequest,
 };
+use biplane_model::{DatabaseRole, Epoch, GroupName};
 
 use super::agents::Holders;
 use super::env::Env;

@@ -1,7 +1,7 @@
 //! Carries out the steps that an agent orders for its database server.
 
-use biplane_kernel::domain::{Epoch, Moment};
-use biplane_kernel::lease::{AgentInput, DatabaseRole, HookKind};
+use biplane_kernel::lease::{AgentInput, HookKind};
+use biplane_model::{DatabaseRole, Epoch, Moment};
 
 use super::{DatabaseEvent, observe, schedule};
 use crate::counts::Class;
@@ -20,7 +20,7 @@ impl Holders {
     pub(in crate::world) fn runs_engine(
         &self,
         which: usize,
-        group: &biplane_kernel::domain::GroupName,
+        group: &biplane_model::GroupName,
     ) -> bool {
         which < 2 && self.is_database(group)
     }

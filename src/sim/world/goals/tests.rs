@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use biplane_kernel::consensus::LogEntry;
 use biplane_kernel::controller::Level;
-use biplane_kernel::domain::{LedgerTime, MemberId, WallTime};
 use biplane_kernel::ledger::FORMAT;
+use biplane_model::{LedgerTime, MemberId, WallTime};
 use bytes::Bytes;
 
 use super::*;

@@ -4,9 +4,9 @@
 //! controller, such as running a hook.
 
 use biplane_kernel::controller::{Effect, HookOrder};
-use biplane_kernel::domain::EventId;
 use biplane_kernel::drill::DrillKind;
 use biplane_kernel::switchover::{Hook, Intervention};
+use biplane_model::EventId;
 
 use super::*;
 use crate::action::Outsider;
@@ -217,7 +217,7 @@ fn detects_dns_answers_that_differ_from_route() {
     let view = view_of(&world, 0);
     assert_eq!(view.routes[&group("shop")].share, 10);
     assert_eq!(plain("weights").published(&world.env.book, 0, 0, &view), Ok(()));
-    let with = |how: fn(&mut biplane_kernel::domain::Route)| {
+    let with = |how: fn(&mut biplane_model::Route)| {
         let mut view = view.clone();
         how(Arc::make_mut(&mut view.routes).get_mut(&group("shop")).expect("it is there"));
         plain("weights").published(&world.env.book, 0, 0, &view)

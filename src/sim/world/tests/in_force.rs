@@ -5,9 +5,9 @@
 //! controller, such as running a hook. In a turn, a controller handles one input.
 
 use biplane_kernel::controller::Effect;
-use biplane_kernel::domain::{EventId, MemberId, PlaneName, Route, SwitchoverId};
 use biplane_kernel::ledger::Mode;
 use biplane_kernel::switchover::Switchover;
+use biplane_model::{EventId, MemberId, PlaneName, Route, SwitchoverId};
 
 use super::*;
 use crate::oracle::Settings;

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use biplane_model::{reasons, spoken_span};
+
 use super::super::finding::Finding;
 use super::super::finding::ReadinessTopic::Standby;
 use super::{Inspector, Subject};
-use crate::domain::{reasons, spoken_span};
 use crate::switchover::{LastWaking, Sleep};
 
 const DRILL: &str = "`biplane drill start GROUP` wakes it, and checks the paths to it";

@@ -5,8 +5,9 @@
 //! revocation of a plane's lease by a log entry. Instead of a device, two operators can *certify*
 //! that the plane has stopped.
 
+use biplane_model::{AskId, DeviceName};
+
 use super::*;
-use crate::domain::{AskId, DeviceName};
 use crate::ledger::{AlarmKind, Device};
 
 const TIMEOUT: Duration = secs(4);

@@ -35,7 +35,7 @@ fn stands_by(trio: &mut Trio, agent: &Agent) {
         seq: 1,
         group: group("shop"),
         plane: agent.plane.clone(),
-        epoch: crate::domain::Epoch { generation: 1, counter: 1 },
+        epoch: biplane_model::Epoch { generation: 1, counter: 1 },
         lease: terms().lease,
         keep: false,
     };

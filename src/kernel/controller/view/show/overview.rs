@@ -3,6 +3,8 @@
 
 use std::cmp::Reverse;
 
+use biplane_model::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
+
 use crate::controller::drill::next::next_drill;
 use crate::controller::lease::heard::HolderLiveness;
 use crate::controller::paths::readiness::Inspector;
@@ -12,7 +14,6 @@ use crate::controller::view::overview::{
 use crate::controller::{
     AlarmStatus, DatabaseSummary, MemberStatus, SwitchoverRecord, View, limits,
 };
-use crate::domain::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
 use crate::health::Verdict;
 use crate::ledger::{AlarmKind, ApprovalRequest, AskState, Cluster, Evidence, GroupState};
 use crate::switchover::{State, Switchover};

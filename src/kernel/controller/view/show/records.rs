@@ -2,6 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::{
+    HealthState, PlaneName, Reasons, ServiceName, StatePair, SwitchoverId, reasons,
+};
+
 use crate::controller::compare::advice;
 use crate::controller::view::guards::guard_statuses;
 use crate::controller::view::published::View;
@@ -9,11 +13,7 @@ use crate::controller::{
     DecisionRecord, FencingRecord, HandoverRecord, HookRecord, ImpactRecord, LagStatus, StepRecord,
     SwitchoverRecord,
 };
-use crate::domain::{
-    HealthState, PlaneName, Reasons, ServiceName, StatePair, SwitchoverId, reasons,
-};
-use crate::switchover::Delay;
-use crate::switchover::{Hook, HookNote, State, Switchover};
+use crate::switchover::{Delay, Hook, HookNote, State, Switchover};
 
 impl View {
     /// Returns the switchovers that the ledger retains, newest first.

@@ -1,8 +1,9 @@
 //! Tests of the upper bound on the probe rate.
 
+use biplane_model::TlsProbe;
+
 use super::super::super::{limits, probe_rate};
 use super::*;
-use crate::domain::TlsProbe;
 
 /// Returns services whose checks include duplicates, and some that differ only in thresholds or
 /// intervals.

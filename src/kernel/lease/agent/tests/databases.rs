@@ -1,10 +1,9 @@
 //! Tests of one agent with a scripted database server, standby and log.
 
+use biplane_model::{DatabaseRole, EngineKind, MaxLoss};
+
 use super::*;
-use crate::lease::{
-    DatabaseEntry, DatabaseReport, DatabaseRole, EngineKind, FenceEntry, MaxLoss, PeerReply,
-    PeerRequest, Renewal,
-};
+use crate::lease::{DatabaseEntry, DatabaseReport, FenceEntry, PeerReply, PeerRequest, Renewal};
 
 const FIVE_SECONDS: MaxLoss = MaxLoss::AtMost(ms(5_000));
 const PROMISE: Duration = ms(5_200);
@@ -31,7 +30,7 @@ struct Host {
 impl Host {
     fn new(active: &str, role: DatabaseRole, max_loss: MaxLoss) -> Self {
         let database = DatabaseEntry {
-            name: crate::domain::ServiceName::new("orders").unwrap(),
+            name: biplane_model::ServiceName::new("orders").unwrap(),
             engine: EngineKind::Hooks,
             endpoints: BTreeMap::new(),
             agents: BTreeMap::new(),

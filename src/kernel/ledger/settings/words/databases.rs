@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use biplane_model::{GroupName, MaxLoss};
 use serde_json::{Value, json};
 
 use super::values::{span, table};
-use crate::domain::GroupName;
 use crate::health::Service;
-use crate::lease::{Database, MaxLoss};
+use crate::lease::Database;
 use crate::ledger::Cluster;
 
 /// Returns the table `databases`.

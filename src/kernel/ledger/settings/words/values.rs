@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_model::span_words;
 use serde_json::Value;
-
-use crate::domain::span_words;
 
 pub(super) fn table(entries: impl Iterator<Item = (String, Value)>) -> Value {
     // `collect` would instantiate a sort for each caller, which slows the build.

@@ -1,7 +1,8 @@
 //! Tests of drills and evacuations that move a database: test rows, and waits for the standby.
 
+use biplane_model::{DrillId, Verdict};
+
 use super::*;
-use crate::domain::{DrillId, Verdict};
 use crate::drill::{self, Drill, DrillKind, FaultRequest, limits as drill_limits};
 
 fn other(at: &str) -> &'static str {

@@ -1,7 +1,8 @@
 //! Tests of drills in which gateways inject errors or delays.
 
+use biplane_model::{GatewayName, ShiftId};
+
 use super::*;
-use crate::domain::{GatewayName, ShiftId};
 use crate::experiment::{Count, Observation, Results};
 use crate::policy::WhenSlow;
 use crate::shift::StepComparisonResult;

@@ -1,0 +1,169 @@
+//! Login, logout and `whoami`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Extension;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use biplane_model::{AccessRole, GroupName, Principal, PrincipalName, WallTime};
+use serde::{Deserialize, Serialize};
+
+use super::cookie;
+use crate::ApiState;
+use crate::admit::{
+    Peer, authenticate, has_token, owner_of, presented_token, reject_login, wait_for_local_state,
+};
+use crate::command::rendered;
+use crate::extract::Payload;
+use crate::limits::LOGIN_BYTES;
+use crate::oidc::{check_ticket, is_ticket};
+use crate::problem::{Problem, ProblemKind};
+use crate::site::refuse_foreign;
+
+/// Body of `POST /v1/login`.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields, rename_all = "lowercase")]
+pub(crate) enum LoginBody {
+    /// An API token of a viewer, proposer, operator or admin.
+    Token(String),
+    /// A code from `POST /v1/login/links`.
+    Code(String),
+}
+
+/// `GET /v1/whoami`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Whoami {
+    /// The name in records and events.
+    pub name: PrincipalName,
+    /// The caller's role.
+    pub role: AccessRole,
+    /// The groups that the caller may act on; all when empty.
+    pub groups: BTreeSet<GroupName>,
+    /// The expiry of the token, login or certificate. Null if there is none, and for tokens in a
+    /// controller's own file.
+    pub expires: Option<WallTime>,
+    /// Whether the caller authenticated with a client certificate. There is no logout then.
+    pub certificate: bool,
+    /// Whether the caller logged in by single sign-on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sso: bool,
+    /// The cluster time, by which `expires` is judged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub now: Option<WallTime>,
+}
+
+/// Describes the owner of a token or ticket.
+pub(crate) fn shown(state: &ApiState, principal: Principal, token: Option<&str>) -> Whoami {
+    let Principal { name, role, groups } = principal;
+    let ticket = token.filter(|token| is_ticket(token));
+    let expires = match ticket {
+        Some(ticket) => check_ticket(state, ticket).ok().map(|ticket| ticket.expires),
+        None => (state.backend.view().borrow().as_ref())
+            .and_then(|view| view.ledger.tokens().get(&name)?.expires),
+    };
+    let now = Some(state.backend.wall());
+    Whoami { name, role, groups, expires, certificate: false, sso: ticket.is_some(), now }
+}
+
+/// Builds the response that stores a valid token or ticket in the browser.
+pub(crate) fn logged_in(
+    state: &ApiState,
+    token: &str,
+    principal: Principal,
+) -> Result<Response, Problem> {
+    let who = shown(state, principal, Some(token));
+    let mut response = rendered(StatusCode::OK, &who)?;
+    let cookies = if who.sso {
+        let left = who.expires.zip(who.now).map_or(0, |(until, now)| until.0.saturating_sub(now.0));
+        cookie::set_ticket(token, Duration::from_millis(left)).to_vec()
+    } else {
+        vec![cookie::set(token)]
+    };
+    for cookie in cookies {
+        response.headers_mut().append(header::SET_COOKIE, cookie);
+    }
+    Ok(response)
+}
+
+/// `GET /v1/whoami`.
+pub(crate) async fn whoami(
+    State(state): State<Arc<ApiState>>,
+    Extension(principal): Extension<Principal>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let mut who = shown(&state, principal, presented_token(&headers).as_deref());
+    if !has_token(&headers) {
+        who.certificate = true;
+        who.expires = peer.certified.and_then(|(_, until)| until);
+    }
+    rendered(StatusCode::OK, &who)
+}
+
+/// `GET /v1/login`. A request without credentials gets 204, so that opening the console does not
+/// count as a failed login.
+pub(crate) async fn state(
+    State(state): State<Arc<ApiState>>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    if !has_token(&headers) && peer.certified.is_none() {
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    wait_for_local_state(&state).await?;
+    let principal = authenticate(&state, &headers, Some(&peer));
+    let principal = principal.map_err(|why| reject_login(&state, Some(&peer), why))?;
+    // Renew the cookie of the read-only role `viewer`, so that a wall display stays logged in.
+    // Roles that can make changes must log in again, and so must the holder of a ticket.
+    let renewed = cookie::token(&headers).filter(|_| principal.role == AccessRole::Viewer);
+    let renewed =
+        renewed.filter(|it| !is_ticket(it) && !headers.contains_key(header::AUTHORIZATION));
+    let mut response = whoami(State(state), Extension(principal), Extension(peer), headers).await?;
+    response.headers_mut().extend(renewed.map(|token| (header::SET_COOKIE, cookie::set(&token))));
+    Ok(response)
+}
+
+/// `POST /v1/login`.
+pub(crate) async fn login(
+    State(state): State<Arc<ApiState>>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+    payload: Payload,
+) -> Result<Response, Problem> {
+    let body = payload.json(LOGIN_BYTES).await?;
+    refuse_foreign(&axum::http::Method::POST, &headers)?;
+    wait_for_local_state(&state).await?;
+    let refuse = |why: String, next: &str| {
+        let problem = reject_login(&state, Some(&peer), why);
+        if problem.status == 401 { Problem { next: next.to_owned(), ..problem } } else { problem }
+    };
+    let token = match body {
+        // A token pasted from a file or a message may have a byte order mark or whitespace.
+        LoginBody::Token(token) => token.trim_start_matches('\u{feff}').trim().to_owned(),
+        LoginBody::Code(code) => {
+            state.console.links.redeem(&code, Instant::now()).ok_or_else(|| {
+                let why = "this link was already used, has expired, or is for another controller";
+                refuse(why.to_owned(), "run `biplane console` for a new link, or enter a token")
+            })?
+        }
+    };
+    let next = "check the token, or ask an admin for one: `biplane token create`";
+    let principal = owner_of(&state, &token).map_err(|why| refuse(why, next))?;
+    if principal.role == AccessRole::Gateway {
+        let why = format!("`{}` is a token for gateways, and opens no console", principal.name);
+        let next = "use the token of a viewer, a proposer, an operator or an admin";
+        return Err(Problem::new(ProblemKind::Forbidden, why, next));
+    }
+    logged_in(&state, &token, principal)
+}
+
+/// `POST /v1/logout`.
+pub(crate) async fn logout(headers: HeaderMap) -> Result<Response, Problem> {
+    refuse_foreign(&axum::http::Method::POST, &headers)?;
+    Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie::clear())]).into_response())
+}

@@ -1,0 +1,205 @@
+//! The facts that the console's picture needs beside the kernel's overview: totals for each plane,
+//! lost sites, and who cannot reach whom. Like the overview, they do not grow with the cluster.
+
+use std::collections::BTreeSet;
+
+use biplane_kernel::controller::limits::OVERVIEW_ITEMS;
+use biplane_kernel::controller::{GroupRow, ReadinessCheck, ReadinessResult, View};
+use biplane_kernel::health::Verdict;
+use biplane_kernel::ledger::{AlarmKind, Cluster, Evidence};
+use biplane_model::{GroupName, HealthState, PlaneName, ServiceName};
+use serde::Serialize;
+
+/// Where the routes lead, and what is broken on the way.
+#[derive(Debug, Default, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub(super) struct Topology {
+    /// The totals of each plane, in the order of the configuration.
+    planes: Vec<PlaneTotals>,
+    /// The sites that have an open `site-lost` alarm.
+    lost_sites: Vec<String>,
+    /// The number of DNS names that follow a group.
+    dns_names: usize,
+    /// Some of the broken links, found among the groups that need attention most.
+    broken_links: Vec<BrokenLink>,
+    /// The first failed check on each plane, for the groups that need attention most.
+    check_errors: Vec<CheckError>,
+}
+
+/// The numbers of groups by their state on one plane.
+#[derive(Debug, Default, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+struct PlaneTotals {
+    /// Groups whose route sends some or all users here. That does not prove that they are served.
+    routed: usize,
+    /// Those of `routed` that are down or impaired here.
+    routed_failing: usize,
+    /// Groups whose critical services are all up.
+    up: usize,
+    /// Groups with a critical service that is down.
+    down: usize,
+    /// Groups that are degraded or disputed, or whose users get errors.
+    impaired: usize,
+    /// Groups that too few observers can check.
+    unknown: usize,
+    /// Groups that are asleep or waking.
+    asleep: usize,
+}
+
+/// One party that cannot reach another.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+struct BrokenLink {
+    /// `gateway`, `driver` or `address` (in a DNS answer) does not lead to the plane `to`.
+    /// `observer` sees that plane as down, against the others. `controller` cannot connect to the
+    /// controller `to`. `name-server` does not answer the controllers, and has no `to`.
+    kind: &'static str,
+    /// The party's name or address.
+    from: String,
+    /// The plane or controller that it does not reach.
+    to: Option<String>,
+    /// The finding, as a sentence.
+    text: String,
+}
+
+/// The result of a group's health check on a plane.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+struct CheckError {
+    /// The group.
+    group: GroupName,
+    /// The plane.
+    plane: PlaneName,
+    /// The error. It may quote the service, so treat it as untrusted text.
+    saw: String,
+}
+
+impl Topology {
+    /// Judging the paths of every group would take too long in a large cluster. So this judges only
+    /// the first `listed` groups, and those whose users are known to be cut off.
+    pub(super) fn of(view: &View, listed: &[GroupRow]) -> Self {
+        let Some(config) = &view.cluster else { return Self::default() };
+        let alarms = |kind| view.ledger.alarms_kept().of_kind(kind).take(OVERVIEW_ITEMS);
+        let first = || listed.iter().take(OVERVIEW_ITEMS).map(|row| &row.name);
+        let cut_off = alarms(AlarmKind::PathBroken).filter_map(|it| it.condition.group.as_ref());
+        let judged: BTreeSet<&GroupName> = cut_off.chain(first()).collect();
+        let mut broken_links = Vec::new();
+        for group in judged {
+            let checks = view.group_readiness(view.made, group).map(|it| it.checks);
+            broken_links.extend(checks.iter().flatten().filter_map(broken_link));
+            broken_links.extend(dissenters(view, config, group));
+        }
+        Self {
+            planes: totals(view, config).into(),
+            lost_sites: alarms(AlarmKind::SiteLost)
+                .map(|it| it.condition.subject.clone())
+                .collect(),
+            dns_names: config.zones.values().map(|zone| zone.names.len()).sum(),
+            broken_links: distinct(broken_links),
+            check_errors: first().flat_map(|group| check_errors(view, group)).collect(),
+        }
+    }
+}
+
+fn critical<'a>(config: &'a Cluster, group: &GroupName) -> impl Iterator<Item = &'a ServiceName> {
+    let services = config.groups.get(group).into_iter().flat_map(|it| &it.services);
+    services.filter(|name| config.services.get(*name).is_some_and(|it| it.critical))
+}
+
+/// Orders verdicts as the rows of the overview do: the worst has the highest number.
+const fn severity(verdict: Verdict) -> u8 {
+    match verdict {
+        Verdict::Up => 0,
+        Verdict::NoData => 1,
+        Verdict::Partial => 2,
+        Verdict::Degraded => 3,
+        Verdict::Down => 4,
+    }
+}
+
+fn totals(view: &View, config: &Cluster) -> [PlaneTotals; 2] {
+    let ledger = &view.ledger;
+    let mut all = <[PlaneTotals; 2]>::default();
+    for (group, route) in ledger.routes().iter() {
+        let worst = critical(config, group).map(|it| ledger.verdicts(it)).reduce(|one, other| {
+            [0, 1].map(|at| std::cmp::max_by_key(one[at], other[at], |it| severity(*it)))
+        });
+        let verdicts = worst.unwrap_or([Verdict::NoData; 2]);
+        let users_fail_on = ledger.user_errors(group).map(|it| &it.plane);
+        for ((totals, plane), verdict) in all.iter_mut().zip(&config.planes).zip(verdicts) {
+            let (count, fails) = match verdict {
+                Verdict::Up if users_fail_on == Some(&plane.name) => (&mut totals.impaired, true),
+                Verdict::Up => (&mut totals.up, false),
+                _ if ledger.sleep(group, &plane.name).is_some() => (&mut totals.asleep, false),
+                Verdict::NoData => (&mut totals.unknown, false),
+                Verdict::Down => (&mut totals.down, true),
+                Verdict::Degraded | Verdict::Partial => (&mut totals.impaired, true),
+            };
+            *count += 1;
+            let routed = route.percent_on(&plane.name) > 0;
+            totals.routed += usize::from(routed);
+            totals.routed_failing += usize::from(routed && fails);
+        }
+    }
+    all
+}
+
+/// Returns the link that a readiness check has found broken. A broken path to the active plane has
+/// the result `note` there, because it does not prevent a failover.
+fn broken_link(check: &ReadinessCheck) -> Option<BrokenLink> {
+    let is_certain = matches!(check.result, ReadinessResult::No | ReadinessResult::Note);
+    let reason = check.reasons.get("text").filter(|_| is_certain)?;
+    let (kind, from, to) = match reason.kind()? {
+        "path_unreachable" | "path_check_fails" | "path_leads_to_other_plane" => {
+            (check.topic.as_str(), reason.field("path")?.field("name"), reason.field("plane"))
+        }
+        "address_unreachable" | "address_of_other_plane" => {
+            ("address", reason.field("address"), reason.field("plane"))
+        }
+        "controllers_apart" => ("controller", reason.field("from"), reason.field("to")),
+        "dns_server_silent" => ("name-server", reason.field("name"), None),
+        _ => return None,
+    };
+    let (from, to) = (from?.to_string(), to.map(ToString::to_string));
+    Some(BrokenLink { kind, from, to, text: check.text.clone() })
+}
+
+/// Returns the observers that see a service of the group as down while others see it as up.
+fn dissenters(view: &View, config: &Cluster, group: &GroupName) -> Vec<BrokenLink> {
+    let mut links = Vec::new();
+    for service in critical(config, group) {
+        let planes = config.planes.iter().zip(view.ledger.verdicts(service)).enumerate();
+        for (at, (plane, _)) in planes.filter(|(_, (_, verdict))| *verdict != Verdict::Down) {
+            let voice = |id| view.ledger.voice(id, service, at, Evidence::Reports);
+            if !config.all_observers().any(|(id, ..)| voice(id) == HealthState::Up) {
+                continue;
+            }
+            let against = config.all_observers().filter(|(id, ..)| voice(*id) == HealthState::Down);
+            links.extend(against.map(|(_, name, _)| BrokenLink {
+                kind: "observer",
+                from: name.to_string(),
+                to: Some(plane.name.to_string()),
+                text: format!("{name} sees {service} as down on {}, and others as up", plane.name),
+            }));
+        }
+    }
+    links
+}
+
+/// Keeps one finding for each pair of parties, because many groups may share one broken link.
+fn distinct(mut links: Vec<BrokenLink>) -> Vec<BrokenLink> {
+    links.sort();
+    links.dedup_by(|one, other| {
+        (one.kind, &one.from, &one.to) == (other.kind, &other.from, &other.to)
+    });
+    links.truncate(OVERVIEW_ITEMS);
+    links
+}
+
+fn check_errors(view: &View, group: &GroupName) -> impl Iterator<Item = CheckError> {
+    (0..2).filter_map(move |plane| {
+        let first =
+            view.ledger.failed_checks(group, plane, Evidence::Reports).into_iter().next()?;
+        Some(CheckError { group: group.clone(), plane: first.plane, saw: first.saw })
+    })
+}

@@ -1,0 +1,49 @@
+//! Looks up the roles that may use an API route (a method and a path), in the table of all such
+//! routes.
+
+use axum::http::Method;
+use biplane_model::AccessRole;
+
+use super::route::Route;
+use super::routes::ROUTES;
+
+/// Returns the table entry for a request that the router has matched.
+pub(super) fn row_of(method: &Method, path: &str) -> Option<&'static Route> {
+    let method = if *method == Method::HEAD { "GET" } else { method.as_str() };
+    ROUTES.iter().find(|row| row.path == path && row.method == method)
+}
+
+/// Returns whether a route needs no authentication.
+pub(super) fn is_open(path: &str) -> bool {
+    ROUTES.iter().any(|row| row.path == path && row.roles.is_empty())
+}
+
+/// Renders the roles of all routes as a Markdown page.
+pub fn page() -> String {
+    let mut page = String::from(
+        "# Roles\n\nThis page is generated from the routes of the API. A token that is limited to groups can switch and freeze only these\n\
+         groups. It cannot freeze all groups or exclude a plane. It can read everything that its role may read.\n\
+         *Dry run* means only with `\"dry_run\": true` in the body.\n\n| method | path |",
+    );
+    for role in AccessRole::ALL {
+        page.push_str(&format!(" {role} |"));
+    }
+    page.push_str(&format!("\n|---|---|{}\n", "---|".repeat(AccessRole::ALL.len())));
+    for Route { method, path, roles, dry_run, .. } in ROUTES.iter() {
+        page.push_str(&format!("| {method} | `{path}` |"));
+        for role in AccessRole::ALL {
+            let may = if roles.is_empty() {
+                "open"
+            } else if roles.contains(&role) {
+                "yes"
+            } else if dry_run.contains(&role) {
+                "dry run"
+            } else {
+                "no"
+            };
+            page.push_str(&format!(" {may} |"));
+        }
+        page.push('\n');
+    }
+    page
+}

@@ -1,0 +1,156 @@
+//! The state of one database server, as an engine or the `state` hook reports it, and the settings
+//! that an engine needs.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{lag_in_words, millis, named};
+
+/// Maximum length of each text in a database's state, in bytes.
+pub const DATABASE_TEXT: usize = 512;
+
+named! {
+    /// The software that an agent uses to control a database.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+    pub enum EngineKind {
+        Postgresql = "postgresql",
+        Mysql = "mysql",
+        /// A Patroni cluster at each site.
+        Patroni = "patroni",
+        /// The user's own hooks.
+        Hooks = "hooks",
+    }
+}
+
+/// A limit on the acknowledged writes that a failover loses. A stricter limit compares as less.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum MaxLoss {
+    /// No write is lost.
+    None,
+    /// At most the writes of a period of this length are lost.
+    #[serde(rename = "at_most_ms")]
+    AtMost(
+        #[serde(with = "millis")]
+        #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
+        Duration,
+    ),
+}
+
+impl MaxLoss {
+    /// Returns the length of the period whose writes may be lost.
+    pub const fn span(self) -> Duration {
+        match self {
+            Self::None => Duration::ZERO,
+            Self::AtMost(span) => span,
+        }
+    }
+}
+
+impl fmt::Display for MaxLoss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::None => f.write_str("none"),
+            Self::AtMost(span) => f.write_str(&lag_in_words(span.as_millis())),
+        }
+    }
+}
+
+named! {
+    /// The part that a server plays in replication.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+    pub enum DatabaseRole {
+        /// Accepts writes.
+        Primary = "primary",
+        /// Runs as a replica, and could be promoted. It need not be connected to the primary.
+        Standby = "standby",
+        /// Is being rewound or copied. Its data is incomplete.
+        Rejoining = "rejoining",
+        /// Has transactions that the primary lacks, and must discard them before it can follow.
+        Forked = "forked",
+        /// Accepts no writes, and does not replicate.
+        Stopped = "stopped",
+        /// Runs, but did not answer in time.
+        Unresponsive = "unresponsive",
+        /// The agent could not find out, for example because its password is wrong.
+        #[default]
+        Unknown = "unknown",
+    }
+}
+
+/// The result of comparing a former primary with the current one.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Fork {
+    /// Identifies what would be discarded. A permission to discard names this id, so that it does
+    /// not cover a later fork.
+    pub id: String,
+    /// The number of committed transactions that the current primary lacks. Absent if they cannot
+    /// be counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<u64>,
+    /// The path on that host at which these transactions were saved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub saved: Option<String>,
+}
+
+/// The state of one database server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct DatabaseState {
+    pub role: DatabaseRole,
+    /// Names the sequence of writes that `position` counts in. Positions of different histories are
+    /// never compared. Empty if unknown.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub history: String,
+    /// For a primary or a stopped server, a point that includes every acknowledged write. For a
+    /// standby, the point up to which it has the writes and would apply them when promoted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<u64>,
+    /// Whether a standby is connected to its primary.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub streaming: bool,
+    /// Whether Biplane has told a primary to wait for the standby at each commit.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub synchronous: bool,
+    /// What a former primary found when it was compared with the current one. It is reported until
+    /// this server is promoted again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fork: Option<Fork>,
+    /// A problem or the progress of a long step, for operators.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+}
+
+impl DatabaseState {
+    /// Returns a state of which only the role is known.
+    pub fn of_role(role: DatabaseRole) -> Self {
+        Self { role, ..Self::default() }
+    }
+
+    /// Returns whether this server has every write up to `position` in `history`.
+    pub fn covers(&self, history: &str, position: u64) -> bool {
+        !history.is_empty() && self.history == history && self.position >= Some(position)
+    }
+
+    /// Shortens the texts to `DATABASE_TEXT` bytes. A history that is too long is dropped, because
+    /// two shortened ones could be equal.
+    #[must_use]
+    pub fn bounded(mut self) -> Self {
+        if self.history.len() > DATABASE_TEXT {
+            self.history.clear();
+        }
+        let fork = self.fork.iter_mut().flat_map(|it| it.saved.iter_mut().chain([&mut it.id]));
+        for text in self.note.iter_mut().chain(fork) {
+            text.truncate(text.floor_char_boundary(DATABASE_TEXT));
+        }
+        self
+    }
+}
+
+crate::text_fields!(DatabaseRole, MaxLoss);

@@ -1,0 +1,199 @@
+//! The configured headers that health checks, webhooks and `biplane backtest` send to other
+//! servers. Their secrets come from files, and are redacted from whatever the server sends back.
+
+use std::fmt;
+use std::fs::File;
+use std::io::{self, Read as _};
+
+use biplane_model::{BasicAuth, FieldValue, RequestFields, base64};
+use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// Maximum size of a file with a password or a header's value, in bytes.
+const SECRET_FILE_BYTES: u64 = 4 << 10;
+
+/// The reason why the headers could not be built. The message never contains a secret.
+#[derive(Debug, thiserror::Error)]
+pub enum HeaderError {
+    #[error("cannot read {path}: {error}")]
+    Unreadable { path: String, error: io::Error },
+    #[error("{0} has more than {SECRET_FILE_BYTES} bytes")]
+    TooLong(String),
+    #[error("{0} is UTF-16: save it as UTF-8")]
+    Utf16(String),
+    #[error("{0} does not hold one line of text")]
+    NotOneLine(String),
+    #[error("`{0}` is not the name of a header")]
+    Name(String),
+    #[error("a header `{0}` cannot have such a value")]
+    Value(String),
+}
+
+/// The configured headers of a request, and the secrets in them.
+#[derive(Clone, Default)]
+pub struct RequestHeaders {
+    headers: HeaderMap,
+    secrets: Vec<String>,
+}
+
+impl fmt::Debug for RequestHeaders {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.headers.keys()).finish()
+    }
+}
+
+impl RequestHeaders {
+    /// Builds the headers, and reads their secrets from disk.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read, or if its content cannot be sent in a header.
+    pub fn read(fields: &RequestFields) -> Result<Self, HeaderError> {
+        Self::build(fields, read_secret_file)
+    }
+
+    /// Builds the headers. `content_of` returns the content of a secret's file.
+    pub fn build(
+        fields: &RequestFields,
+        content_of: impl Fn(&str) -> Result<Vec<u8>, HeaderError>,
+    ) -> Result<Self, HeaderError> {
+        let mut built = Self::default();
+        if let Some(BasicAuth { user, password_file }) = &fields.basic_auth {
+            let password = one_line(password_file, &content_of(password_file)?)?;
+            let both = base64(format!("{user}:{password}").as_bytes());
+            built.put(AUTHORIZATION.as_str(), &format!("Basic {both}"))?;
+            built.add_secret(&password);
+            built.add_secret(&both);
+        }
+        for (name, value) in &fields.headers {
+            match value {
+                FieldValue::Text(text) => built.put(name, text)?,
+                FieldValue::File { file, prefix } => {
+                    let secret = one_line(file, &content_of(file)?)?;
+                    built.put(name, &format!("{prefix}{secret}"))?;
+                    built.add_secret(&secret);
+                }
+            }
+        }
+        Ok(built)
+    }
+
+    fn put(&mut self, name: &str, value: &str) -> Result<(), HeaderError> {
+        let mut value = HeaderValue::from_bytes(value.as_bytes())
+            .map_err(|_| HeaderError::Value(name.to_owned()))?;
+        value.set_sensitive(true);
+        let name = HeaderName::from_bytes(name.as_bytes())
+            .map_err(|_| HeaderError::Name(name.to_owned()))?;
+        self.headers.insert(name, value);
+        Ok(())
+    }
+
+    /// Makes [`Self::hide`] redact a secret, such as one that is sent in the URL or the body.
+    pub fn add_secret(&mut self, secret: &str) {
+        self.secrets.push(secret.to_owned());
+        self.secrets.extend(percent_encodings(secret));
+    }
+
+    /// Returns a copy of the headers. Extending a request's headers with it replaces those of the
+    /// same name.
+    pub fn to_map(&self) -> HeaderMap {
+        self.headers.clone()
+    }
+
+    /// Redacts the secrets from a text, because a server may echo them in its response.
+    pub fn hide(&self, text: String) -> String {
+        self.secrets.iter().fold(text, |text, secret| redact_secret(text, secret))
+    }
+}
+
+fn read_secret_file(path: &str) -> Result<Vec<u8>, HeaderError> {
+    let mut content = Vec::new();
+    let length = File::open(path)
+        .and_then(|file| file.take(SECRET_FILE_BYTES + 1).read_to_end(&mut content))
+        .map_err(|error| HeaderError::Unreadable { path: path.to_owned(), error })?;
+    if length as u64 > SECRET_FILE_BYTES {
+        return Err(HeaderError::TooLong(path.to_owned()));
+    }
+    Ok(content)
+}
+
+/// Returns the text in a secret's file, without a byte order mark and surrounding white space.
+fn one_line(path: &str, content: &[u8]) -> Result<String, HeaderError> {
+    if content.starts_with(b"\xff\xfe") || content.starts_with(b"\xfe\xff") {
+        return Err(HeaderError::Utf16(path.to_owned()));
+    }
+    let content = content.strip_prefix(b"\xef\xbb\xbf").unwrap_or(content);
+    let text = std::str::from_utf8(content).unwrap_or_default().trim();
+    if text.is_empty() || text.chars().any(char::is_control) {
+        return Err(HeaderError::NotOneLine(path.to_owned()));
+    }
+    Ok(text.to_owned())
+}
+
+/// Replaces `secret` with `***`, also where the text was truncated in the middle of it.
+fn redact_secret(text: String, secret: &str) -> String {
+    let text = if text.contains(secret) { text.replace(secret, "***") } else { text };
+    let Some(cut) = text.strip_suffix('…') else { return text };
+    let begins = secret.char_indices().map(|(at, _)| &secret[..at]).skip(1);
+    match begins.filter(|begin| cut.ends_with(*begin)).last() {
+        Some(begin) => format!("{}***…", &cut[..cut.len() - begin.len()]),
+        None => text,
+    }
+}
+
+/// Percent-encodes every byte except letters, digits and `-._~` (RFC 3986, section 2.1).
+pub fn escaped(text: &str) -> String {
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
+}
+
+/// Returns the percent-encoded forms of `text`, with upper-case and lower-case digits. The list is
+/// empty if `text` needs no encoding.
+fn percent_encodings(text: &str) -> Vec<String> {
+    let upper = escaped(text);
+    if upper == text {
+        return Vec::new();
+    }
+    let mut lower = upper.clone();
+    for (at, _) in upper.match_indices('%') {
+        lower[at..at + 3].make_ascii_lowercase();
+    }
+    vec![upper, lower]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_are_redacted_even_when_truncated() {
+        let hidden = |text: &str| redact_secret(text.to_owned(), "s3cr3t");
+        assert_eq!(hidden("token s3cr3t is not known, s3cr3t!"), "token *** is not known, ***!");
+        assert_eq!(hidden("nothing"), "nothing");
+        assert_eq!(percent_encodings("s3/x+y"), ["s3%2Fx%2By", "s3%2fx%2by"]);
+        assert_eq!(percent_encodings("s3cr3t"), [""; 0]);
+        assert_eq!(hidden("the token s3cr…"), "the token ***…");
+        assert_eq!(hidden("the tokens…"), "the token***…");
+        assert_eq!(hidden("the token…"), "the token…");
+    }
+
+    #[test]
+    fn password_file_holds_one_line_within_the_size_limit() {
+        let dir = tempfile::tempdir().unwrap();
+        let password_file = dir.path().join("password").display().to_string();
+        let auth = BasicAuth { user: "Aladdin".to_owned(), password_file: password_file.clone() };
+        let fields = RequestFields { basic_auth: Some(auth), ..RequestFields::default() };
+        assert!(matches!(RequestHeaders::read(&fields), Err(HeaderError::Unreadable { .. })));
+        let read = |content: &[u8]| {
+            std::fs::write(&password_file, content).unwrap();
+            RequestHeaders::read(&fields)
+        };
+        let headers = read("\u{feff}open sesame\r\n".as_bytes()).unwrap();
+        assert_eq!(headers.to_map()[AUTHORIZATION], "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
+        assert!(matches!(read(b"one\ntwo"), Err(HeaderError::NotOneLine(_))));
+        assert!(matches!(read(b"\xff\xfea\0"), Err(HeaderError::Utf16(_))));
+        let longest = vec![b'x'; SECRET_FILE_BYTES as usize];
+        read(&longest).unwrap();
+        assert!(matches!(read(&[&longest[..], b"x"].concat()), Err(HeaderError::TooLong(_))));
+    }
+}

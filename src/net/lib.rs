@@ -1,0 +1,19 @@
+//! What every connection and child program needs: name resolution, certificates and TLS, the HTTP
+//! client for outside services, and process groups.
+
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    clippy::float_arithmetic,
+    reason = "this crate does I/O, so it may use real clocks, sleeps and hash maps"
+)]
+
+#[doc(hidden)]
+pub mod compat;
+pub mod headers;
+pub mod identity;
+pub mod names;
+pub mod network;
+pub mod outbound;
+pub mod program;
+pub mod stream;

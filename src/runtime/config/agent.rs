@@ -1,0 +1,302 @@
+//! Parses `agent.toml`, the configuration of an agent that runs beside a service on a plane's host.
+
+mod databases;
+mod mysql;
+mod patroni;
+mod postgresql;
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use biplane_config::cluster::{named_sections, socket};
+use biplane_config::reader::{Reader, Section, path};
+use biplane_config::{AGENT_PORT, Faults, limits};
+use biplane_io::packet_filter::GateSettings;
+use biplane_kernel::lease::CheckRule;
+use biplane_model::{Address, GroupName, HolderName, HostName, PlaneName, labelled};
+
+pub use self::databases::AgentDatabase;
+use super::files::{LogSettings, read_controllers, read_log};
+use super::packet_filter::read_kernel_gate;
+
+/// The settings in `agent.toml`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AgentSettings {
+    /// The agent's name, unique among the agents and gateways of the cluster.
+    pub name: HolderName,
+    /// The name by which fencing devices know this host. Defaults to the agent's name.
+    pub host: HostName,
+    /// The plane of this host.
+    pub plane: PlaneName,
+    /// The controllers' API addresses.
+    pub controllers: Vec<Address>,
+    /// The cluster's CA certificate.
+    pub ca: PathBuf,
+    /// The file with the API token.
+    pub token: PathBuf,
+    /// The directory in which the agent records which epochs were fenced.
+    pub data_dir: PathBuf,
+    /// The address of an HTTP endpoint at which applications ask whether they may be active. An
+    /// agent with a database always has one.
+    pub listen: Option<SocketAddr>,
+    /// The Unix socket for the same endpoint.
+    pub socket: Option<PathBuf>,
+    /// Timeout for the `fence` hook at startup, before the cluster's lease settings are known.
+    pub first_fence: Duration,
+    /// How a hook is killed at its deadline.
+    pub kill_hooks_by: KillHooksBy,
+    /// The watchdog device, and the timeout that is set in its driver.
+    pub watchdog: Option<(PathBuf, Duration)>,
+    /// The packet-filter fence: traffic that passes this host only while the agent holds a lease.
+    pub kernel_gate: Option<GateSettings>,
+    /// The hooks of each group. They are empty if a built-in engine runs the group.
+    pub groups: BTreeMap<GroupName, Hooks>,
+    /// The databases, each under the name of its group.
+    pub databases: BTreeMap<GroupName, AgentDatabase>,
+    pub log: LogSettings,
+}
+
+labelled! {
+    /// How the processes of a failed hook are killed.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub enum KillHooksBy {
+        /// By its cgroup if the agent can create one, otherwise by its process group.
+        #[default]
+        Auto = "auto",
+        /// By its cgroup. The agent does not start if it cannot create one.
+        Cgroup = "cgroup",
+        /// By its process group.
+        ProcessGroup = "process-group",
+    }
+}
+
+/// The hooks of one group, each a program followed by its arguments.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Hooks {
+    /// Starts the service.
+    pub activate: Vec<String>,
+    /// Stops the service gracefully. If empty, only `fence` is used.
+    pub deactivate: Vec<String>,
+    /// Stops the service immediately. Must succeed only when none of it is still running.
+    pub fence: Vec<String>,
+    /// Checks the health of the active service. If empty, the agent does not check it.
+    pub check: Vec<String>,
+    /// How often `check` runs, and what its failure does.
+    pub check_rule: Option<CheckRule>,
+    /// Prints a database's role and position as JSON. If empty, the group has no database.
+    pub state: Vec<String>,
+    /// Makes the database a standby of the other plane.
+    pub follow: Vec<String>,
+    /// Turns synchronous commits on or off. Only `max_loss = "none"` needs it.
+    pub synchronous: Vec<String>,
+    /// Writes a drill's mark into the database, and prints the marks that it holds.
+    pub mark: Vec<String>,
+}
+
+/// Parses `agent.toml`. `file` names it in errors, and relative paths are resolved against its
+/// directory.
+pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
+    Reader::read(&file.display().to_string(), text, |top| {
+        let name = top.parsed("name", "a name for this agent", HolderName::new);
+        let host = top.parsed_or_none("host", "the name of this host", HostName::new);
+        let plane = top.parsed("plane", "the plane of this host", PlaneName::new);
+        let controllers = read_controllers(top);
+        let ca = path(file, top, "ca", "the path of ca.crt");
+        let token = path(file, top, "token", "the path of a file that holds a token");
+        let data_dir = path(file, top, "data_dir", "the path of a directory");
+        let listen = top.parsed_or_none("listen", "ADDRESS:PORT", socket);
+        let asked = top.has("socket").then(|| path(file, top, "socket", "the path of a socket"));
+        let first_fence = top.time("first_fence", &limits::FIRST_FENCE);
+        let kill_hooks_by =
+            top.choice("kill_hooks_by", &KillHooksBy::ALL.map(|by| (by.as_str(), by)));
+        let watchdog = read_watchdog(file, top);
+        let mut groups = read_groups(top);
+        let databases = databases::read(file, top, &mut groups);
+        let usual = SocketAddr::from((Ipv4Addr::UNSPECIFIED, AGENT_PORT));
+        let listen = listen.or_else(|| (!databases.is_empty()).then_some(usual));
+        let kernel_gate = read_kernel_gate(top, Some(plane.as_ref()));
+        check_pass_groups(top, kernel_gate.as_ref(), &groups);
+        let log = read_log(top);
+        let own = || name.as_ref().and_then(|name| HostName::new(name.as_str()).ok());
+        Some(AgentSettings {
+            host: host.or_else(own)?,
+            name: name?,
+            plane: plane?,
+            controllers,
+            ca: ca?,
+            token: token?,
+            data_dir: data_dir?,
+            listen,
+            socket: asked.flatten(),
+            first_fence,
+            kill_hooks_by,
+            watchdog,
+            kernel_gate,
+            groups,
+            databases,
+            log,
+        })
+    })
+}
+
+fn read_watchdog(file: &Path, top: &Section<'_>) -> Option<(PathBuf, Duration)> {
+    let timeout = top.time_or_none("watchdog_timeout", &limits::WATCHDOG_TIMEOUT);
+    if !top.has("watchdog") {
+        if top.has("watchdog_timeout") {
+            let what = "has no effect without `watchdog`".to_owned();
+            let write = "write watchdog = \"/dev/watchdog0\", or remove this key";
+            top.fault(&top.place_of("watchdog_timeout"), "watchdog_timeout", what, write);
+        }
+        return None;
+    }
+    let device = path(file, top, "watchdog", "the path of a watchdog device");
+    if !top.has("watchdog_timeout") {
+        let what = "is missing: the timeout of the device, which the agent does not change";
+        let write =
+            "write the timeout that is set in the driver, for example watchdog_timeout = \"7s\"";
+        top.fault(&top.place_of("watchdog"), "watchdog_timeout", what.to_owned(), write);
+    }
+    device.zip(timeout)
+}
+
+/// Reads the `check` hook, its interval and its action on failure.
+fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
+    let check = program(section, "check", false);
+    let every = section.time("check_interval", &limits::AGENT_CHECK_INTERVAL);
+    let stops = section.choice("on_check_failure", &[("tell", false), ("stop", true)]);
+    let fall = section.number("check_failures", &limits::CHECK_FAILURES);
+    let fall = fall.and_then(|count| u32::try_from(count).ok()).unwrap_or(1);
+    if check.is_empty() {
+        let keys = ["check_interval", "check_failures", "on_check_failure"];
+        for key in keys.into_iter().filter(|key| section.has(key)) {
+            let what = "has no effect without `check`".to_owned();
+            section.fault(
+                &section.place_of(key),
+                key,
+                what,
+                "add a `check` program, or remove this key",
+            );
+        }
+        return (check, None);
+    }
+    (check, Some(CheckRule { every, stops, fall }))
+}
+
+fn read_groups(top: &Section<'_>) -> BTreeMap<GroupName, Hooks> {
+    let mut groups = BTreeMap::new();
+    for (name, section) in named_sections(top, "groups", GroupName::new) {
+        let (check, check_rule) = read_check(&section);
+        let hooks = Hooks {
+            activate: program(&section, "activate", true),
+            deactivate: program(&section, "deactivate", false),
+            fence: program(&section, "fence", true),
+            check,
+            check_rule,
+            state: program(&section, "state", false),
+            follow: program(&section, "follow", false),
+            synchronous: program(&section, "synchronous", false),
+            mark: program(&section, "mark", false),
+        };
+        check_database_hooks(&section, &hooks);
+        section.finish();
+        groups.insert(name.value, hooks);
+    }
+    if !top.has("groups") && !top.has("databases") {
+        let what = "is missing: the agent has no group to run".to_owned();
+        let write = "write [groups.NAME] with activate and fence, or [databases.NAME]";
+        top.fault(&top.place, "groups", what, write);
+    }
+    groups
+}
+
+/// Requires `state` and `follow` of a group that has any of a database's hooks.
+fn check_database_hooks(section: &Section<'_>, hooks: &Hooks) {
+    let all = [&hooks.state, &hooks.follow, &hooks.synchronous, &hooks.mark];
+    if all.iter().all(|hook| hook.is_empty()) {
+        return;
+    }
+    for key in ["state", "follow"].into_iter().filter(|key| section.is_empty(key)) {
+        let what = "is missing: a database needs both `state` and `follow`".to_owned();
+        let write = "write a program and its arguments; see docs/guides/database-hooks.md";
+        section.fault(&section.place_of(key), key, what, write);
+    }
+}
+
+/// Rejects `kernel_gate` entries for groups that this agent does not run, because the agent would
+/// never hold their lease.
+fn check_pass_groups(
+    top: &Section<'_>,
+    gate: Option<&GateSettings>,
+    groups: &BTreeMap<GroupName, Hooks>,
+) {
+    let passes = gate.into_iter().flat_map(|gate| &gate.passes);
+    for pass in passes.filter(|pass| !groups.contains_key(&pass.way.0)) {
+        let what = format!("{} is not a group of this agent", pass.way.0);
+        let write = "write [groups.NAME] for it, or remove the pass";
+        top.fault(&top.place_of("kernel_gate"), "kernel_gate", what, write);
+    }
+}
+
+fn program(section: &Section<'_>, key: &'static str, needed: bool) -> Vec<String> {
+    let write = "a program and its arguments, for example [\"/usr/local/bin/db-stop\"]";
+    let words = section.list(key, write);
+    if let Some(first) = words.first()
+        && !Path::new(&first.value).is_absolute()
+    {
+        let what = format!("`{}` is not an absolute path", first.value);
+        section.fault(&first.place, key, what, "write the absolute path of the program");
+    }
+    let empty = section.is_empty(key) || !section.has(key);
+    if needed && empty {
+        let what = "is missing: the agent needs it to start and stop the service".to_owned();
+        section.fault(&section.place_of(key), key, what, &format!("write {write}"));
+    }
+    words.into_iter().map(|word| word.value).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parsed(top: &str, group: &str) -> Result<AgentSettings, String> {
+        let text = format!(
+            "name = \"a\"\nplane = \"east\"\ncontrollers = [\"192.0.2.1:7400\"]\nca = \"ca\"\ntoken = \"t\"\ndata_dir = \"d\"\n\
+             {top}\n[groups.db]\nactivate = [\"/a\"]\nfence = [\"/f\"]\n{group}\n"
+        );
+        parse_agent(Path::new("/etc/agent.toml"), &text).map_err(|faults| faults.to_string())
+    }
+
+    #[test]
+    fn check_and_watchdog_keys_have_defaults_and_reject_partial_settings() {
+        let plain = parsed("", "").expect("it is whole");
+        let hooks = &plain.groups.values().next().expect("one group");
+        assert_eq!((plain.watchdog, hooks.check_rule, plain.kernel_gate), (None, None, None));
+        assert_eq!(plain.kill_hooks_by, KillHooksBy::Auto);
+        let all = parsed(
+            "kill_hooks_by = \"cgroup\"\nwatchdog = \"/dev/watchdog0\"\nwatchdog_timeout = \"7s\"",
+            "check = [\"/c\"]\non_check_failure = \"stop\"\ncheck_failures = 3",
+        )
+        .expect("it is whole");
+        assert_eq!(all.kill_hooks_by, KillHooksBy::Cgroup);
+        assert_eq!(all.watchdog, Some((PathBuf::from("/dev/watchdog0"), Duration::from_secs(7))));
+        let rule = CheckRule { every: Duration::from_secs(10), stops: true, fall: 3 };
+        assert_eq!(all.groups.values().next().and_then(|hooks| hooks.check_rule), Some(rule));
+        for (top, group, says) in [
+            ("watchdog = \"/dev/watchdog0\"", "", "the timeout of the device"),
+            ("watchdog_timeout = \"7s\"", "", "has no effect without `watchdog`"),
+            ("", "check_interval = \"1s\"", "has no effect without `check`"),
+            ("", "check = [\"c\"]", "is not an absolute path"),
+            ("kill_hooks_by = \"hand\"", "", "\"process-group\""),
+            (
+                "kernel_gate.passes = [{ group = \"x\", port = 1 }]",
+                "",
+                "x is not a group of this agent",
+            ),
+        ] {
+            let faults = parsed(top, group).expect_err(says);
+            assert!(faults.contains(says), "{faults}");
+        }
+    }
+}

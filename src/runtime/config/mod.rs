@@ -1,0 +1,28 @@
+//! Parses the local files of processes, such as `node.toml` and `gateway.toml`.
+
+mod agent;
+mod client;
+mod console;
+mod driver;
+mod files;
+mod http_mode;
+mod lifecycle;
+mod listen;
+mod oidc;
+mod packet_filter;
+mod proxy;
+mod pull;
+mod secondaries;
+#[cfg(test)]
+mod tests;
+
+pub use agent::{AgentDatabase, AgentSettings, Hooks, KillHooksBy, parse_agent};
+pub use client::{ClientSettings, Credential, parse_client};
+pub use driver::{DriverSettings, parse_driver};
+pub use files::{
+    GatewaySettings, LocalNotify, LogSettings, NodeSettings, ObserverSettings, parse_gateway,
+    parse_node, parse_observer,
+};
+pub use lifecycle::BackupSettings;
+pub use pull::PullSettings;
+pub use secondaries::SecondarySettings;
