@@ -36,11 +36,6 @@ pub(super) struct Unsigned<'a> {
 }
 
 impl Credentials {
-    /// Removes the session token from an error text of AWS, which may repeat the signed headers.
-    pub(super) fn redact(&self, text: &str) -> String {
-        self.token.as_ref().map_or_else(|| text.to_owned(), |token| text.replace(token, "[token]"))
-    }
-
     /// Returns the headers that authorize a request to Route 53.
     pub(super) fn sign(
         &self,

@@ -12,6 +12,7 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
+use biplane_files::{Draft, PRIVATE};
 use biplane_kernel::driver::{Failure, Observed, Stamp, Wanted};
 use tokio::task::block_in_place;
 
@@ -120,7 +121,7 @@ const fn locks_out(mode: u32, user_can_read: bool, group_can_read: bool) -> bool
 /// A hidden file that holds the next content of another file. It is removed when it is dropped.
 #[derive(Debug)]
 pub(super) struct Candidate {
-    pub(super) path: PathBuf,
+    pub(super) draft: Draft,
     file: PathBuf,
 }
 
@@ -131,23 +132,16 @@ impl Candidate {
         let file = &block_in_place(|| destination(file))?;
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         let path = file.with_file_name(format!(".{name}.{ending}"));
-        let candidate = Self { path, file: file.clone() };
         let write = || {
             let old = fs::metadata(file).ok();
             let mode = old.as_ref().map_or(0o644, |old| old.mode() & 0o777);
-            // Never write through a symbolic link that was left at this path.
-            match fs::remove_file(&candidate.path) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
-            let mut new = File::create_new(&candidate.path)?;
-            new.set_permissions(Permissions::from_mode(mode))?;
-            old.map_or(Ok(()), |old| copy_owner(&old, &new))?;
-            new.write_all(bytes)?;
-            new.sync_all()
+            let mut draft = Draft::create(&path, PRIVATE)?;
+            draft.file().set_permissions(Permissions::from_mode(mode))?;
+            old.map_or(Ok(()), |old| copy_owner(&old, draft.file()))?;
+            draft.write(bytes)?;
+            Ok(Self { draft, file: file.clone() })
         };
-        block_in_place(write).map_err(|error| candidate.failure(&error))?;
-        Ok(candidate)
+        block_in_place(write).map_err(|error| unreplaced(file, &error))
     }
 
     /// Like `write`, for a permission check. The file name contains the PID, because
@@ -158,21 +152,15 @@ impl Candidate {
 
     /// Replaces the destination file atomically.
     pub(super) fn install(self) -> Result<(), Failure> {
-        block_in_place(|| fs::rename(&self.path, &self.file)).map_err(|error| self.failure(&error))
-    }
-
-    fn failure(&self, error: &io::Error) -> Failure {
-        match io_failure(format_args!("replace {}", self.file.display()), error) {
-            Failure::Unknown(text) => Failure::Invalid(text),
-            other => other,
-        }
+        let Self { draft, file } = self;
+        block_in_place(|| draft.rename_to(&file)).map_err(|error| unreplaced(&file, &error))
     }
 }
 
-impl Drop for Candidate {
-    fn drop(&mut self) {
-        // The file no longer exists if it was installed.
-        let _ = fs::remove_file(&self.path);
+fn unreplaced(file: &Path, error: &io::Error) -> Failure {
+    match io_failure(format_args!("replace {}", file.display()), error) {
+        Failure::Unknown(text) => Failure::Invalid(text),
+        other => other,
     }
 }
 

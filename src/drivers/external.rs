@@ -4,13 +4,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use biplane_io::notify::signature;
 use biplane_kernel::driver::{ConfigVersion, Failure, Observed, Stamp, Wanted, detail};
 use biplane_model::{Epoch, whole_ms};
+use biplane_net::signature::signature;
+use hyper::Method;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::http::{Http, host_of};
+use super::http::{Call, Http};
 use super::interface::{Reply, Target};
 use super::settings::Transport;
 use super::{command, disk};
@@ -92,11 +93,18 @@ impl External {
                     ("content-type", "application/json".to_owned()),
                     ("biplane-signature", signature(secret, now, body.as_bytes())),
                 ];
-                let answer = self.http.send(url, ("POST", &url.path), &headers, body).await?;
+                let call = Call {
+                    method: Method::POST,
+                    target: &url.path,
+                    headers: &headers,
+                    body,
+                    secret: None,
+                };
+                let answer = self.http.send(url, call).await?;
                 if answer.status.is_success() {
                     return Ok(answer.body);
                 }
-                Err(match answer.failure(&host_of(url), &answer.body) {
+                Err(match answer.failure(&url.authority(), &answer.body) {
                     Failure::Invalid(text) if answer.status == 423 => Failure::Foreign(text),
                     failure => failure,
                 })

@@ -92,7 +92,7 @@ impl FileTarget {
         let file = &self.settings.file;
         let candidate = Candidate::write(file, "new", text.as_bytes())?;
         if self.settings.check.is_empty() || self.checks_candidate() {
-            self.validate(wanted, &candidate.path).await?;
+            self.validate(wanted, candidate.draft.path()).await?;
             return candidate.install();
         }
         let mut undo = Undo { file, old: Some(disk::read(file, usize::MAX >> 1)?) };
@@ -154,7 +154,7 @@ impl Target for FileTarget {
                 let text = self.render(&switched)?;
                 let candidate = Candidate::trial(&self.settings.file, text.as_bytes())?;
                 if self.checks_candidate() {
-                    self.validate(&switched, &candidate.path).await?;
+                    self.validate(&switched, candidate.draft.path()).await?;
                 }
                 texts.push(text);
             }

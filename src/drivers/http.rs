@@ -1,4 +1,4 @@
-//! HTTP client for targets. Each request has its own connection, and redirects are not followed.
+//! Sends a target's HTTP requests, and turns their results into the failures of a driver.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -6,13 +6,11 @@ use std::time::Duration;
 
 use biplane_kernel::driver::{Failure, detail};
 use biplane_model::Url;
+use biplane_net::headers::RequestHeaders;
 use biplane_net::identity::webhook_tls;
-use biplane_net::outbound::{ConnectError, Outbound};
-use biplane_net::stream::{Stream, request_once};
-use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::header::{CONNECTION, HOST, RETRY_AFTER, USER_AGENT};
-use hyper::{Request, StatusCode};
+use biplane_net::outbound::{ConnectError, Outbound, Request, RequestError, ResponseLimits};
+use hyper::header::RETRY_AFTER;
+use hyper::{Method, StatusCode};
 use rustls::ClientConfig;
 use tokio::task::block_in_place;
 use tokio::time::Instant;
@@ -33,15 +31,27 @@ pub(super) struct Http {
 pub(super) struct Response {
     pub(super) status: StatusCode,
     pub(super) retry_after: Option<Duration>,
+    /// Without the request's secrets, unless the status is one of success.
     pub(super) body: String,
 }
 
+/// What a request has beside its URL.
+pub(super) struct Call<'a> {
+    pub(super) method: Method,
+    /// The path and query.
+    pub(super) target: &'a str,
+    pub(super) headers: &'a [(&'a str, String)],
+    pub(super) body: String,
+    /// A secret in the body. The client finds those in the URL and in headers by itself.
+    pub(super) secret: Option<&'a str>,
+}
+
 impl Response {
-    /// Maps an unsuccessful status to its usual failure. `who` names the server, and `said` is the
+    /// Maps an unsuccessful status to its usual failure. `who` names the server, and `explanation` is the
     /// server's explanation.
-    pub(super) fn failure(&self, who: &str, said: &str) -> Failure {
-        let colon = if said.trim().is_empty() { "" } else { ": " };
-        let text = format!("{who} answered {}{colon}{}", self.status, detail(said));
+    pub(super) fn failure(&self, who: &str, explanation: &str) -> Failure {
+        let colon = if explanation.trim().is_empty() { "" } else { ": " };
+        let text = format!("{who} answered {}{colon}{}", self.status, detail(explanation));
         match self.status.as_u16() {
             409 | 412 => Failure::Newer,
             401 | 403 => Failure::Denied(text),
@@ -53,67 +63,65 @@ impl Response {
     }
 }
 
-/// Returns the value of the `Host` header.
-pub(super) fn host_of(url: &Url) -> String {
-    url.endpoint().authority(url.tls)
-}
-
 impl Http {
     pub(super) const fn new(outbound: Outbound, ca: Option<PathBuf>, timeout: Duration) -> Self {
         Self { outbound, ca, timeout }
     }
 
-    /// Sends a request for `path` to the host of `url`.
-    pub(super) async fn send(
-        &self,
-        url: &Url,
-        (method, path): (&str, &str),
-        headers: &[(&str, String)],
-        body: String,
-    ) -> Result<Response, Failure> {
-        let host = host_of(url);
-        let request = Request::builder().method(method).uri(path).header(HOST, &host);
-        let request = request
-            .header(USER_AGENT, concat!("biplane-driver/", env!("CARGO_PKG_VERSION")))
-            .header(CONNECTION, "close");
-        let request =
-            headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
-        let request = request.body(Full::new(Bytes::from(body))).map_err(|error| {
-            Failure::Invalid(format!("cannot make a request to {host}: {error}"))
-        })?;
-        let away = |error: String| Failure::Unknown(format!("no answer from {host}: {error}"));
-        let tls = url.tls.then(|| self.tls()).transpose()?;
-        match self.outbound.connect(&url.endpoint(), tls, Instant::now() + self.timeout).await {
-            Ok(stream) => exchange(stream, request).await.map_err(away),
-            Err(error @ ConnectError::Name(_)) => Err(Failure::Invalid(error.to_string())),
-            Err(ConnectError::Tls(error)) if error.kind() == std::io::ErrorKind::InvalidData => {
-                Err(Failure::Denied(format!("TLS with {host} failed: {error}; check `ca`")))
-            }
-            Err(error) => Err(away(error.to_string())),
+    /// Sends a request to the host of `url`.
+    pub(super) async fn send(&self, url: &Url, call: Call<'_>) -> Result<Response, Failure> {
+        let host = url.authority();
+        let invalid = |error| Failure::Invalid(format!("cannot make a request to {host}: {error}"));
+        let unanswered = |error| Failure::Unknown(format!("no answer from {host}: {error}"));
+        let mut headers = RequestHeaders::default();
+        for (name, value) in call.headers {
+            headers.put(name, value).map_err(|error| invalid(error.to_string()))?;
         }
+        if let Some(secret) = call.secret {
+            headers.add_secret(secret);
+        }
+        let request = Request {
+            method: call.method,
+            url,
+            target: call.target,
+            user_agent: "biplane-driver",
+            headers,
+            body: call.body.into(),
+            tls: url.tls.then(|| self.tls()).transpose()?.flatten(),
+            connect_by: Instant::now() + self.timeout,
+            limits: ResponseLimits::body(limits::ANSWER_BYTES),
+        };
+        let response = self.outbound.send(request).await.map_err(|error| match error {
+            RequestError::Invalid(error) => invalid(error.to_string()),
+            RequestError::Connect(ConnectError::Name(_) | ConnectError::NoAuthorities) => {
+                Failure::Invalid(error.to_string())
+            }
+            RequestError::Connect(ConnectError::Tls(error))
+                if error.kind() == std::io::ErrorKind::InvalidData =>
+            {
+                Failure::Denied(format!("TLS with {host} failed: {error}; check `ca`"))
+            }
+            error => unanswered(error.to_string()),
+        })?;
+        let response = response.whole().map_err(|cut| unanswered(cut.to_string()))?;
+        let status = response.status();
+        let seconds = response.head.headers.get(RETRY_AFTER);
+        let seconds = seconds.and_then(|it| it.to_str().ok()?.parse().ok());
+        // Only errors are quoted. A successful response is data, which must not change.
+        let body = if status.is_success() {
+            String::from_utf8_lossy(&response.body).into_owned()
+        } else {
+            response.redacted()
+        };
+        Ok(Response { status, retry_after: seconds.map(Duration::from_secs), body })
     }
 
-    fn tls(&self) -> Result<Arc<ClientConfig>, Failure> {
-        let tls = block_in_place(|| match &self.ca {
+    fn tls(&self) -> Result<Option<Arc<ClientConfig>>, Failure> {
+        block_in_place(|| match &self.ca {
             Some(ca) => webhook_tls(Some(ca)).map_err(|_| {
                 Failure::Invalid(format!("{} (`ca`) is not a readable certificate", ca.display()))
             }),
             None => webhook_tls(None).map_err(|error| Failure::Invalid(error.to_string())),
-        });
-        let none = "this host trusts no certificate authority: install ca-certificates";
-        tls?.ok_or_else(|| Failure::Invalid(none.to_owned()))
+        })
     }
-}
-
-async fn exchange(stream: Stream, request: Request<Full<Bytes>>) -> Result<Response, String> {
-    let options = hyper::client::conn::http1::Builder::new();
-    let answer = request_once(&options, stream, request, |response| async {
-        let (head, body) = response.into_parts();
-        let body = Limited::new(body, limits::ANSWER_BYTES).collect().await;
-        let body = body.map_err(|error| error.to_string())?.to_bytes();
-        let seconds = head.headers.get(RETRY_AFTER).and_then(|it| it.to_str().ok()?.parse().ok());
-        let body = String::from_utf8_lossy(&body).into_owned();
-        Ok(Response { status: head.status, retry_after: seconds.map(Duration::from_secs), body })
-    });
-    answer.await.map_err(|error| error.to_string())?
 }

@@ -9,11 +9,12 @@ use std::net::IpAddr;
 
 use biplane_kernel::driver::{Failure, Observed, Stamp, Wanted, detail};
 use biplane_model::PlaneName;
+use hyper::Method;
 use serde_json::{Value, json};
 
 use super::addresses::{Addresses, Destination, plain};
 use super::disk;
-use super::http::{Http, host_of};
+use super::http::{Call, Http};
 use super::interface::{Reply, Target};
 use super::settings::{KubernetesObject, KubernetesSettings};
 
@@ -37,7 +38,7 @@ struct Edit {
 }
 
 impl Kubernetes {
-    async fn request(&self, method: &str, query: &str, body: String) -> Result<String, Failure> {
+    async fn request(&self, method: Method, query: &str, body: String) -> Result<String, Failure> {
         let KubernetesSettings { url, token, namespace, name, object, .. } = &self.settings;
         let (api, plural) = match object {
             KubernetesObject::HttpRoute(_) => ("gateway.networking.k8s.io/v1", "httproutes"),
@@ -51,7 +52,8 @@ impl Kubernetes {
             ("accept", "application/json".to_owned()),
             ("content-type", "application/json-patch+json".to_owned()),
         ];
-        let answer = self.http.send(url, (method, &path), &headers, body).await?;
+        let call = Call { method, target: &path, headers: &headers, body, secret: None };
+        let answer = self.http.send(url, call).await?;
         if answer.status.is_success() {
             return Ok(answer.body);
         }
@@ -59,7 +61,7 @@ impl Kubernetes {
         if answer.status == 422 && is_failed_test(&status) {
             return Err(Failure::Newer);
         }
-        let who = format!("{} for {plural}/{name} in {namespace}", host_of(url));
+        let who = format!("{} for {plural}/{name} in {namespace}", url.authority());
         Err(answer.failure(&who, status["message"].as_str().unwrap_or(&answer.body)))
     }
 
@@ -90,14 +92,14 @@ impl Kubernetes {
         let patch: Value =
             guards.map(operation("test")).chain(values.map(operation("add"))).collect();
         let query = format!("?fieldManager=biplane{query}");
-        self.request("PATCH", &query, patch.to_string()).await.map(drop)
+        self.request(Method::PATCH, &query, patch.to_string()).await.map(drop)
     }
 }
 
 impl Target for Kubernetes {
     fn observe<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, Observed> {
         Box::pin(async {
-            let version = self.request("GET", "", String::new()).await?;
+            let version = self.request(Method::GET, "", String::new()).await?;
             let object = parse(&version)?;
             let stamp = object.pointer(POINTER).and_then(Value::as_str);
             let stamp = stamp.map(|text| Stamp::parse(text, "the annotation biplane/epoch"));
@@ -115,7 +117,7 @@ impl Target for Kubernetes {
     /// Sends each plane's patch as a dry run, which goes through authorization and admission.
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
         Box::pin(async {
-            let object = parse(&self.request("GET", "", String::new()).await?)?;
+            let object = parse(&self.request(Method::GET, "", String::new()).await?)?;
             for plane in wanted.weights.keys() {
                 self.patch(&object, &wanted.switched_to(plane), "&dryRun=All").await?;
             }

@@ -429,10 +429,11 @@ pub mod names {
 
 pub mod notify {
     pub use biplane_io::notify::{
-        DeliveryError, Local, Notification, Notifier, PreflightError, TimeSource, signature,
+        DeliveryError, Local, Notification, Notifier, PreflightError, TimeSource,
     };
     pub use biplane_model::template::{TemplateError, check as check_template};
     pub use biplane_model::{Url as Address, UrlError as AddressError};
+    pub use biplane_net::signature::signature;
 
     pub mod limits {
         pub use biplane_io::notify::limits::{

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use biplane_kernel::shift::Tally;
 use biplane_model::{Endpoint, Epoch, GatewayName, GroupName, OnSwitch, PlaneName, ServiceName};
+use biplane_net::accept::{Slot, accept_loop};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -15,7 +16,6 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use serde::Serialize;
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::lane::Lane;
@@ -131,13 +131,8 @@ pub async fn serve_pages(
 type Pages = dyn Fn(&str) -> Response<Full<Bytes>> + Send + Sync;
 
 async fn accept(listener: &TcpListener, answer: Arc<Pages>) {
-    let room = Arc::new(Semaphore::new(limits::ADMIN_CONNECTIONS));
-    loop {
-        let Ok((stream, _)) = listener.accept().await else {
-            tokio::time::sleep(limits::ACCEPT_PAUSE).await;
-            continue;
-        };
-        let Ok(permit) = Arc::clone(&room).try_acquire_owned() else { continue };
+    let serve = |(stream, _), slot: Option<Slot>| {
+        let Some(slot) = slot else { return };
         let answer = Arc::clone(&answer);
         tokio::spawn(async move {
             let service = service_fn(|request| {
@@ -155,9 +150,10 @@ async fn accept(listener: &TcpListener, answer: Arc<Pages>) {
                 .serve_connection(TokioIo::new(stream), service);
             // Protocol errors are visible to the client, so they are not logged.
             let _ = tokio::time::timeout(limits::ADMIN_TIMEOUT * 2, connection).await;
-            drop(permit);
+            drop(slot);
         });
-    }
+    };
+    accept_loop(|| listener.accept(), limits::ADMIN_CONNECTIONS, serve).await;
 }
 
 fn refusal(request: &Request<Incoming>) -> Option<Response<Full<Bytes>>> {

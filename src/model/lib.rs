@@ -85,6 +85,6 @@ pub use state::{HealthState, StatePair};
 pub use time::{
     LedgerTime, Moment, Timer, WallTime, lag_in_words, span_words, spoken_span, whole_ms,
 };
-pub use url::{Url, UrlError};
+pub use url::{Url, UrlError, UrlFault};
 pub use verdict::{Stamp, Verdict};
 pub use verification::{Verification, VerificationResult};

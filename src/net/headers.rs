@@ -1,6 +1,7 @@
-//! The configured headers that health checks, webhooks and `biplane backtest` send to other
-//! servers. Their secrets come from files, and are redacted from whatever the server sends back.
+//! The headers of an outgoing request. Their secrets come from files, and are redacted from whatever
+//! the server sends back.
 
+use std::cmp::Reverse;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -8,6 +9,8 @@ use std::io::{self, Read as _};
 use biplane_model::{BasicAuth, FieldValue, RequestFields, base64};
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::secrets;
 
 /// Maximum size of a file with a password or a header's value, in bytes.
 const SECRET_FILE_BYTES: u64 = 4 << 10;
@@ -59,10 +62,7 @@ impl RequestHeaders {
         let mut built = Self::default();
         if let Some(BasicAuth { user, password_file }) = &fields.basic_auth {
             let password = one_line(password_file, &content_of(password_file)?)?;
-            let both = base64(format!("{user}:{password}").as_bytes());
-            built.put(AUTHORIZATION.as_str(), &format!("Basic {both}"))?;
-            built.add_secret(&password);
-            built.add_secret(&both);
+            built.put_basic_auth(user, &password)?;
         }
         for (name, value) in &fields.headers {
             match value {
@@ -77,7 +77,11 @@ impl RequestHeaders {
         Ok(built)
     }
 
-    fn put(&mut self, name: &str, value: &str) -> Result<(), HeaderError> {
+    /// Sets a header, and replaces any other of that name.
+    ///
+    /// # Errors
+    /// Fails if HTTP does not allow the name or the value.
+    pub fn put(&mut self, name: &str, value: &str) -> Result<(), HeaderError> {
         let mut value = HeaderValue::from_bytes(value.as_bytes())
             .map_err(|_| HeaderError::Value(name.to_owned()))?;
         value.set_sensitive(true);
@@ -90,7 +94,30 @@ impl RequestHeaders {
     /// Makes [`Self::hide`] redact a secret, such as one that is sent in the URL or the body.
     pub fn add_secret(&mut self, secret: &str) {
         self.secrets.push(secret.to_owned());
-        self.secrets.extend(percent_encodings(secret));
+    }
+
+    /// Sets the header `Authorization` to a user and a password.
+    ///
+    /// # Errors
+    /// As [`Self::put`].
+    pub fn put_basic_auth(&mut self, user: &str, password: &str) -> Result<(), HeaderError> {
+        let both = base64(format!("{user}:{password}").as_bytes());
+        self.add_secret(password);
+        self.add_secret(&both);
+        self.put(AUTHORIZATION.as_str(), &format!("Basic {both}"))
+    }
+
+    /// Adds the headers and secrets of `other`. Its headers replace those of the same name.
+    pub fn extend(&mut self, other: &Self) {
+        self.headers.extend(other.to_map());
+        self.secrets.extend_from_slice(&other.secrets);
+    }
+
+    /// Makes [`Self::hide`] redact the credentials that a request has in `target`, its path and
+    /// query, or in a header that is known to carry one.
+    pub(crate) fn add_credentials(&mut self, target: &str) {
+        self.secrets.extend(secrets::in_target(target));
+        self.secrets.extend(secrets::in_headers(&self.headers));
     }
 
     /// Returns a copy of the headers. Extending a request's headers with it replaces those of the
@@ -101,7 +128,10 @@ impl RequestHeaders {
 
     /// Redacts the secrets from a text, because a server may echo them in its response.
     pub fn hide(&self, text: String) -> String {
-        self.secrets.iter().fold(text, |text, secret| redact_secret(text, secret))
+        // One secret may be a part of another, which must not lose only that part.
+        let mut longest_first: Vec<&String> = self.secrets.iter().collect();
+        longest_first.sort_by_key(|secret| Reverse(secret.len()));
+        longest_first.into_iter().fold(text, |text, secret| secrets::redact(&text, secret))
     }
 }
 
@@ -129,17 +159,6 @@ fn one_line(path: &str, content: &[u8]) -> Result<String, HeaderError> {
     Ok(text.to_owned())
 }
 
-/// Replaces `secret` with `***`, also where the text was truncated in the middle of it.
-fn redact_secret(text: String, secret: &str) -> String {
-    let text = if text.contains(secret) { text.replace(secret, "***") } else { text };
-    let Some(cut) = text.strip_suffix('…') else { return text };
-    let begins = secret.char_indices().map(|(at, _)| &secret[..at]).skip(1);
-    match begins.filter(|begin| cut.ends_with(*begin)).last() {
-        Some(begin) => format!("{}***…", &cut[..cut.len() - begin.len()]),
-        None => text,
-    }
-}
-
 /// Percent-encodes every byte except letters, digits and `-._~` (RFC 3986, section 2.1).
 pub fn escaped(text: &str) -> String {
     const RESERVED: &AsciiSet =
@@ -147,35 +166,9 @@ pub fn escaped(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
-/// Returns the percent-encoded forms of `text`, with upper-case and lower-case digits. The list is
-/// empty if `text` needs no encoding.
-fn percent_encodings(text: &str) -> Vec<String> {
-    let upper = escaped(text);
-    if upper == text {
-        return Vec::new();
-    }
-    let mut lower = upper.clone();
-    for (at, _) in upper.match_indices('%') {
-        lower[at..at + 3].make_ascii_lowercase();
-    }
-    vec![upper, lower]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn secrets_are_redacted_even_when_truncated() {
-        let hidden = |text: &str| redact_secret(text.to_owned(), "s3cr3t");
-        assert_eq!(hidden("token s3cr3t is not known, s3cr3t!"), "token *** is not known, ***!");
-        assert_eq!(hidden("nothing"), "nothing");
-        assert_eq!(percent_encodings("s3/x+y"), ["s3%2Fx%2By", "s3%2fx%2by"]);
-        assert_eq!(percent_encodings("s3cr3t"), [""; 0]);
-        assert_eq!(hidden("the token s3cr…"), "the token ***…");
-        assert_eq!(hidden("the tokens…"), "the token***…");
-        assert_eq!(hidden("the token…"), "the token…");
-    }
 
     #[test]
     fn password_file_holds_one_line_within_the_size_limit() {

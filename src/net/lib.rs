@@ -8,6 +8,7 @@
     reason = "this crate does I/O, so it may use real clocks, sleeps and hash maps"
 )]
 
+pub mod accept;
 #[doc(hidden)]
 pub mod compat;
 pub mod headers;
@@ -16,4 +17,6 @@ pub mod names;
 pub mod network;
 pub mod outbound;
 pub mod program;
+mod secrets;
+pub mod signature;
 pub mod stream;

@@ -1,23 +1,25 @@
-//! Connections to services outside the cluster: receivers of alarms, targets of drivers and the
-//! identity provider. They may go through an HTTP proxy.
+//! Connections to services outside the cluster: receivers of alarms, targets of drivers, the
+//! identity provider, Patroni and the Prometheus of a backtest. They may go through an HTTP proxy.
 //!
 //! Health checks and connections between controllers never use this module. Through one proxy, all
 //! observers would have the same point of view, and the cluster would fail with the proxy.
 
 mod proxy;
+mod request;
 #[cfg(test)]
 mod tests;
 
 use std::io;
 use std::sync::Arc;
 
-use biplane_model::Endpoint;
+use biplane_model::{Endpoint, Url};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
 pub use proxy::{Exception, Proxy};
+pub use request::{Cut, Request, RequestError, Response, ResponseLimits};
 
 use crate::names::{Names, Unconnected};
 use crate::stream::Stream;
@@ -41,6 +43,8 @@ pub enum ConnectError {
     Name(String),
     #[error("{0}")]
     Tls(io::Error),
+    #[error("this host trusts no certificate authority: install ca-certificates")]
+    NoAuthorities,
 }
 
 impl Outbound {
@@ -59,14 +63,19 @@ impl Outbound {
         self.proxy.as_deref().filter(|proxy| proxy.serves(endpoint))
     }
 
-    /// Connects before `deadline`, and then completes the TLS handshake if `tls` is given. The
+    /// Connects before `deadline`, and then completes the TLS handshake for an `https` URL. The
     /// caller limits the time of the handshake.
+    ///
+    /// # Errors
+    /// Says which step failed.
     pub async fn connect(
         &self,
-        endpoint: &Endpoint,
+        url: &Url,
         tls: Option<Arc<ClientConfig>>,
         deadline: Instant,
     ) -> Result<Stream, ConnectError> {
+        let tls = url.tls.then_some(tls.ok_or(ConnectError::NoAuthorities)).transpose()?;
+        let endpoint = &url.endpoint();
         let stream = match self.proxy_for(endpoint) {
             Some(proxy) => proxy
                 .tunnel(&self.names, endpoint, deadline)

@@ -2,12 +2,10 @@
 
 use std::sync::Arc;
 
-use axum::http::{HeaderValue, Uri, header};
-use biplane_model::Endpoint;
-use biplane_net::stream::request_once;
+use biplane_model::Url;
+use biplane_net::headers::RequestHeaders;
+use biplane_net::outbound::{Request, ResponseLimits};
 use futures_util::future::BoxFuture;
-use http_body_util::{BodyExt as _, Full, Limited};
-use openidconnect::url::Url;
 use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -15,8 +13,6 @@ use tokio::time::Instant;
 use super::settings::is_protected;
 use super::{CurrentOutbound, OidcSettings};
 use crate::limits::{PROVIDER_ANSWER_BYTES, PROVIDER_REQUESTS, PROVIDER_TIMEOUT};
-
-const USER_AGENT: &str = concat!("biplane/", env!("CARGO_PKG_VERSION"));
 
 pub(super) struct Http {
     settings: Arc<OidcSettings>,
@@ -52,31 +48,41 @@ impl Http {
         deadline: Instant,
     ) -> Result<HttpResponse, String> {
         let _permit = self.permits.acquire().await.map_err(text)?;
-        let (mut head, body) = request.into_parts();
-        let url = Url::parse(&head.uri.to_string()).map_err(text)?;
-        if !is_protected(&url) {
+        let (head, body) = request.into_parts();
+        let uri = head.uri.to_string();
+        if !is_protected(&uri.parse().map_err(text)?) {
             return Err("its discovery document names a URL without https://".to_owned());
         }
-        let has_tls = url.scheme() == "https";
-        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-        let endpoint = Endpoint { host, port: url.port_or_known_default().unwrap_or_default() };
-        head.uri = head.uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
-        head.headers.insert(header::HOST, endpoint.authority(has_tls).parse().map_err(text)?);
-        head.headers.insert(header::USER_AGENT, HeaderValue::from_static(USER_AGENT));
-        head.headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+        let url = Url::parse(&uri).map_err(|_| "its discovery document names an invalid URL")?;
+        let mut headers = RequestHeaders::default();
+        for (name, value) in &head.headers {
+            headers.put(name.as_str(), value.to_str().map_err(text)?).map_err(text)?;
+        }
 
-        let settings = Arc::clone(&self.settings);
-        let tls = tokio::task::spawn_blocking(move || has_tls.then(|| settings.tls()).transpose());
-        let tls = tls.await.map_err(text)??;
-        let stream = (self.outbound)().connect(&endpoint, tls, deadline).await.map_err(text)?;
-        let request = hyper::Request::from_parts(head, Full::from(body));
-        let options = hyper::client::conn::http1::Builder::new();
-        let answer = request_once(&options, stream, request, |response| async {
-            let (head, body) = response.into_parts();
-            let body = Limited::new(body, PROVIDER_ANSWER_BYTES).collect().await.map_err(text)?;
-            Ok(HttpResponse::from_parts(head, body.to_bytes().into()))
-        });
-        answer.await.map_err(text)?
+        let (settings, has_tls) = (Arc::clone(&self.settings), url.tls);
+        let read = move || (has_tls.then(|| settings.tls()).transpose(), settings.secret());
+        let (tls, secret) = tokio::task::spawn_blocking(read).await.map_err(text)?;
+        // The secret may be in the body. If it cannot be read, the request does not have it.
+        if let Ok(Some(secret)) = secret {
+            headers.add_secret(&secret);
+        }
+        let request = Request {
+            method: head.method,
+            url: &url,
+            target: &url.path,
+            user_agent: "biplane",
+            headers,
+            body: body.into(),
+            tls: tls?,
+            connect_by: deadline,
+            limits: ResponseLimits::body(PROVIDER_ANSWER_BYTES),
+        };
+        let response = (self.outbound)().send(request).await.map_err(text)?;
+        let mut response = response.whole().map_err(text)?;
+        if !response.status().is_success() {
+            response.body = response.redacted().into_bytes();
+        }
+        Ok(HttpResponse::from_parts(response.head, response.body))
     }
 }
 

@@ -1,11 +1,12 @@
 //! Reads the directory of the cluster's certificate authority, and replaces files in it safely.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use biplane_config::parse_cluster;
+use biplane_files::Draft;
 use biplane_kernel::ledger::Cluster;
 use biplane_net::identity::{Authority, IdentityError};
 use biplane_runtime::clock::Clock;
@@ -82,31 +83,23 @@ pub(crate) fn replace(dir: &Path, files: &[(&str, &str, u32)]) -> Result<(), Fai
     let made = DirBuilder::new().mode(0o700).recursive(true).create(dir);
     made.map_err(|error| unwritten(dir, &error))?;
     let mut staged = Vec::new();
-    let mut written = files.iter().try_for_each(|(name, text, mode)| {
+    for (name, text, mode) in files {
         let path = dir.join(name);
         let path = fs::canonicalize(&path).unwrap_or(path);
-        let next = PathBuf::from(format!("{}.new-{}", path.display(), std::process::id()));
-        let result = stage(&next, &path, text, *mode).map_err(|error| unwritten(&path, &error));
-        staged.push((next, path));
-        result
-    });
-    for (next, path) in &staged {
-        written =
-            written.and_then(|()| fs::rename(next, path).map_err(|why| unwritten(path, &why)));
-        if written.is_err() {
-            let _ = fs::remove_file(next);
-        }
+        staged.push((stage(&path, text, *mode).map_err(|error| unwritten(&path, &error))?, path));
     }
-    written?;
+    for (draft, path) in staged {
+        draft.rename_to(&path).map_err(|error| unwritten(&path, &error))?;
+    }
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(|error| unwritten(dir, &error))
 }
 
-fn stage(next: &Path, path: &Path, text: &str, mode: u32) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(next)?;
-    if let Ok(before) = fs::metadata(path) {
-        std::os::unix::fs::fchown(&file, Some(before.uid()), Some(before.gid()))?;
-        file.set_permissions(before.permissions())?;
+fn stage(path: &Path, text: &str, mode: u32) -> io::Result<Draft> {
+    let next = PathBuf::from(format!("{}.new-{}", path.display(), std::process::id()));
+    let mut draft = Draft::create(&next, mode)?;
+    if let Ok(old) = fs::metadata(path) {
+        draft.copy_access(&old)?;
     }
-    file.write_all(text.as_bytes())?;
-    file.sync_all()
+    draft.write(text.as_bytes())?;
+    Ok(draft)
 }

@@ -1,9 +1,10 @@
 //! The facts that the engine keeps across restarts of the server and of the agent.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io::{self};
 use std::path::{Path, PathBuf};
 
+use biplane_files::{Draft, SHARED};
 use biplane_model::Fork;
 use serde::{Deserialize, Serialize};
 
@@ -95,11 +96,7 @@ impl RecordFile {
     }
 
     fn replace(&self, record: &Record) -> io::Result<()> {
-        let temporary = self.0.with_extension("new");
-        let mut file = File::create(&temporary)?;
-        file.write_all(&serde_json::to_vec(record)?)?;
-        file.sync_all()?;
-        fs::rename(&temporary, &self.0)?;
-        self.0.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
+        let draft = Draft::create(&self.0.with_extension("new"), SHARED)?;
+        draft.replace(&self.0, &serde_json::to_vec(record)?)
     }
 }

@@ -4,21 +4,18 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine as _;
-use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{Method, Request, StatusCode};
-use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
+use biplane_model::Url;
+use biplane_net::headers::RequestHeaders;
+use biplane_net::names::Names;
+use biplane_net::outbound::{ConnectError, Outbound, Request, RequestError, ResponseLimits};
+use hyper::{Method, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_rustls::TlsConnector;
+use tokio::time::Instant;
 
 use super::dynamic::Dynamic;
 use super::miss::{self, Miss, within};
-use super::settings::{ApiUrl, PatroniSettings};
+use super::settings::PatroniSettings;
 use crate::login::{Login, Tls};
 
 /// The size of the largest answer that is read.
@@ -39,14 +36,21 @@ pub(super) struct Status {
 
 #[derive(Debug)]
 pub(super) struct Api {
-    pub(super) url: ApiUrl,
+    pub(super) url: Url,
+    /// It has no proxy: a fence must see whether the member itself refuses a connection.
+    outbound: Outbound,
     login: Option<Login>,
     tls: Option<Tls>,
 }
 
 impl Api {
-    pub(super) fn new(url: &ApiUrl, settings: &PatroniSettings) -> Self {
-        Self { url: url.clone(), login: settings.api_login.clone(), tls: settings.api_tls.clone() }
+    pub(super) fn new(url: &Url, settings: &PatroniSettings, names: &Names) -> Self {
+        Self {
+            url: url.clone(),
+            outbound: Outbound::new(names.clone(), None),
+            login: settings.api_login.clone(),
+            tls: settings.api_tls.clone(),
+        }
     }
 
     pub(super) async fn status(&self) -> Result<Status, Miss> {
@@ -103,33 +107,44 @@ impl Api {
         method: Method,
         path: &str,
         body: Option<&Value>,
-    ) -> Result<(StatusCode, Bytes), Miss> {
-        let mut request = Request::builder()
-            .uri(path)
-            .header(HOST, self.url.authority())
-            .header(CONTENT_TYPE, "application/json");
+    ) -> Result<(StatusCode, Vec<u8>), Miss> {
+        let mut headers = RequestHeaders::default();
+        headers.put("content-type", "application/json").map_err(Miss::failed)?;
         if let Some(login) = self.login.as_ref().filter(|_| method != Method::GET) {
             let password = login.read_password().map_err(Miss::failed)?.unwrap_or_default();
-            let pair = format!("{}:{password}", login.user);
-            let encoded = base64::engine::general_purpose::STANDARD.encode(pair);
-            request = request.header(AUTHORIZATION, format!("Basic {encoded}"));
+            headers.put_basic_auth(&login.user, &password).map_err(Miss::failed)?;
         }
-        let body = Full::from(body.map(Value::to_string).unwrap_or_default());
-        let request = request.method(method).body(body).map_err(Miss::failed)?;
-        let stream = miss::connect(&self.url.host, self.url.port).await?;
-        if !self.url.https {
-            return exchange(stream, request).await;
-        }
-        let tls = self.tls.as_ref().ok_or_else(|| Miss::Failed("`api_tls` is missing".into()))?;
-        let connector = TlsConnector::from(Arc::new(tls.client_config().map_err(Miss::failed)?));
-        let name = ServerName::try_from(self.url.host.clone()).map_err(Miss::failed)?;
-        exchange(connector.connect(name, stream).await.map_err(Miss::failed)?, request).await
+        let tls = self.tls.as_ref().filter(|_| self.url.tls).map(Tls::client_config);
+        let connect_by = Instant::now() + miss::CONNECT;
+        let request = Request {
+            method,
+            url: &self.url,
+            target: path,
+            user_agent: "biplane-agent",
+            headers,
+            body: body.map(Value::to_string).unwrap_or_default().into(),
+            tls: tls.transpose().map_err(Miss::failed)?.map(Arc::new),
+            connect_by,
+            limits: ResponseLimits::body(ANSWER_BYTES),
+        };
+        let response = self.outbound.send(request).await.map_err(|error| match error {
+            RequestError::Connect(ConnectError::Direct { error }) => {
+                miss::unconnected(error, connect_by)
+            }
+            RequestError::Connect(ConnectError::NoAuthorities) => {
+                Miss::Failed("`api_tls` is missing".into())
+            }
+            error => Miss::failed(error),
+        })?;
+        // Patroni ends an answer by closing the connection, without TLS's closing alert, so every
+        // body counts as cut. An answer that was really cut short is not valid JSON.
+        Ok((response.status(), response.body))
     }
 }
 
 impl fmt::Display for Api {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Patroni at {}", self.url)
+        write!(f, "Patroni at {}", self.url.origin())
     }
 }
 
@@ -146,24 +161,4 @@ fn unexpected(code: StatusCode) -> Miss {
         _ => "check that the URL is that of one member, and that its DCS works",
     };
     Miss::Failed(format!("it answered {code}; {advice}"))
-}
-
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    request: Request<Full<Bytes>>,
-) -> Result<(StatusCode, Bytes), Miss> {
-    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream));
-    let (mut sender, connection) = handshake.await.map_err(Miss::failed)?;
-    // The task ends when the request does, also if it is dropped.
-    tokio::spawn(connection);
-    let response = sender.send_request(request).await.map_err(Miss::failed)?;
-    let code = response.status();
-    let mut body = Limited::new(response.into_body(), ANSWER_BYTES);
-    let mut bytes = Vec::new();
-    // Patroni ends an answer by closing the connection, without TLS's closing alert, which counts
-    // as an error. An answer that was really cut short is not valid JSON.
-    while let Some(Ok(frame)) = body.frame().await {
-        bytes.extend(frame.into_data().unwrap_or_default());
-    }
-    Ok((code, bytes.into()))
 }

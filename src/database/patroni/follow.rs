@@ -28,7 +28,7 @@ impl Patroni {
         discard: Option<&str>,
     ) -> Result<(), EngineError> {
         let (host, port) = host_and_port(&topology.other);
-        let other = Server::new(&host, port, &self.settings.login);
+        let other = Server::new(&host, port, &self.settings.login, &self.names);
         // Patroni must not start while its DCS says "primary".
         self.fence_site().await?;
         self.start().await?;

@@ -27,12 +27,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use biplane_model::{Address, DatabaseState, Epoch};
+use biplane_model::{Address, DatabaseState, Epoch, Url};
+use biplane_net::names::Names;
 
 use self::api::Api;
 use self::record::{LastPrimary, Record, Rejoin};
 use self::server::Server;
-pub use self::settings::{ApiUrl, ApiUrlError, PatroniSettings};
+pub use self::settings::{ApiUrlError, PatroniSettings, parse_api_url};
 use self::state::Member;
 use crate::engine::{Engine, EngineContext, EngineError, Finding, Topology};
 
@@ -48,6 +49,7 @@ const NO_SYNCHRONOUS: &str = "max_loss = \"none\" does not work with Patroni, wh
 pub(crate) struct Patroni {
     settings: PatroniSettings,
     context: EngineContext,
+    names: Names,
     /// Never empty.
     members: Vec<Member>,
     /// Set from the site's promotion until it is a standby again.
@@ -57,14 +59,16 @@ pub(crate) struct Patroni {
 
 impl Patroni {
     pub(crate) fn new(settings: PatroniSettings, context: EngineContext) -> Self {
-        let member = |url: &ApiUrl| Member {
-            api: Api::new(url, &settings),
-            server: Server::new(&url.host, settings.port, &settings.login),
+        let names = Names::of_system();
+        let member = |url: &Url| Member {
+            api: Api::new(url, &settings, &names),
+            server: Server::new(&url.host, settings.port, &settings.login, &names),
         };
         Self {
             members: settings.api.iter().map(member).collect(),
             last_primary: Record::new(context.directory.join("last-primary.json")),
             rejoin: Record::new(context.directory.join("rejoin.json")),
+            names,
             settings,
             context,
         }

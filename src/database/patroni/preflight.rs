@@ -164,7 +164,7 @@ impl Patroni {
         let mut primaries = 0;
         for endpoint in [&topology.own, &topology.other] {
             let (host, port) = host_and_port(endpoint);
-            let server = Server::new(&host, port, &self.settings.login);
+            let server = Server::new(&host, port, &self.settings.login, &self.names);
             let advice = "each of `endpoints` must lead to the leader of its site";
             match server.read(TIMEOUT).await {
                 Ok(it) if it.progress.as_ref().is_some_and(|it| it.beyond(own).is_none()) => {

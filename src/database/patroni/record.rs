@@ -1,9 +1,9 @@
 //! Keeps facts across restarts of the agent, in small files that are replaced atomically.
 
-use std::io::Write as _;
 use std::marker::PhantomData;
 use std::path::PathBuf;
 
+use biplane_files::{Draft, SHARED};
 use biplane_model::Fork;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -61,13 +61,8 @@ impl<T: Serialize + DeserializeOwned + PartialEq> Record<T> {
         }
         // The guard is a second process that may write the same record.
         let new = self.path.with_extension(std::process::id().to_string());
-        let write = || {
-            let mut file = std::fs::File::create(&new)?;
-            file.write_all(&serde_json::to_vec(&value)?)?;
-            file.sync_all()?;
-            std::fs::rename(&new, &self.path)?;
-            self.path.parent().map_or(Ok(()), |parent| std::fs::File::open(parent)?.sync_all())
-        };
+        let write =
+            || Draft::create(&new, SHARED)?.replace(&self.path, &serde_json::to_vec(&value)?);
         write()
             .map_err(|error| EngineError(format!("cannot write {}: {error}", self.path.display())))
     }

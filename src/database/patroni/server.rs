@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use biplane_model::Epoch;
+use biplane_net::names::Names;
 use tokio_postgres::config::SslMode;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::tls::MakeTlsConnect;
@@ -58,17 +59,19 @@ pub(super) struct Server {
     host: String,
     port: u16,
     login: Login,
+    names: Names,
     /// The connection of the last reading.
     idle: Mutex<Option<Arc<Client>>>,
     renewal: Mutex<LoginRenewal>,
 }
 
 impl Server {
-    pub(super) fn new(host: &str, port: u16, login: &Login) -> Self {
+    pub(super) fn new(host: &str, port: u16, login: &Login, names: &Names) -> Self {
         Self {
             host: host.to_owned(),
             port,
             login: login.clone(),
+            names: names.clone(),
             idle: Mutex::default(),
             renewal: Mutex::default(),
         }
@@ -86,7 +89,7 @@ impl Server {
         if let Some(password) = self.login.read_password().map_err(Miss::failed)? {
             config.password(password);
         }
-        let stream = miss::connect(&self.host, self.port).await?;
+        let stream = miss::connect(&self.names, &self.host, self.port).await?;
         // A connection's task ends when its client is dropped.
         let Some(tls) = &self.login.tls else {
             let (client, connection) = config.connect_raw(stream, NoTls).await.map_err(missed)?;

@@ -106,14 +106,14 @@ impl Patroni {
     /// Returns whether the members that answered have every write that the site acknowledged.
     pub(super) fn has_all_writes(&self, looks: &[Look<'_>]) -> bool {
         let last = self.last_primary.get().map(|it| it.member);
-        let was_last = |look: &Look<'_>| last == Some(look.member.api.url.to_string());
+        let was_last = |look: &Look<'_>| last == Some(look.member.api.url.origin());
         let answered = || looks.iter().filter(|look| look.progress().is_some());
         answered().count() == self.members.len() || answered().any(was_last)
     }
 
     pub(super) fn remember_primary(&self, look: &Look<'_>) {
         let Some(progress) = look.progress() else { return };
-        let member = look.member.api.url.to_string();
+        let member = look.member.api.url.origin();
         let run = look.postgres.as_ref().ok().and_then(|it| it.run.clone());
         let last = LastPrimary { member, history: progress.history(), run };
         if let Err(error) = self.last_primary.set(Some(&last)) {

@@ -4,10 +4,12 @@
 //! follow a symbolic link in the place of the file.
 
 use std::fs::{File, OpenOptions, Permissions};
-use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::io::{self, ErrorKind, Read as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 
+use biplane_files::{Draft, PRIVATE, sync_parent};
 use rustix::fs::OFlags;
 
 use super::Result;
@@ -68,17 +70,18 @@ pub(super) fn write_with_mode(
     owner: Option<Owner>,
     mode: u32,
 ) -> Result<()> {
+    static DRAFTS: AtomicU64 = AtomicU64::new(0);
     let replace = || {
-        // PostgreSQL's backup tools skip files with this prefix.
-        let mut file = tempfile::Builder::new().prefix("pgsql_tmp").tempfile_in(parent(path))?;
-        file.write_all(bytes)?;
-        file.as_file().set_permissions(Permissions::from_mode(mode))?;
+        // PostgreSQL's backup tools skip files with this prefix. The guard and other steps of the
+        // agent may write at the same time.
+        let number = DRAFTS.fetch_add(1, Ordering::Relaxed);
+        let name = format!("pgsql_tmp.biplane-{}-{number}", std::process::id());
+        let draft = Draft::create(&parent(path).join(name), PRIVATE)?;
+        draft.file().set_permissions(Permissions::from_mode(mode))?;
         if let Some(owner) = owner.filter(|_| rustix::process::geteuid().is_root()) {
-            fchown(file.as_file(), Some(owner.uid), Some(owner.gid))?;
+            fchown(draft.file(), Some(owner.uid), Some(owner.gid))?;
         }
-        file.as_file().sync_all()?;
-        file.persist(path)?;
-        sync_parent(path)
+        draft.replace(path, bytes)
     };
     replace().map_err(cannot("write", path))
 }
@@ -89,10 +92,6 @@ pub(super) fn remove(path: &Path) -> Result<()> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         result => result.and_then(|()| sync_parent(path)).map_err(cannot("remove", path)),
     }
-}
-
-pub(super) fn sync_parent(path: &Path) -> io::Result<()> {
-    File::open(parent(path))?.sync_all()
 }
 
 pub(super) fn parent(path: &Path) -> &Path {

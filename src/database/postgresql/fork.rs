@@ -233,9 +233,9 @@ impl Server {
         older.sort_by_cached_key(|path| path.metadata().and_then(|it| it.modified()).ok());
         let publish = || {
             std::fs::create_dir_all(&forks)?;
-            files::sync_parent(&draft.join(LISTING))?;
+            biplane_files::sync_parent(&draft.join(LISTING))?;
             std::fs::rename(draft, &target)?;
-            files::sync_parent(&target)
+            biplane_files::sync_parent(&target)
         };
         publish().map_err(files::cannot("create", &target))?;
         for path in older.iter().rev().skip(FORKS_KEPT - 1) {

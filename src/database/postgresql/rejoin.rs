@@ -150,7 +150,8 @@ impl Server {
         if let Some(aside) = &rejoin.aside
             && !files::exists(aside)?
         {
-            let moved = std::fs::rename(&directory, aside).and_then(|()| files::sync_parent(aside));
+            let moved =
+                std::fs::rename(&directory, aside).and_then(|()| biplane_files::sync_parent(aside));
             moved.map_err(files::cannot("rename", &directory))?;
         }
         if !files::exists(&directory)? {

@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 use biplane_kernel::driver::Failure;
 use biplane_model::{Url, span_words};
 use biplane_net::program::describe;
+use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -15,7 +16,7 @@ use tokio::time::timeout;
 use super::Credentials;
 use super::source::{ContainerToken, Issuer};
 use crate::disk::read_setting;
-use crate::http::{Http, Response};
+use crate::http::{Call, Http, Response};
 use crate::{command, xml};
 
 /// Credentials from an issuer.
@@ -73,13 +74,20 @@ impl IssuerClient {
             encode(&token)
         );
         let headers = [("content-type", "application/x-www-form-urlencoded".to_owned())];
-        let answer = self.sts.send(sts, ("POST", &sts.path), &headers, body).await?;
+        let call = Call {
+            method: Method::POST,
+            target: &sts.path,
+            headers: &headers,
+            body,
+            secret: Some(&token),
+        };
+        let answer = self.sts.send(sts, call).await?;
         let field = |name: &str| xml::texts(&answer.body, name).into_iter().next();
         if answer.status.is_success() {
             return issued(field, "SessionToken");
         }
         let [code, message] = ["Code", "Message"].map(|name| field(name).unwrap_or_default());
-        let failure = refusal(&answer, "STS", &format!("{code} {message}"), Some(&token));
+        let failure = refusal(&answer, "STS", &format!("{code} {message}"));
         Err(match &*code {
             // STS gives these the status 400, although they pass by themselves.
             "Throttling" | "IDPCommunicationError" => Failure::Unknown(failure.to_string()),
@@ -98,9 +106,16 @@ impl IssuerClient {
             None => None,
         };
         let headers = Vec::from_iter(token.clone().map(|token| ("authorization", token)));
-        let answer = self.container.send(url, ("GET", &url.path), &headers, String::new()).await?;
+        let call = Call {
+            method: Method::GET,
+            target: &url.path,
+            headers: &headers,
+            body: String::new(),
+            secret: token.as_deref(),
+        };
+        let answer = self.container.send(url, call).await?;
         if !answer.status.is_success() {
-            return Err(refusal(&answer, "it", &answer.body, token.as_deref()));
+            return Err(refusal(&answer, "it", &answer.body));
         }
         let object = json_object(&answer.body)?;
         issued(|name| object[name].as_str().map(str::to_owned), "Token")
@@ -115,11 +130,9 @@ fn read_token(file: &Path, key: &str) -> Result<String, Failure> {
     }
 }
 
-/// Returns the failure for an unsuccessful answer, without `token` if the server repeats it.
-fn refusal(answer: &Response, who: &str, said: &str, token: Option<&str>) -> Failure {
-    let token = token.filter(|token| !token.is_empty());
-    let said = token.map_or_else(|| said.to_owned(), |token| said.replace(token, "[token]"));
-    match answer.failure(who, &said) {
+/// Returns the failure for an unsuccessful answer. A request for credentials has no precondition.
+fn refusal(answer: &Response, who: &str, explanation: &str) -> Failure {
+    match answer.failure(who, explanation) {
         Failure::Newer => Failure::Unknown(format!("{who} answered {}", answer.status)),
         failure => failure,
     }

@@ -10,7 +10,6 @@ use biplane_model::Url;
 use super::Credentials;
 use super::profile::{split_words, value_in};
 use crate::disk::read_setting;
-use crate::http::host_of;
 
 /// The settings that select a target's AWS credentials. Without `file` and `container_url`, the
 /// environment does.
@@ -261,9 +260,9 @@ impl fmt::Display for Issuer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::WebIdentity { sts, role, .. } => {
-                write!(f, "the web identity for {} at {}", detail(role), host_of(sts))
+                write!(f, "the web identity for {} at {}", detail(role), sts.authority())
             }
-            Self::Container { url, .. } => write!(f, "the container endpoint {}", host_of(url)),
+            Self::Container { url, .. } => write!(f, "the container endpoint {}", url.authority()),
             Self::Process(words) => write!(f, "the credential_process `{}`", detail(&words[0])),
         }
     }

@@ -14,8 +14,6 @@ pub(super) const CONNECTION_LIFE: Duration = Duration::from_secs(8);
 pub(super) const REQUEST_WAIT: Duration = Duration::from_secs(3);
 /// An `agent-send` text without a line break counts as complete after this pause.
 pub(super) const LINE_PAUSE: Duration = Duration::from_millis(20);
-/// Pause after a failed `accept`. It prevents a busy loop.
-pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
 
 /// Maximum size of an `agent-send` line, in bytes.
 pub(super) const LINE_BYTES: usize = 256;

@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use biplane_net::accept::{Slot, accept_loop};
 use biplane_net::names::Names;
 use socket2::{Domain, Socket, Type};
 use tokio::net::{TcpListener, TcpStream};
@@ -15,8 +16,8 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::limits::{
-    ACCEPT_PAUSE, BACKLOG, CONFIRM_WAIT, CONNECTION_LIFE, LARGE_MESSAGES, MAX_CONNECTIONS,
-    MAX_PER_ADDRESS, SUSPENSION_GAP,
+    BACKLOG, CONFIRM_WAIT, CONNECTION_LIFE, LARGE_MESSAGES, MAX_CONNECTIONS, MAX_PER_ADDRESS,
+    SUSPENSION_GAP,
 };
 use super::standing::Standing;
 use super::table::Table;
@@ -102,38 +103,29 @@ impl Interfaces {
         let mut clients: BTreeMap<IpAddr, Arc<()>> = BTreeMap::new();
         let mut connections = JoinSet::new();
         let mut refusals = Refusals::new();
-        loop {
-            let accepted = tokio::select! {
-                biased;
-                Some(_) = connections.join_next() => continue,
-                accepted = listener.accept() => accepted,
-            };
-            let Ok((stream, peer)) = accepted else {
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-                continue;
-            };
+        let serve = |(stream, peer): (TcpStream, SocketAddr), slot: Option<Slot>| {
+            while connections.try_join_next().is_some() {}
             let client = peer.ip().to_canonical();
             if !(self.allows)(client) {
                 refusals.note(client, NOT_ALLOWED, "add its network to `allow` under [pull]");
-                continue;
+                return;
             }
             if clients.len() >= 2 * MAX_CONNECTIONS {
                 clients.retain(|_, open| Arc::strong_count(open) > 1);
             }
             let open = Arc::clone(clients.entry(client).or_default());
-            if connections.len() >= MAX_CONNECTIONS
-                || Arc::strong_count(&open) > MAX_PER_ADDRESS + 1
-            {
+            if slot.is_none() || Arc::strong_count(&open) > MAX_PER_ADDRESS + 1 {
                 refusals.note(client, TOO_MANY, "let it poll less often");
-                continue;
+                return;
             }
             let conversation = timeout(CONNECTION_LIFE, converse(Arc::clone(&self), stream));
             connections.spawn(async move {
                 // On timeout the connection is closed.
                 let _ = conversation.await;
-                drop(open);
+                drop((open, slot));
             });
-        }
+        };
+        accept_loop(|| listener.accept(), MAX_CONNECTIONS, serve).await;
     }
 
     /// Returns the routes, or `None` if there are none yet. After a start or a suspension, first

@@ -7,12 +7,13 @@ use std::time::{Duration, SystemTime};
 use biplane_kernel::driver::Failure;
 use biplane_kernel::driver::limits::{BACKOFF_FIRST, BACKOFF_MAX};
 use biplane_model::{WallTime, span_words};
+use hyper::Method;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::addresses::plain;
 use crate::aws::{CredentialCache, Credentials, Unsigned};
 use crate::budget::{Budget, Priority};
-use crate::http::{Http, Response, host_of};
+use crate::http::{Call, Http, Response};
 use crate::settings::Route53Settings;
 use crate::{limits, xml};
 
@@ -149,7 +150,7 @@ impl Api {
         if answer.status == 403 || xml::text(&answer.body, "Code").starts_with("ExpiredToken") {
             self.credentials.note_refusal();
         }
-        Err(failure(&Response { body: credentials.redact(&answer.body), ..answer }))
+        Err(failure(&answer))
     }
 
     async fn send(
@@ -160,17 +161,20 @@ impl Api {
     ) -> Result<Response, Failure> {
         let Route53Settings { url, region, zone_id, .. } = &self.settings;
         let (method, slash, body) = match changes {
-            [] => ("GET", "", String::new()),
-            changes => ("POST", "/", batch(changes)),
+            [] => (Method::GET, "", String::new()),
+            changes => (Method::POST, "/", batch(changes)),
         };
         let base = url.path.trim_end_matches('/');
         let path = &format!("{base}/2013-04-01/hostedzone/{zone_id}/rrset{slash}");
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        let unsigned = Unsigned { method, host: &host_of(url), path, query, body: &body };
+        let unsigned =
+            Unsigned { method: method.as_str(), host: &url.authority(), path, query, body: &body };
         let mut headers = credentials.sign(&unsigned, region, WallTime(now * 1000));
         headers.push(("content-type", "application/xml".to_owned()));
         let path = if query.is_empty() { path.clone() } else { format!("{path}?{query}") };
-        self.http.send(url, (method, &path), &headers, body).await
+        self.http
+            .send(url, Call { method, target: &path, headers: &headers, body, secret: None })
+            .await
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use biplane_model::{DatabaseState, Epoch, GroupName, HolderName, PlaneName};
+use biplane_net::accept::{Slot, accept_loop};
 use biplane_net::stream::Stream;
 use bytes::Bytes;
 use http_body_util::Full;
@@ -18,7 +19,6 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use serde::{Deserialize, Serialize};
 use tokio::net::{TcpListener, UnixListener};
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::limits::{APP_CONNECTIONS, APP_REQUEST_BYTES, APP_REQUEST_TIMEOUT};
@@ -139,13 +139,8 @@ pub async fn serve_tcp(
     listener: TcpListener,
     stop: CancellationToken,
 ) {
-    let room = Arc::new(Semaphore::new(APP_CONNECTIONS));
-    while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
-        match accepted {
-            Ok((stream, _)) => serve_one(&asked, Box::new(stream), &room),
-            Err(_) => tokio::time::sleep(APP_REQUEST_TIMEOUT / 20).await,
-        }
-    }
+    let serve = |(stream, _), slot| serve_one(&asked, Box::new(stream), slot);
+    stop.run_until_cancelled(accept_loop(|| listener.accept(), APP_CONNECTIONS, serve)).await;
 }
 
 /// Serves HTTP on a Unix socket until `stop` is cancelled.
@@ -154,17 +149,12 @@ pub async fn serve_unix(
     listener: UnixListener,
     stop: CancellationToken,
 ) {
-    let room = Arc::new(Semaphore::new(APP_CONNECTIONS));
-    while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
-        match accepted {
-            Ok((stream, _)) => serve_one(&asked, Box::new(stream), &room),
-            Err(_) => tokio::time::sleep(APP_REQUEST_TIMEOUT / 20).await,
-        }
-    }
+    let serve = |(stream, _), slot| serve_one(&asked, Box::new(stream), slot);
+    stop.run_until_cancelled(accept_loop(|| listener.accept(), APP_CONNECTIONS, serve)).await;
 }
 
-fn serve_one(asked: &Arc<dyn AgentStatusSource>, stream: Stream, room: &Arc<Semaphore>) {
-    let Ok(permit) = Arc::clone(room).try_acquire_owned() else { return };
+fn serve_one(asked: &Arc<dyn AgentStatusSource>, stream: Stream, slot: Option<Slot>) {
+    let Some(slot) = slot else { return };
     let asked = Arc::clone(asked);
     tokio::spawn(async move {
         let peer_asked = AtomicBool::new(false);
@@ -189,7 +179,7 @@ fn serve_one(asked: &Arc<dyn AgentStatusSource>, stream: Stream, room: &Arc<Sema
         while tokio::time::timeout(APP_REQUEST_TIMEOUT * 2, &mut connection).await.is_err()
             && peer_asked.swap(false, Ordering::Relaxed)
         {}
-        drop(permit);
+        drop(slot);
     });
 }
 

@@ -8,7 +8,6 @@ use biplane_net::headers::RequestHeaders;
 use hyper::StatusCode;
 use hyper::header::{HeaderMap, LOCATION, RETRY_AFTER};
 use hyper::http::response::Parts;
-use percent_encoding::percent_decode_str;
 
 use super::reply::{Expected, Reply};
 use super::{limits, short};
@@ -60,7 +59,7 @@ pub(super) fn judge(
         return Ok(());
     }
     let words = quoted(said, sent);
-    let host = address.host_field();
+    let host = address.authority();
     let why = format!("{host} answers with status {}{words}", status.as_u16());
     if status.is_redirection() {
         return Err(DeliveryError::Failed(match moved_to(&head.headers, address, sent) {
@@ -89,7 +88,7 @@ pub(super) fn judge_chat(
     address: &Url,
     sent: &RequestHeaders,
 ) -> Result<(), DeliveryError> {
-    let (host, service) = (address.host_field(), expected.service.name());
+    let (host, service) = (address.authority(), expected.service.name());
     // The controller never skips a message to a chat that has asked for a pause.
     let pause = || retry_after(&head.headers, SystemTime::now()).or(Some(limits::CHAT_PAUSE));
     match (expected.read(said, whole), judge(head, said, address, sent)) {
@@ -124,21 +123,6 @@ fn quoted(said: &str, sent: &RequestHeaders) -> String {
     if words.is_empty() { words } else { format!(": {words}") }
 }
 
-/// Returns the secrets in the path and query of a request, as sent and percent-decoded: the keys
-/// and signatures that chat services put there.
-pub(super) fn secrets_in(target: &str) -> Vec<String> {
-    let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
-    let values = pairs.filter(|(name, _)| ["access_token", "key", "sig", "sign"].contains(name));
-    let hook = path.split_once("/bot/v2/hook/").map(|(_, key)| key.trim_end_matches('/'));
-    let secrets = values.map(|(_, value)| value).chain(hook);
-    // Redacting a shorter value would garble the error, and no service issues one.
-    let secrets = secrets.filter(|secret| secret.len() >= 6);
-    secrets
-        .flat_map(|it| [it.to_owned(), percent_decode_str(it).decode_utf8_lossy().into()])
-        .collect()
-}
-
 /// Returns the target of a redirect without its query and fragment, which may be secret.
 fn moved_to(fields: &HeaderMap, address: &Url, sent: &RequestHeaders) -> Option<String> {
     let to = fields.get(LOCATION)?.to_str().ok()?;
@@ -147,7 +131,7 @@ fn moved_to(fields: &HeaderMap, address: &Url, sent: &RequestHeaders) -> Option<
     let whole = match to.strip_prefix("//") {
         Some(rest) => format!("{scheme}://{rest}"),
         None if to.contains("://") => to.to_owned(),
-        None => format!("{scheme}://{}/{}", address.host_field(), to.trim_start_matches('/')),
+        None => format!("{scheme}://{}/{}", address.authority(), to.trim_start_matches('/')),
     };
     Some(sent.hide(whole).chars().take(limits::MOVED_CHARS).collect())
 }

@@ -26,7 +26,6 @@ use biplane_net::headers::RequestHeaders;
 use biplane_net::names::Names;
 use biplane_net::outbound::{Outbound, Proxy};
 pub use preflight::PreflightError;
-pub use sign::signature;
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -46,12 +46,14 @@ impl Notifier {
         let address = local.address_for(target, settings, url).map_err(PreflightError::Settings)?;
         let (endpoint, outbound) = (address.endpoint(), self.outbound());
         if address.tls || outbound.proxy_for(&endpoint).is_some() {
-            let handshake = tokio::time::timeout(
-                settings.timeout,
-                webhook::connect(&address, local.tls.clone(), &outbound),
-            );
+            let deadline = tokio::time::Instant::now() + limits::CONNECT;
+            let handshake = async {
+                let stream = outbound.connect(&address, local.tls.clone(), deadline).await;
+                stream.map_err(|error| webhook::unconnected(&address, &error))
+            };
+            let handshake = tokio::time::timeout(settings.timeout, handshake);
             let what = if address.tls { "TLS handshake with" } else { "connection to" };
-            let late = || Err(format!("no {what} {} in time", address.host_field()));
+            let late = || Err(format!("no {what} {} in time", address.authority()));
             return handshake
                 .await
                 .unwrap_or_else(|_| late())
@@ -60,7 +62,7 @@ impl Notifier {
         }
         match knock(&self.names, &endpoint, limits::CONNECT).await {
             Err(error) if !error.is_own() => {
-                let host = address.host_field();
+                let host = address.authority();
                 Err(PreflightError::Unreachable(short(format_args!(
                     "no connection to {host}: {error}"
                 ))))

@@ -1,23 +1,9 @@
-//! The signatures of a webhook's request: Biplane's own, and those of chat services.
+//! The signatures that chat services demand.
 
 use biplane_kernel::ledger::ChatService;
-use biplane_model::bits::hex;
 use biplane_model::{WallTime, base64};
 use biplane_net::headers::escaped;
-use hmac::{Hmac, Mac as _};
-use sha2::Sha256;
-
-/// Returns `t=SECONDS,v1=HEX`, with HMAC-SHA-256 over `SECONDS.BODY`. Neither part can be altered,
-/// so a receiver can recognise an old message.
-pub fn signature(secret: &[u8], seconds: u64, body: &[u8]) -> String {
-    let sum = hmac(secret, &[format!("{seconds}.").as_bytes(), body].concat());
-    format!("t={seconds},v1={}", hex(&sum))
-}
-
-fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
-    let mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes a key of any length");
-    mac.chain_update(message).finalize().into_bytes().into()
-}
+use biplane_net::signature::hmac;
 
 /// Proves to DingTalk or Feishu that the sender has the bot's secret. It does not cover the body,
 /// so whoever sees it can send any message for an hour.

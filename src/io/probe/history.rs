@@ -5,22 +5,20 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{Endpoint, read_json};
+use biplane_model::{Url, UrlFault, read_json};
 use biplane_net::headers::{RequestHeaders, escaped};
 use biplane_net::names::{Names, Unconnected};
-use biplane_net::stream::{Stream, request_once};
+use biplane_net::outbound::{
+    ConnectError, Cut, Outbound, Request, RequestError, Response, ResponseLimits,
+};
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
-use hyper::client::conn::http1;
-use hyper::header::{AUTHORIZATION, CONNECTION, HOST, USER_AGENT};
-use hyper::{Request, Uri};
+use hyper::Method;
+use hyper::header::HeaderValue;
 use rustls::ClientConfig;
-use rustls::pki_types::ServerName;
 use serde::Deserialize;
 use tokio::time::Instant;
-use tokio_rustls::TlsConnector;
 
-use super::http::authority;
+use super::fault::short;
 use super::prometheus::may_be_partial;
 
 /// Maximum size of Prometheus' response to one range query, in bytes.
@@ -28,7 +26,6 @@ const PAGE_BYTES: usize = 64 << 20;
 const CONNECT: Duration = Duration::from_secs(10);
 /// Timeout for one range query. It is slightly longer than Prometheus' own default query timeout.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(130);
-const AGENT: &str = concat!("biplane-backtest/", env!("CARGO_PKG_VERSION"));
 
 /// One time series in the result of a range query.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -65,19 +62,18 @@ struct Data {
 /// A client for Prometheus or a server with the same query API.
 #[derive(Clone)]
 pub struct History {
-    endpoint: Endpoint,
-    https: bool,
+    url: Url,
     /// The URL path before `/api/v1`.
     prefix: String,
     tls: Option<Arc<ClientConfig>>,
     token: Option<String>,
     headers: RequestHeaders,
-    names: Names,
+    outbound: Outbound,
 }
 
 impl std::fmt::Debug for History {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("History").field("endpoint", &self.endpoint).finish_non_exhaustive()
+        f.debug_struct("History").field("endpoint", &self.url.endpoint()).finish_non_exhaustive()
     }
 }
 
@@ -120,41 +116,28 @@ impl History {
         tls: Option<Arc<ClientConfig>>,
         token: Option<String>,
     ) -> Result<Self, &'static str> {
-        let uri: Uri = url.parse().map_err(|_| "is not a URL")?;
-        let https = match uri.scheme_str() {
-            Some("https") => true,
-            Some("http") => false,
-            _ => return Err("does not start with http:// or https://"),
-        };
-        let at = uri.authority().filter(|at| !at.host().is_empty()).ok_or("names no host")?;
-        if at.as_str().contains('@') || uri.query().is_some() {
-            return Err("has a user, a password or a query");
+        const HAS_MORE: &str = "has a user, a password or a query";
+        let url = Url::parse(url).map_err(|error| match error.fault() {
+            UrlFault::Syntax => "is not a URL",
+            UrlFault::Scheme => "does not start with http:// or https://",
+            UrlFault::NoHost => "names no host",
+            UrlFault::Login => HAS_MORE,
+            UrlFault::Port => "has no valid port",
+        })?;
+        if url.path.contains('?') {
+            return Err(HAS_MORE);
         }
-        let port = match &at.as_str()[at.host().len()..] {
-            "" if https => 443,
-            "" => 80,
-            _ => at.port_u16().ok_or("has no valid port")?,
-        };
-        let endpoint = Endpoint { host: at.host().trim_matches(['[', ']']).to_owned(), port };
-        let path = uri.path().trim_end_matches('/');
+        let path = url.path.trim_end_matches('/');
         let prefix = path.rsplit_once("/api/v1").map_or(path, |(prefix, _)| prefix).to_owned();
         let headers = RequestHeaders::default();
-        Ok(Self { endpoint, https, prefix, tls, token, headers, names: Names::of_system() })
+        let outbound = Outbound::new(Names::of_system(), None);
+        Ok(Self { url, prefix, tls, token, headers, outbound })
     }
 
     /// Sets the headers that are sent with each query.
     #[must_use]
     pub fn with_headers(self, headers: RequestHeaders) -> Self {
         Self { headers, ..self }
-    }
-
-    /// Shortens a text from the server, and redacts the credentials from it.
-    fn quote(&self, text: String) -> String {
-        let mut sent = self.headers.clone();
-        if let Some(token) = &self.token {
-            sent.add_secret(token);
-        }
-        super::fault::short(sent.hide(text))
     }
 
     /// Runs a query over a range of Unix seconds, with one value every `step` seconds.
@@ -171,58 +154,52 @@ impl History {
         let target = format!(
             "{prefix}/api/v1/query_range?query={query}&start={start}&end={end}&step={step}"
         );
-        let (status, body) = (tokio::time::timeout(QUERY_TIMEOUT, self.get(&target)).await)
+        let response = (tokio::time::timeout(QUERY_TIMEOUT, self.get(&target)).await)
             .map_err(|_| HistoryError::TimedOut)??;
-        match read_json::<RangeResponse>(&body) {
+        let status = response.status().as_u16();
+        let quote = |text| short(response.sent.hide(text));
+        match read_json::<RangeResponse>(&response.body) {
             Ok(RangeResponse { data: Some(data), warnings, .. }) if status == 200 => {
                 let warning = warnings.into_iter().flatten().find(|it| may_be_partial(it));
-                Ok(RangeResult { series: data.result, warning: warning.map(|it| self.quote(it)) })
+                Ok(RangeResult { series: data.result, warning: warning.map(quote) })
             }
             Ok(RangeResponse { error, .. }) if !error.is_empty() => {
-                Err(HistoryError::Rejected(self.quote(error)))
+                Err(HistoryError::Rejected(quote(error)))
             }
             _ if status == 200 => Err(HistoryError::NotPrometheus),
             _ => Err(HistoryError::Status(status)),
         }
     }
 
-    async fn get(&self, target: &str) -> Result<(u16, Bytes), HistoryError> {
-        let stream = (self.names.connect(&self.endpoint, Instant::now() + CONNECT).await)
-            .map_err(HistoryError::Connect)?;
-        if !self.https {
-            return self.exchange(Box::new(stream), target).await;
-        }
-        let tls = self.tls.clone().ok_or(HistoryError::NoAuthorities)?;
-        let name = ServerName::try_from(self.endpoint.host.trim_end_matches('.').to_owned())
-            .map_err(|error| HistoryError::Tls(error.to_string()))?;
-        let stream = TlsConnector::from(tls).connect(name, stream).await;
-        self.exchange(
-            Box::new(stream.map_err(|error| HistoryError::Tls(error.to_string()))?),
-            target,
-        )
-        .await
-    }
-
-    async fn exchange(&self, stream: Stream, target: &str) -> Result<(u16, Bytes), HistoryError> {
-        let broke = |error: &dyn std::fmt::Display| HistoryError::Broken(error.to_string());
-        let mut request = Request::get(target)
-            .header(HOST, authority(&self.endpoint, "", self.https))
-            .header(USER_AGENT, AGENT)
-            .header(CONNECTION, "close");
+    async fn get(&self, target: &str) -> Result<Response, HistoryError> {
+        let mut headers = RequestHeaders::default();
         if let Some(token) = &self.token {
-            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+            let bearer = format!("Bearer {token}");
+            HeaderValue::try_from(&bearer).map_err(|error| HistoryError::Request(error.into()))?;
+            headers.put("authorization", &bearer).expect("the value is valid");
         }
-        let mut request = request.body(Full::<Bytes>::default()).map_err(HistoryError::Request)?;
-        request.headers_mut().extend(self.headers.to_map());
-        let options = http1::Builder::new();
-        let answer = request_once(&options, stream, request, |response| async {
-            let (head, body) = response.into_parts();
-            match Limited::new(body, PAGE_BYTES).collect().await {
-                Ok(body) => Ok((head.status.as_u16(), body.to_bytes())),
-                Err(error) if error.is::<LengthLimitError>() => Err(HistoryError::TooLong),
-                Err(error) => Err(broke(&error)),
-            }
-        });
-        answer.await.map_err(|error| broke(&error))?
+        headers.extend(&self.headers);
+        let request = Request {
+            method: Method::GET,
+            url: &self.url,
+            target,
+            user_agent: "biplane-backtest",
+            headers,
+            body: Bytes::new(),
+            tls: self.tls.clone(),
+            connect_by: Instant::now() + CONNECT,
+            limits: ResponseLimits::body(PAGE_BYTES),
+        };
+        let response = self.outbound.send(request).await.map_err(|error| match error {
+            RequestError::Invalid(error) => HistoryError::Request(error),
+            RequestError::Connect(ConnectError::Direct { error }) => HistoryError::Connect(error),
+            RequestError::Connect(ConnectError::NoAuthorities) => HistoryError::NoAuthorities,
+            RequestError::Connect(error) => HistoryError::Tls(error.to_string()),
+            RequestError::Broken(error) => HistoryError::Broken(error.to_string()),
+        })?;
+        response.whole().map_err(|cut| match cut {
+            Cut::TooLong(_) => HistoryError::TooLong,
+            Cut::Late | Cut::Broken(_) => HistoryError::Broken(cut.to_string()),
+        })
     }
 }

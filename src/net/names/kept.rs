@@ -2,10 +2,11 @@
 //! responds.
 
 use std::fs::File;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use biplane_files::{Draft, SHARED};
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::Names;
@@ -73,15 +74,7 @@ fn read(file: &Path) -> io::Result<KnownAddresses> {
 
 /// Replaces the file atomically.
 fn write(file: &Path, text: &str) -> io::Result<()> {
-    let next = file.with_extension("new");
-    let written = File::create(&next).and_then(|mut to| {
-        to.write_all(text.as_bytes())?;
-        to.sync_all()
-    });
-    written.and_then(|()| std::fs::rename(&next, file)).inspect_err(|_| {
-        // Do not leave the temporary file behind.
-        let _ = std::fs::remove_file(&next);
-    })
+    Draft::create(&file.with_extension("new"), SHARED)?.replace(file, text.as_bytes())
 }
 
 #[cfg(test)]

@@ -33,7 +33,9 @@ async fn proxy_that_answers(answer: &'static str) -> Outbound {
 
 async fn connect(answer: &'static str, within: Duration) -> Result<Stream, String> {
     let outbound = proxy_that_answers(answer).await;
-    let stream = outbound.connect(&endpoint("chat.test", 443), None, Instant::now() + within).await;
+    let stream = outbound
+        .connect(&Url::parse("http://chat.test:443").unwrap(), None, Instant::now() + within)
+        .await;
     stream.map_err(|error| error.to_string())
 }
 

@@ -2,14 +2,14 @@
 //! from the active configuration. After a configuration change through the log, the controller
 //! rewrites the file, unless an operator has edited it meanwhile.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::MetadataExt as _;
+use std::fs::{self};
+use std::io::{self};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use biplane_config::{parse_cluster, text_of};
+use biplane_files::{Draft, PRIVATE};
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::{Cluster, Ledger};
 use tokio::sync::watch;
@@ -130,16 +130,7 @@ fn newer<'a>(file: &Path, text: &str, ledger: &'a Ledger, seen: Seen) -> Option<
 fn replace(file: &Path, text: &str) -> io::Result<()> {
     let file = fs::canonicalize(file)?;
     let next = file.with_extension(format!("new-{}", std::process::id()));
-    let before = fs::metadata(&file)?;
-    let written = File::create(&next).and_then(|mut to| {
-        to.write_all(text.as_bytes())?;
-        to.set_permissions(before.permissions())?;
-        let user = before.uid();
-        let group = before.gid();
-        std::os::unix::fs::fchown(&to, Some(user), Some(group))?;
-        to.sync_all()
-    });
-    written.and_then(|()| fs::rename(&next, &file)).inspect_err(|_| {
-        let _ = fs::remove_file(&next);
-    })
+    let draft = Draft::create(&next, PRIVATE)?;
+    draft.copy_access(&fs::metadata(&file)?)?;
+    draft.replace(&file, text.as_bytes())
 }

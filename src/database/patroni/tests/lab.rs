@@ -129,7 +129,10 @@ impl Site {
         let login = Login { user: "postgres".into(), password, tls: tls.clone() };
         let start = format!("cd {}; {}", directory.display(), start_script(&hosts[0]));
         let settings = PatroniSettings {
-            api: hosts.iter().map(|it| format!("{scheme}://{it}:18008").parse().unwrap()).collect(),
+            api: hosts
+                .iter()
+                .map(|it| biplane_model::Url::parse(&format!("{scheme}://{it}:18008")).unwrap())
+                .collect(),
             api_login: Some(login.clone()),
             login,
             api_tls: tls,

@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use super::reply::Expected;
 use super::sign::ChatSignature;
-use super::{Local, Notification, sign};
+use super::{Local, Notification};
 
 /// The content of a webhook request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,7 +83,7 @@ pub(super) fn write(
     };
     fields.push(("Biplane-Notice", told.id.map(|id| id.to_string()).unwrap_or_default()));
     if let Some(secret) = &local.secret {
-        let signature = sign::signature(secret, wall.0 / 1_000, body.as_bytes());
+        let signature = biplane_net::signature::signature(secret, wall.0 / 1_000, body.as_bytes());
         fields.push(("Biplane-Signature", signature));
     }
     let expected = chat.map(|chat| Expected::of(chat, &wording.format));

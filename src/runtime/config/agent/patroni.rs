@@ -5,7 +5,8 @@ use std::path::Path;
 
 use biplane_config::reader::{Section, path};
 use biplane_database::Login;
-use biplane_database::patroni::{ApiUrl, PatroniSettings};
+use biplane_database::patroni::{PatroniSettings, parse_api_url};
+use biplane_model::Url;
 
 use super::databases::{read_tls, read_user};
 use super::program;
@@ -22,7 +23,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
     let patronictl = optional("patronictl", "the path of the program patronictl");
     let start = program(section, "start", false);
     let bin_dir = optional("bin_dir", "the path of the directory with pg_waldump");
-    if !section.has("api_tls") && api.iter().any(|url| url.https) {
+    if !section.has("api_tls") && api.iter().any(|url| url.tls) {
         let what = "is missing: `api` has an https URL".to_owned();
         let write = "write api_tls = { ca = \"patroni-ca.crt\" }";
         section.fault(&section.place_of("api"), "api_tls", what, write);
@@ -45,12 +46,12 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
     })
 }
 
-fn read_api(section: &Section<'_>) -> Vec<ApiUrl> {
+fn read_api(section: &Section<'_>) -> Vec<Url> {
     let example = "a URL for each member of this site, for example [\"http://192.0.2.51:8008\"]";
     let write = format!("write {example}");
-    let mut urls: Vec<ApiUrl> = Vec::new();
+    let mut urls: Vec<Url> = Vec::new();
     for text in section.list("api", example) {
-        match text.value.parse::<ApiUrl>() {
+        match parse_api_url(&text.value) {
             Ok(url) if urls.iter().any(|it| it.host == url.host) => {
                 let what = format!("names the host {} twice", url.host);
                 section.fault(&text.place, "api", what, "give each member its own address");
