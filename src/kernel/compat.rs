@@ -3,7 +3,8 @@
 
 use biplane_model::GroupName;
 
-use crate::ledger::Ledger;
+use crate::ledger::{ChatService, Format, Notify, Ledger};
+use crate::zone::{ZoneName, ZoneSettings};
 
 pub mod indexed {
     use serde::{Deserializer, Serialize as _, Serializer};
@@ -28,6 +29,29 @@ impl Ledger {
         // `[50]` is a valid list of steps for a gradual shift, so only reasons against a shift that
         // concern the group are reported.
         self.against_shift(group, &[50]).iter().map(ToString::to_string).collect()
+    }
+}
+
+impl Notify {
+    #[doc(hidden)]
+    #[deprecated(note = "use `Cluster::needs_ruleset`")]
+    pub fn names_chat_feature(&self) -> bool {
+        match &self.format {
+            Some(Format::Template(text)) => {
+                text.contains("${sign}") || text.contains("${timestamp}")
+            }
+            Some(format) => ChatService::of(format).is_some(),
+            None => false,
+        }
+    }
+}
+
+impl ZoneSettings {
+    #[doc(hidden)]
+    #[deprecated(note = "use `Cluster::needs_ruleset`")]
+    pub fn has_more_than_addresses(&self) -> bool {
+        let newer = |name: &ZoneName| name.is_wildcard() || !name.aliases.is_empty();
+        !self.fixed.is_usual() || self.names.iter().any(newer)
     }
 }
 

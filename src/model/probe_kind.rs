@@ -7,6 +7,8 @@ use super::{Decimal, PlaneName, RequestFields};
 /// First ruleset that supports custom CAs, request headers, the choice of HTTP version and several
 /// status ranges in health checks.
 const FIELDS_SINCE: u32 = 8;
+/// First ruleset with other kinds of probes than `tcp` and `http`.
+const KINDS_SINCE: u32 = 3;
 
 /// The request and expected response of an HTTP probe.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -256,16 +258,36 @@ impl ProbeKind {
         !matches!(self, Self::Dns(_) | Self::Exec(_))
     }
 
-    /// Returns the lowest ruleset under which controllers can read this probe from the log.
+    /// Returns the lowest ruleset under which controllers can read this probe from the log. The
+    /// patterns name every field, so that a new one must state its ruleset.
     pub fn needs_ruleset(&self) -> u32 {
-        let with_more = match self {
-            Self::Http(http) => !http.also.is_empty() || http.http2.is_some(),
-            _ => false,
-        };
         match self {
-            _ if with_more || !self.ca().is_empty() || self.fields().is_some() => FIELDS_SINCE,
-            Self::Tcp | Self::Http(_) => 1,
-            Self::Tls(_) | Self::Dns(_) | Self::Grpc(_) | Self::Prometheus(_) | Self::Exec(_) => 3,
+            Self::Tcp => 1,
+            Self::Http(HttpProbe {
+                path: _,
+                host: _,
+                tls: _,
+                tls_verify: _,
+                status: _,
+                body_contains: _,
+                header: _,
+                also,
+                http2,
+                ca,
+                fields,
+            }) => {
+                let has_more = !also.is_empty() || http2.is_some();
+                if has_more { FIELDS_SINCE } else { ruleset_of_request(1, ca, fields.as_deref()) }
+            }
+            Self::Tls(TlsProbe { host: _, tls_verify: _, days: _, ca }) => {
+                ruleset_of_request(KINDS_SINCE, ca, None)
+            }
+            Self::Grpc(GrpcProbe { service: _, host: _, tls: _, tls_verify: _, ca, fields }) => {
+                ruleset_of_request(KINDS_SINCE, ca, fields.as_deref())
+            }
+            Self::Prometheus(query) => query.needs_ruleset(),
+            Self::Dns(DnsProbe { name: _, record: _, contains: _ })
+            | Self::Exec(ExecProbe { program: _, args: _ }) => KINDS_SINCE,
         }
     }
 
@@ -289,6 +311,24 @@ impl ProbeKind {
             Self::Prometheus(query) => query.fields.as_deref(),
             Self::Tcp | Self::Tls(_) | Self::Dns(_) | Self::Exec(_) => None,
         }
+    }
+}
+
+impl PrometheusProbe {
+    /// As [`ProbeKind::needs_ruleset`].
+    pub fn needs_ruleset(&self) -> u32 {
+        let Self { query: _, above: _, below: _, path: _, host: _, tls: _, tls_verify: _, ca, fields } =
+            self;
+        ruleset_of_request(KINDS_SINCE, ca, fields.as_deref())
+    }
+}
+
+/// Returns the ruleset of a probe whose kind exists since `kind`, with these authorities and headers.
+const fn ruleset_of_request(kind: u32, ca: &str, fields: Option<&RequestFields>) -> u32 {
+    match fields {
+        Some(RequestFields { headers: _, basic_auth: _ }) => FIELDS_SINCE,
+        None if ca.is_empty() => kind,
+        None => FIELDS_SINCE,
     }
 }
 

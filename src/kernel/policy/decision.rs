@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use super::guard::{Facts, Hold, holds, source_holds, target_holds};
+use super::guard::{Facts, holds, source_holds};
+use super::hold::{Hold, MoveKind};
 use super::settings::Mode;
 
 /// The action that the policy chooses for a group.
@@ -70,10 +71,7 @@ pub fn decide(facts: &Facts<'_>) -> Decision {
             if reasons.is_empty() { Decision::Switch } else { Decision::Hold(reasons) }
         }
         Mode::Ask => {
-            let mut reasons = target_holds(facts);
-            if facts.in_flight {
-                reasons.push(Hold::InFlight);
-            }
+            let reasons = facts.holds_against(MoveKind::Approved);
             match reasons.is_empty() {
                 true if facts.approved => Decision::Switch,
                 true => Decision::Ask,

@@ -4,14 +4,17 @@
 mod decision;
 mod dwell;
 mod guard;
+mod hold;
 mod rules;
 mod settings;
 mod sum;
 
 pub use decision::{Decision, decide};
 pub use guard::{
-    Facts, Hold, automatic_holds, drill_holds, holds, holds_in_outage, stationary_drill_holds,
+    Facts, automatic_holds, drill_holds, holds, holds_in_outage, stationary_drill_holds,
 };
+pub use hold::Hold;
+pub(crate) use hold::MoveKind;
 pub use rules::{Demand, Presence, ProposedMove, Rule, Trap, traps};
 pub use settings::{ASK_EXPIRES, Budget, FlapLimit, Mode, OutWhen, Policy, WhenBothDown, WhenSlow};
 pub use sum::PlaneSum;

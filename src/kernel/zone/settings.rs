@@ -85,11 +85,3 @@ pub struct ZoneSettings {
     pub cut_off: CutOff,
 }
 
-impl ZoneSettings {
-    /// Returns whether the zone uses wildcards, aliases or non-default static settings. Older
-    /// versions, which know only plain address records, would answer differently.
-    pub fn has_more_than_addresses(&self) -> bool {
-        let newer = |name: &ZoneName| name.is_wildcard() || !name.aliases.is_empty();
-        !self.fixed.is_usual() || self.names.iter().any(newer)
-    }
-}

@@ -62,18 +62,6 @@ impl Notify {
         Chat::at(&host, path).is_some_and(|chat| chat.service == ChatService::Teams)
     }
 
-    /// Returns whether the receiver has a format, or a variable in its template, that controllers
-    /// below ruleset 12 do not know.
-    pub fn names_chat_feature(&self) -> bool {
-        match &self.format {
-            Some(Format::Template(text)) => {
-                text.contains("${sign}") || text.contains("${timestamp}")
-            }
-            Some(format) => ChatService::of(format).is_some(),
-            None => false,
-        }
-    }
-
     /// The placeholder for a controller's name in [`Self::console`].
     pub const CONTROLLER: &str = "${controller}";
 

@@ -15,12 +15,7 @@ use crate::drill::{AbortRule, RegularDrill};
 use crate::health::Service;
 use crate::lease::{Database, Exclusive};
 use crate::ledger::alarm::format::Format;
-use crate::ledger::since::{
-    ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, KINDS_SINCE,
-    LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, SERVERS_SINCE, SPLITS_SINCE, WATCHED_SINCE,
-    WITNESS_SINCE,
-};
-use crate::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
+use crate::policy::{OutWhen, Policy, Rule};
 use crate::schedule::ScheduleSpec;
 use crate::switchover::Hooks;
 use crate::zone::ZoneSettings;
@@ -359,79 +354,6 @@ impl Cluster {
     pub fn name_of(&self, id: MemberId) -> Option<&MemberName> {
         let member = self.members.get(&id).map(|member| &member.name);
         member.or_else(|| self.observers.get(&id).map(|other| &other.name))
-    }
-
-    /// Returns the lowest ruleset under which controllers can read these settings from the log.
-    /// Many features need a later ruleset than the first, among them some kinds of probe, alarm
-    /// receivers, witnesses, standalone observers, exclusive groups, hooks, drill requirements,
-    /// failback, safety rules, freeze windows and a second operator's approval of switchovers.
-    pub fn needs_ruleset(&self) -> u32 {
-        let checks = self.services.values().flat_map(|service| service.checks.values());
-        let targets = checks.flat_map(|check| check.targets.values()).map(|target| &target.kind);
-        let aborts = self.groups.values().filter_map(|group| group.abort.as_ref()?.check.as_ref());
-        let kinds = targets.chain(aborts.map(|target| &target.kind));
-        let patient = |group: &Group| group.policy.ask_expires != ASK_EXPIRES;
-        let alarms = !self.notify.is_empty() || self.groups.values().any(patient);
-        let witness = self.members.values().any(|member| member.role == Role::Witness)
-            || !self.observers.is_empty();
-        let probes = kinds.map(ProbeKind::needs_ruleset).max().unwrap_or(1);
-        let alarms = if alarms { ALARMS_SINCE } else { 1 };
-        let witness = if witness { WITNESS_SINCE } else { 1 };
-        let newer = |group: &Group| group.exclusive.is_some() || !group.hooks.is_empty();
-        let newer = self.groups.values().any(newer) || !self.devices.is_empty();
-        let leases = if newer { LEASES_SINCE } else { 1 };
-        let arranged = |group: &Group| group.policy.license.is_some() || group.drill.is_some();
-        let drills = if self.groups.values().any(arranged) { DRILLS_SINCE } else { 1 };
-        let newest = |group: &Group| {
-            group.policy.failback.is_some() || group.two_persons || !group.shared.is_empty()
-        };
-        let newest = self.groups.values().any(newest)
-            || !self.rules.is_empty()
-            || !self.freezes.is_empty()
-            || !self.goals.are_usual();
-        let newest = if newest { KINDS_SINCE } else { 1 };
-        let counted = |group: &Group| {
-            group.abort.as_ref().is_some_and(|abort| abort.failed.is_some())
-                || group.drill.as_ref().is_some_and(|drill| !drill.overrides.is_empty())
-        };
-        let months = self.groups.values().any(counted) || self.goals.drill.is_some();
-        let newest = if months { MONTHS_SINCE } else { newest };
-        let newest = if self.needs_watching() { WATCHED_SINCE } else { newest };
-        let calls = self.services.values().any(|service| !service.calls.is_empty());
-        let newest = if calls || !self.comparison.is_default() { INSIGHT_SINCE } else { newest };
-        let links = self.notify.values().any(|notify| notify.console.is_some());
-        let newest = if links { EVIDENCE_SINCE } else { newest };
-        let chats = self.notify.values().any(Notify::names_chat_feature);
-        let newest = if chats { crate::ledger::since::CHATS_SINCE } else { newest };
-        let watches =
-            |group: &Group| group.policy.max_errors.is_some() || group.policy.when_slow.is_some();
-        let newest =
-            if self.groups.values().any(watches) { super::super::USERS_SINCE } else { newest };
-        let splits = |group: &Group| !group.split.is_empty() || !group.affinity.is_default();
-        let newest = if self.groups.values().any(splits) { SPLITS_SINCE } else { newest };
-        let renames = self.groups.values().any(|group| group.renamed_from.is_some());
-        let newest = if renames { SAFE_CHANGES_SINCE } else { newest };
-        let wakes = self.groups.values().any(|group| group.hooks.wake.is_some());
-        let newest = if wakes { crate::ledger::since::WAKE_SINCE } else { newest };
-        let stateful = |group: &Group| group.database.is_some() || group.follows.is_some();
-        let newest = if self.groups.values().any(stateful) { DATABASES_SINCE } else { newest };
-        let balances = self.routes.values().any(|route| !route.more_servers.is_empty());
-        let newest = if balances { SERVERS_SINCE } else { newest };
-        probes.max(alarms).max(witness).max(leases).max(drills).max(newest)
-    }
-
-    /// Returns whether the configuration uses a feature that needs [`WATCHED_SINCE`].
-    fn needs_watching(&self) -> bool {
-        let named = |member: &Member| {
-            let served = member.api_address.iter().chain(&member.dns_address);
-            served.chain([&member.member_address]).any(Address::is_named)
-        };
-        let new =
-            |route: &GatewayRoute| route.proxy_protocol.is_some() || route.door_check.is_some();
-        self.members.values().any(named)
-            || self.notify.values().any(|notify| notify.format.is_some())
-            || self.routes.values().any(new)
-            || self.zones.values().any(ZoneSettings::has_more_than_addresses)
     }
 
     /// Returns the fencing device for a host and a group. There is at most one.

@@ -8,6 +8,7 @@ pub(super) mod diff;
 mod effects;
 pub(super) mod kept;
 mod removed;
+mod ruleset;
 mod splits;
 mod succession;
 pub(super) mod unproven;

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, PlaneName, Reason, RuleName, reasons};
 
+use crate::policy::{MoveKind, Hold, WhenBothDown};
 use super::apply::new_switchover;
 use super::checks::check_base;
 use super::command::{Move, SwitchCommand};
@@ -18,7 +19,6 @@ use crate::ledger::author::shortened;
 use crate::ledger::facts::rules_against_a_wish;
 use crate::ledger::guard::rules::known_rules;
 use crate::ledger::{Evidence, KINDS_SINCE, Ledger, RefusalReason};
-use crate::policy::{Hold, WhenBothDown};
 use crate::switchover::{AcceptedLoss, Kind, State, Switchover, forced_skips};
 
 /// The way in which an operator requests a switchover.
@@ -187,25 +187,52 @@ fn against_move(
     {
         against.push(RefusalReason::AlreadyThere(to.clone()));
     }
-    let mut held = |hold| against.push(RefusalReason::Held(vec![hold]));
-    ledger.against_leaving_leader(group, to).into_iter().for_each(&mut held);
-    if ledger.in_flight(group) && !(forced && waits_for_holders(ledger, group)) {
-        held(Hold::InFlight);
-    }
-    if let Some(why) = ledger.against_fence(group, to, accepted) {
-        held(Hold::TargetLacksData(why));
-    }
-    if kind == Kind::Planned {
-        let any = mutants::active(Mutant::M76PlannedToDrained);
-        if let Some(why) = ledger.drained().get(to).filter(|_| !any) {
-            held(Hold::TargetDrained(why.clone()));
-        }
-        if refuses_for_both(ledger, group) {
-            held(Hold::BothDown);
-        }
-        ledger.followers_not_up(group, to).into_iter().for_each(held);
-    }
+    let holds = holds_against(ledger, moved, kind, accepted);
+    against.extend(holds.into_iter().map(|hold| RefusalReason::Held(vec![hold])));
     against
+}
+
+/// Returns the holds against a requested move, apart from the safety rules.
+fn holds_against(
+    ledger: &Ledger,
+    moved: &Move,
+    kind: Kind,
+    accepted: Option<AcceptedLoss>,
+) -> Vec<Hold> {
+    let Move { group, to, .. } = moved;
+    let move_kind = if kind == Kind::Planned { MoveKind::Planned } else { MoveKind::Forced };
+    // These holds depend on the request: its target, its kind and the loss that it accepts.
+    let mut holds = Vec::from_iter(ledger.against_leaving_leader(group, to));
+    if ledger.in_flight(group) && !(kind == Kind::Forced && waits_for_holders(ledger, group)) {
+        holds.push(Hold::InFlight);
+    }
+    holds.extend(ledger.against_fence(group, to, accepted).map(Hold::TargetLacksData));
+    let excluded = ledger.drained().get(to);
+    let excluded = excluded.filter(|_| !mutants::active(Mutant::M76PlannedToDrained));
+    holds.extend(excluded.cloned().map(Hold::TargetDrained));
+    holds.extend(refuses_for_both(ledger, group).then_some(Hold::BothDown));
+    holds.extend(ledger.followers_not_up(group, to));
+    holds.retain(|hold| hold.stops(move_kind));
+    holds.extend(holds_of_any_request(ledger, group, move_kind));
+    holds
+}
+
+/// Returns the holds that stop a kind of move whatever the request says, as they stop a failover.
+pub(super) fn holds_of_any_request(ledger: &Ledger, group: &GroupName, kind: MoveKind) -> Vec<Hold> {
+    let facts = ledger.facts(group, Evidence::Reports);
+    let mut holds = facts.map(|facts| facts.holds_against(kind)).unwrap_or_default();
+    holds.retain(|hold| {
+        !matches!(
+            hold,
+            Hold::Follows(_)
+                | Hold::InFlight
+                | Hold::TargetLacksData(_)
+                | Hold::TargetDrained(_)
+                | Hold::BothDown
+                | Hold::Rule(..)
+        )
+    });
+    holds
 }
 
 /// Builds the record of a requested switchover, before its first step.

@@ -4,6 +4,7 @@
 
 use biplane_model::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
 
+use crate::policy::MoveKind;
 use super::admit::admit;
 use super::apply::begin_switchover;
 use super::command::Move;
@@ -13,7 +14,6 @@ use crate::ledger::settings::kept::SettingsStore;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::errors::left_for_user_errors;
 use crate::ledger::{DATABASES_SINCE, Evidence, limits};
-use crate::policy::Mode;
 use crate::switchover::{Kind, State, Switchover};
 
 impl Ledger {
@@ -125,7 +125,7 @@ fn begin_failback(
 ) -> Option<SwitchoverId> {
     let to = failback_target(ledger, group)?;
     let facts = ledger.facts(group, Evidence::Reports)?;
-    let free = facts.frozen.is_none() && !facts.target_unstable && facts.mode() == Mode::Auto;
+    let free = facts.holds_against(MoveKind::Failback).is_empty();
     let busy = ledger.drills().live.contains_key(group) || ledger.shifts().live.contains_key(group);
     let waits = |first: &GroupName| {
         let away = ledger.routes().get(first).is_some_and(|route| route.plane != to);

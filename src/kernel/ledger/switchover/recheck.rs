@@ -6,36 +6,41 @@
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::reasons;
 
+use crate::policy::{MoveKind, Hold};
+use super::admit::holds_of_any_request;
 use super::follows::FOLLOWS;
 use super::kept::FAILBACK;
 use crate::ledger::facts::rules_against_a_wish;
 use crate::ledger::since::RECHECKS_SINCE;
 use crate::ledger::{Ledger, RefusalReason};
-use crate::policy::Hold;
 use crate::switchover::{Kind, Switchover};
 
 impl Ledger {
     /// Returns the holds against a switchover that has neither fenced its source nor changed the
     /// route. A forced switchover has none.
     pub(crate) fn against_leaving(&self, switchover: &Switchover) -> Vec<Hold> {
-        if !is_rechecked(self, switchover) {
-            return Vec::new();
-        }
-        let Switchover { group, to, kind, .. } = switchover;
-        let mut holds = Vec::from_iter(self.against_opening(switchover));
-        holds.extend(broken_rules(self, switchover));
-        if *kind == Kind::Planned {
-            holds.extend(self.followers_not_up(group, to));
-        }
-        holds
+        holds_against(self, switchover, MoveKind::Leaving)
     }
 
-    /// Returns the hold against giving the lease to the target. The source has stopped by then, so
-    /// only an exclusion is reason enough to keep the service down.
+    /// Returns the hold against giving the lease to the target.
     pub(crate) fn against_opening(&self, switchover: &Switchover) -> Option<Hold> {
-        let why = self.drained().get(&switchover.to).filter(|_| is_rechecked(self, switchover))?;
-        Some(Hold::TargetDrained(why.clone()))
+        holds_against(self, switchover, MoveKind::Opening).into_iter().next()
     }
+}
+
+fn holds_against(ledger: &Ledger, switchover: &Switchover, point: MoveKind) -> Vec<Hold> {
+    if !is_rechecked(ledger, switchover) {
+        return Vec::new();
+    }
+    let Switchover { group, to, kind, .. } = switchover;
+    let mut holds = Vec::from_iter(ledger.drained().get(to).cloned().map(Hold::TargetDrained));
+    holds.extend(broken_rules(ledger, switchover));
+    if *kind == Kind::Planned {
+        holds.extend(ledger.followers_not_up(group, to));
+    }
+    holds.retain(|hold| hold.stops(point));
+    holds.extend(holds_of_any_request(ledger, group, point));
+    holds
 }
 
 fn is_rechecked(ledger: &Ledger, switchover: &Switchover) -> bool {
