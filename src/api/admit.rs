@@ -11,7 +11,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use biplane_kernel::controller::View;
-use biplane_model::{Fingerprint, PersonId, Principal, WallTime};
+use biplane_model::{Fingerprint, PersonId, Principal, Reason, WallTime, reasons};
 use futures_util::FutureExt as _;
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
@@ -146,15 +146,13 @@ async fn wait_for_tokens(state: &ApiState, method: &Method, uri: &Uri) -> Result
     if known {
         return Ok(());
     }
-    Err(Problem::new(
-        ProblemKind::Unavailable,
-        "no quorum: this node cannot reach a majority, so it cannot check tokens; nothing was changed",
-        if reads {
-            "ask another node, or add ?stale=true for this node's last known state"
-        } else {
-            "ask another node, or try again when a majority of the members runs and is connected"
-        },
-    ))
+    let why = "no quorum: this node cannot reach a majority, so it cannot check tokens; nothing was changed";
+    let next = if reads {
+        reasons::advice_read_stale()
+    } else {
+        "ask another node, or try again when a majority of the members runs and is connected".into()
+    };
+    Err(Problem::of_reasons(ProblemKind::Unavailable, &why, &next))
 }
 
 /// Authenticates and authorizes a request, and then takes a permit for it.
@@ -245,7 +243,12 @@ fn authorize(principal: &Principal, method: &Method, route: &str) -> Result<Allo
 
 /// Counts a failed login and returns the problem to respond with. The failure is logged unless the
 /// address has failed too often.
-pub(super) fn reject_login(state: &ApiState, peer: Option<&Peer>, why: String) -> Problem {
+pub(super) fn reject_login(
+    state: &ApiState,
+    peer: Option<&Peer>,
+    why: impl Into<Reason>,
+) -> Problem {
+    let why = why.into();
     let from = peer.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |peer| peer.address);
     metrics::counter!("biplane_api_logins_failed_total").increment(1);
     let next = "send `Authorization: Bearer TOKEN`; `biplane init` wrote the first token, and an admin makes others with `biplane \
@@ -254,18 +257,15 @@ pub(super) fn reject_login(state: &ApiState, peer: Option<&Peer>, why: String) -
         LoginFailure::Tolerated => {
             state.backend.login_failed(from);
             tracing::warn!(%from, "a login to the API failed: {why}");
-            Problem::new(ProblemKind::Unauthorized, why, next)
+            Problem::of_reasons(ProblemKind::Unauthorized, &why, &next)
         }
         knock => {
             if knock == LoginFailure::FirstOverLimit {
                 tracing::warn!(%from, "failed logins continue; they are not logged for a while");
             }
-            let why = format!("too many failed logins from {from}; the last one: {why}");
-            Problem::new(
-                ProblemKind::TooManyFailures,
-                why,
-                "wait a minute; a valid token is still accepted",
-            )
+            let why = reasons::too_many_logins(&from.to_string(), &why);
+            let next = "wait a minute; a valid token is still accepted";
+            Problem::of_reasons(ProblemKind::TooManyFailures, &why, &next)
         }
     }
 }
@@ -275,19 +275,19 @@ pub(super) fn authenticate(
     state: &ApiState,
     headers: &HeaderMap,
     peer: Option<&Peer>,
-) -> Result<Principal, String> {
+) -> Result<Principal, Reason> {
     if let Some(token) = bearer(headers)? {
-        return owner_of(state, token);
+        return Ok(owner_of(state, token)?);
     }
     if let Some(token) = cookie::token(headers) {
-        return owner_of(state, &token);
+        return Ok(owner_of(state, &token)?);
     }
     let certified = peer.and_then(|peer| peer.certified.clone());
-    let (principal, until) = certified.ok_or("there is no Authorization header")?;
+    let (principal, until) = certified.ok_or_else(reasons::no_credentials)?;
     if let Some(until) = until.filter(|until| *until <= state.backend.wall()) {
-        return Err(format!("the certificate of `{}` expired: {until}", principal.name));
+        return Err(format!("the certificate of `{}` expired: {until}", principal.name).into());
     }
-    unless_revoked(state, principal)
+    Ok(unless_revoked(state, principal)?)
 }
 
 /// Returns whether a request carries a token, valid or not. If it does, its client certificate is

@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::drill::DrillKind;
 use biplane_kernel::ledger::Ledger;
+use biplane_kernel::switchover::Step;
 use biplane_model::{GroupName, MemberName, PlaneName, WallTime};
 use serde::{Deserialize, Serialize};
 
@@ -230,7 +231,10 @@ fn marks(ledger: &Ledger, group: &GroupName, period: Period) -> Vec<ChartMark> {
     let mut marks = Vec::new();
     for switchover in ledger.switchovers().values().filter(|it| it.group == *group) {
         let step = |name: &str| switchover.steps.iter().find(|it| it.step == name);
-        let Some(routed) = step("routed").or_else(|| step("verifying")) else { continue };
+        let Some(routed) = step(Step::Routed.as_str()).or_else(|| step(Step::Verifying.as_str()))
+        else {
+            continue;
+        };
         let mark = |kind, at, to: &PlaneName| {
             let id = switchover.id.to_string();
             ChartMark { id, kind, at, ended: None, to: to.clone() }
@@ -238,7 +242,10 @@ fn marks(ledger: &Ledger, group: &GroupName, period: Period) -> Vec<ChartMark> {
         let failed = switchover.kind.by_ballots() && switchover.drill.is_none();
         let kind = if failed { MarkKind::Failover } else { MarkKind::Switchover };
         marks.push(mark(kind, routed.wall, &switchover.to));
-        marks.extend(step("undone").map(|it| mark(MarkKind::Rollback, it.wall, &switchover.from)));
+        marks.extend(
+            step(Step::Undone.as_str())
+                .map(|it| mark(MarkKind::Rollback, it.wall, &switchover.from)),
+        );
     }
     let drills = ledger.drills().kept.values();
     for drill in drills.filter(|it| it.group == *group && it.kind != DrillKind::DryRun) {

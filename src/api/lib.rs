@@ -70,7 +70,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::{Router, middleware};
-use biplane_model::{Principal, WallTime};
+use biplane_model::{Principal, WallTime, reasons};
 use biplane_net::identity::{ApiTls, CompanyTls, Current, TokenError};
 use rustls::pki_types::CertificateDer;
 use tokio::sync::Semaphore;
@@ -210,7 +210,7 @@ fn router(state: &Arc<ApiState>) -> Router {
 
 async fn no_such_path(uri: axum::http::Uri) -> Problem {
     let next = "the API lives under /v1, for example GET /v1/status";
-    Problem::new(ProblemKind::NotFound, format!("there is nothing at {}", uri.path()), next)
+    Problem::of_reasons(ProblemKind::NotFound, &reasons::no_such_path(&uri.path()), &next)
 }
 
 async fn wrong_method(method: axum::http::Method, uri: axum::http::Uri) -> Problem {

@@ -6,7 +6,7 @@ use std::fmt;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use biplane_kernel::controller::{Refusal, RefusalKind};
-use biplane_model::Reasons;
+use biplane_model::{Field, Reason, Reasons};
 use serde::{Deserialize, Serialize};
 
 /// An error response.
@@ -29,7 +29,7 @@ pub struct Problem {
     /// If the outcome of the request is unknown, the URL that tells it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settle: Option<Box<str>>,
-    /// The structured form of `detail`, if the ledger refused the request.
+    /// The structured form of `detail` and `next`, where they have one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reasons: Option<Box<Reasons>>,
 }
@@ -137,6 +137,25 @@ impl Problem {
             settle: None,
             reasons: None,
         }
+    }
+
+    /// Like `new`, for texts that a client may act on.
+    pub(crate) fn of_reasons(kind: ProblemKind, detail: &dyn Field, next: &dyn Field) -> Self {
+        let reasons = Reasons::of("detail", detail).and("next", next);
+        Self {
+            reasons: (!reasons.is_empty()).then(|| Box::new(reasons)),
+            ..Self::new(kind, detail.reason().to_string(), next.reason().to_string())
+        }
+    }
+
+    /// Returns `detail` in a form whose kind can be asked for.
+    pub fn cause(&self) -> Reason {
+        self.reasons.as_deref().unwrap_or(&Reasons::default()).reason("detail", &self.detail)
+    }
+
+    /// Returns `next` in a form whose kind can be asked for.
+    pub fn advice(&self) -> Reason {
+        self.reasons.as_deref().unwrap_or(&Reasons::default()).reason("next", &self.next)
     }
 
     /// Creates the problem for a write whose outcome is unknown. The URL `settle` tells the outcome

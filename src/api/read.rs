@@ -10,7 +10,7 @@ use biplane_kernel::controller::{
     Action, Explanation, Response as Reply, ServiceStatus, SwitchoverRecord, View,
 };
 use biplane_kernel::ledger::Cluster;
-use biplane_model::{GroupName, Moment, Principal, nearest};
+use biplane_model::{GroupName, Moment, Principal, nearest, reasons};
 use bytes::Bytes;
 use serde::Serializer as _;
 use serde::{Deserialize, Serialize};
@@ -90,19 +90,23 @@ pub(super) async fn confirmed(
     principal: String,
     action: Action,
 ) -> Result<Arc<View>, Problem> {
-    let next = "ask another node, or add ?stale=true for this node's last known state";
+    let next = reasons::advice_read_stale();
     let asked = state.backend.ask(principal, action);
     match tokio::time::timeout(state.limits.ask, asked).await {
         Ok(Reply::Read(view)) => Ok(view),
         Ok(Reply::Refused(refusal)) => Err(refusal.into()),
-        Ok(Reply::Unknown { .. }) | Err(_) => Err(Problem::new(
+        Ok(Reply::Unknown { .. }) | Err(_) => Err(Problem::of_reasons(
             ProblemKind::Unavailable,
-            "no majority confirmed this read in time",
-            next,
+            &"no majority confirmed this read in time",
+            &next,
         )),
         Ok(other) => {
             tracing::error!(?other, "a read was answered by something else: this is a bug");
-            Err(Problem::new(ProblemKind::Internal, "the kernel answered another question", next))
+            Err(Problem::of_reasons(
+                ProblemKind::Internal,
+                &"the kernel answered another question",
+                &next,
+            ))
         }
     }
 }
@@ -210,11 +214,7 @@ pub(super) fn internal(why: &str) -> Problem {
 
 /// Returns the 404 problem "there is no KIND called NAME".
 pub(super) fn no_such(kind: &str, name: &str, list: &str) -> Problem {
-    Problem::new(
-        ProblemKind::NotFound,
-        format!("there is no {kind} called `{name}`"),
-        format!("GET {list} lists them all"),
-    )
+    no_such_of(kind, name, list, [])
 }
 
 /// Like `no_such`, and suggests the closest known name.
@@ -224,11 +224,15 @@ pub(super) fn no_such_of<'a>(
     list: &str,
     known: impl IntoIterator<Item = &'a str>,
 ) -> Problem {
-    let none = no_such(kind, name, list);
-    match nearest(&name.trim().to_lowercase(), known) {
-        Some(meant) => Problem { next: format!("did you mean `{meant}`? {}", none.next), ..none },
-        None => none,
+    let mut next = reasons::advice_list(&list);
+    if let Some(meant) = nearest(&name.trim().to_lowercase(), known) {
+        next = reasons::advice_closest_name(&meant, &next);
     }
+    Problem::of_reasons(
+        ProblemKind::NotFound,
+        &format!("there is no {kind} called `{name}`"),
+        &next,
+    )
 }
 
 /// Returns the 404 problem for an unknown group.

@@ -3,8 +3,10 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use biplane_api::Problem;
 use biplane_api::client::ApiError;
 use biplane_config::Faults;
+use biplane_model::ReasonKind;
 use serde::Serialize;
 
 /// The exit code of a command. A test compares it with the table in `docs/reference/exit-codes.md`.
@@ -156,6 +158,24 @@ impl From<Faults> for Failure {
 /// Advice for a cluster without a quorum.
 const NO_QUORUM: &str = "start the missing controllers: `biplane status` names them";
 
+/// Returns the API's advice, or a command in the place of a URL or a query parameter.
+fn advice_for_command(problem: &Problem) -> String {
+    let advice = problem.advice();
+    if advice.is_kind(ReasonKind::AdviceReadStale) {
+        return NO_QUORUM.to_owned();
+    }
+    let closest = advice.as_kind(ReasonKind::AdviceClosestName);
+    let then = closest.as_ref().and_then(|it| it.field("then")).unwrap_or(&advice);
+    let list = then.field_of(ReasonKind::AdviceList, "list");
+    if !list.is_some_and(|list| NAMED.contains(&list.as_str())) {
+        return problem.next.clone();
+    }
+    match closest.as_ref().and_then(|it| it.field("meant")) {
+        Some(meant) => format!("did you mean `{meant}`? {SHOWN_BY}"),
+        None => SHOWN_BY.to_owned(),
+    }
+}
+
 impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Self {
         let exit = match &error {
@@ -172,21 +192,7 @@ impl From<ApiError> for Failure {
                 } else {
                     problem.detail.clone()
                 },
-                // For an unknown name, the API's advice points to a URL that lists the valid names.
-                // On the command line, a command is more useful.
-                next: match problem.status {
-                    404 if NAMED.iter().any(|list| problem.next.contains(list)) => {
-                        let meant = problem.next.split_inclusive("? ").next();
-                        let meant = meant.filter(|meant| meant.starts_with("did you mean"));
-                        meant.unwrap_or_default().to_owned() + SHOWN_BY
-                    }
-                    // Replace advice about a query parameter, which does not apply on the command
-                    // line.
-                    _ => problem.next.replace(
-                        "ask another node, or add ?stale=true for this node's last known state",
-                        NO_QUORUM,
-                    ),
-                },
+                next: advice_for_command(&problem),
             },
             other => Self { exit, what: other.to_string(), next: String::new() },
         }
@@ -222,7 +228,11 @@ mod tests {
             let problem = Problem::new(ProblemKind::NotFound, "there is none", next);
             Failure::from(ApiError::Problem(Box::new(problem))).next
         };
-        assert_eq!(next("GET /v1/groups names them all"), SHOWN_BY);
+        assert_eq!(next("GET /v1/groups lists them all"), SHOWN_BY);
+        assert_eq!(
+            next("did you mean `shop`? GET /v1/groups lists them all"),
+            format!("did you mean `shop`? {SHOWN_BY}")
+        );
         assert_eq!(
             next("`biplane alarms` lists open alarms"),
             "`biplane alarms` lists open alarms"

@@ -7,6 +7,8 @@ use crate::say;
 
 /// Names the fault to plant. Unlike an option, it reaches every process that a campaign starts.
 const VARIABLE: &str = "BIPLANE_MUTANT";
+/// If set, every reason is shown in other words.
+const REWORD: &str = "BIPLANE_REWORD";
 
 pub(crate) fn plant(name: &str) -> Result<(), Failure> {
     let mutant = Mutant::named(name).ok_or_else(|| {
@@ -18,6 +20,9 @@ pub(crate) fn plant(name: &str) -> Result<(), Failure> {
 }
 
 pub(crate) fn plant_from_environment() -> Result<(), Failure> {
+    if std::env::var_os(REWORD).is_some_and(|value| !value.is_empty()) {
+        mutants::reword();
+    }
     let Some(name) = std::env::var(VARIABLE).ok().filter(|name| !name.is_empty()) else {
         return Ok(());
     };

@@ -8,7 +8,7 @@ use biplane_api::{ConfigBody, ReceiverTest};
 use biplane_config::parse_cluster;
 use biplane_kernel::controller::ReceiverStatus;
 use biplane_kernel::ledger::{Chat, ChatService, Cluster, Format, Member, Notify};
-use biplane_model::{MemberName, NotifyName};
+use biplane_model::{MemberName, NotifyName, ReasonKind};
 use biplane_runtime::config::parse_node;
 use biplane_runtime::node::parts::notifier;
 use biplane_runtime::node::test_alarm;
@@ -100,8 +100,8 @@ impl From<ApiError> for Untested {
 fn is_no_access(error: &ApiError) -> bool {
     match error {
         ApiError::Unreachable(_) => true,
-        // An unknown receiver is a 404 too, so only the wording identifies an unknown route.
-        ApiError::Problem(it) if it.status == 404 => it.detail.starts_with("there is nothing at "),
+        // An unknown receiver is a 404 too.
+        ApiError::Problem(it) if it.status == 404 => it.cause().is_kind(ReasonKind::NoSuchPath),
         _ => matches!(error.status(), Some(401 | 403)),
     }
 }

@@ -8,7 +8,7 @@
 //! addresses, and the revision of the route table that they came from.
 
 use std::fs::{self, File, Metadata, Permissions, TryLockError};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 

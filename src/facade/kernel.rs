@@ -1032,11 +1032,15 @@ pub mod switchover {
     pub use biplane_kernel::switchover::{
         AcceptedLoss, BrokenPlane, DONE_STEPS, DataLoss, Delay, Event, FORCED_STEPS,
         FORCED_STEPS_EXCLUSIVE, FailedCheck, Fencing, Guards, Handover, Hook, HookNote, HookNotes,
-        HookProgram, Hooks, IllegalEvent, Impact, Intervention, Kind, KnownLag, LAGGED, LastWaking,
+        HookProgram, Hooks, IllegalEvent, Impact, Intervention, Kind, KnownLag, LastWaking,
         PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE, Replication, Sleep, State, StepTime, Switchover,
         TABLE, Wake, WakeHookResult, Waking, WakingCause, Wakings, WorsePlane, forced_skips,
         lag_in_words, parse_lag, picture,
     };
+
+    #[doc(hidden)]
+    #[deprecated(note = "look at the kind of the outcome")]
+    pub const LAGGED: &str = "replication lag";
 
     #[doc(hidden)]
     #[deprecated(note = "use `FORCED_STEPS`")]

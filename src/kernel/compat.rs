@@ -3,7 +3,7 @@
 
 use biplane_model::GroupName;
 
-use crate::ledger::{ChatService, Format, Notify, Ledger};
+use crate::ledger::{ChatService, Format, Ledger, Notify};
 use crate::zone::{ZoneName, ZoneSettings};
 
 pub mod indexed {

@@ -15,8 +15,8 @@ macro_rules! listed {
     };
 }
 
-/// Declares an enum from `Variant = "name"` lines, and generates `ALL`, `as_str`, `from_name` and
-/// `Display` for it.
+/// Declares an enum from `Variant = "name"` lines, and generates `ALL`, `as_str`, `from_name`,
+/// `Display` and the comparison with a `String` for it.
 #[macro_export]
 macro_rules! labelled {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {
@@ -31,6 +31,13 @@ macro_rules! labelled {
             /// Returns the variant with exactly this name.
             $vis fn from_name(name: &str) -> Option<Self> {
                 Self::ALL.into_iter().find(|variant| variant.as_str() == name)
+            }
+        }
+
+        /// Documents of the API hold the name, so that a newer controller can add variants.
+        impl PartialEq<$name> for String {
+            fn eq(&self, variant: &$name) -> bool {
+                self == variant.as_str()
             }
         }
 

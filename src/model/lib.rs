@@ -76,7 +76,7 @@ pub use question::{
     AlarmId, AskId, DrillId, EvacuationId, EventId, IdError, OutageId, QuestionId, ShiftId,
     SwitchoverId,
 };
-pub use reason::{Field, Form, Reason, Reasons, catalogue as reasons};
+pub use reason::{Field, Form, Reason, ReasonKind, Reasons, catalogue as reasons};
 pub use request::{BasicAuth, FieldValue, RequestFields};
 pub use round_trip::RoundTrip;
 pub use route::Route;

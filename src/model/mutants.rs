@@ -6,7 +6,7 @@
 //! numbers match the table in `docs/mutants.md`.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 use crate::enums::listed;
 
@@ -330,6 +330,18 @@ pub fn plant(mutant: Mutant) -> bool {
 /// Removes the planted mutant.
 pub fn uproot() {
     CHOSEN.store(0, Ordering::Relaxed);
+}
+
+static REWORDED: AtomicBool = AtomicBool::new(false);
+
+/// Changes every word of every shown reason for the rest of this process, so that a test notices code
+/// that decides by a sentence.
+pub fn reword() {
+    REWORDED.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn is_reworded() -> bool {
+    PLANTABLE && REWORDED.load(Ordering::Relaxed)
 }
 
 /// A callback for every call of [`active`].

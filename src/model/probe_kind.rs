@@ -317,8 +317,17 @@ impl ProbeKind {
 impl PrometheusProbe {
     /// As [`ProbeKind::needs_ruleset`].
     pub fn needs_ruleset(&self) -> u32 {
-        let Self { query: _, above: _, below: _, path: _, host: _, tls: _, tls_verify: _, ca, fields } =
-            self;
+        let Self {
+            query: _,
+            above: _,
+            below: _,
+            path: _,
+            host: _,
+            tls: _,
+            tls_verify: _,
+            ca,
+            fields,
+        } = self;
         ruleset_of_request(KINDS_SINCE, ca, fields.as_deref())
     }
 }

@@ -212,6 +212,7 @@ struct ScriptedReadModel {
 impl ReadModel for ScriptedReadModel {
     fn status(&self, _now: Moment) -> Status {
         Status {
+            reasons: Reasons::default(),
             cluster: "test".to_owned(),
             node: MemberName::new("a").unwrap(),
             leader: None,

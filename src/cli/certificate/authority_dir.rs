@@ -1,8 +1,8 @@
 //! Reads the directory of the cluster's certificate authority, and replaces files in it safely.
 
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use biplane_config::parse_cluster;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::controller::{Explanation, GroupStatus};
+use biplane_kernel::switchover::State;
 use biplane_model::{HealthState, whole_ms};
 use serde::Serialize;
 use tokio_util::task::AbortOnDropHandle;
@@ -83,7 +84,7 @@ impl Stages {
             sight.switchover.as_ref().is_some_and(|(id, _)| before != Some(id.as_str()))
         };
         let done = |sight: &GroupObservation| {
-            new(sight) && sight.switchover.as_ref().is_some_and(|(_, state)| state == "done")
+            new(sight) && sight.switchover.as_ref().is_some_and(|(_, state)| *state == State::Done)
         };
         let before_it = sights.iter().rev().find(|(at, _)| *at < fault);
         let home = before_it.map(|(_, sight)| &sight.plane);

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use biplane_api::client::{ANY, ApiResponse};
 use biplane_api::{AcceptedBody, SwitchBody};
 use biplane_kernel::controller::SwitchoverRecord;
+use biplane_kernel::switchover::{Kind, State};
 use biplane_model::bits::hex;
 use biplane_model::{PlaneName, whole_ms};
 use biplane_runtime::clock::Clock;
@@ -112,9 +113,10 @@ pub(super) trait Scenario: Sized {
         let id = answer.body.switchover.to_string();
         self.until("the operator's switchover", async |story| {
             let record = story.switchover(&id).await?;
-            match record.state.as_str() {
-                "done" => Ok(record),
-                state => Err(format!("{} is {state} {}", record.id, record.outcome)),
+            if record.state == State::Done {
+                Ok(record)
+            } else {
+                Err(format!("{} is {} {}", record.id, record.state, record.outcome))
             }
         })
         .await
@@ -138,7 +140,7 @@ pub(super) trait Scenario: Sized {
             if !follow::is_final(&record.state) {
                 return Err(format!("{} is {}", record.id, record.state));
             }
-            if record.state != "done" || record.kind != "automatic" {
+            if record.state != State::Done || record.kind != Kind::Automatic {
                 let SwitchoverRecord { id, kind, state, outcome, .. } = &record;
                 return Err(format!("{id} ({kind}) ended {state}: {outcome}"));
             }

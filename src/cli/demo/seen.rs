@@ -1,7 +1,10 @@
 //! Checks on the status that the cluster itself reports. They do not replace the demo's checks as a
 //! user, through the gateway and DNS.
 
-use biplane_kernel::controller::{DatabaseSummary, Explanation, GroupStatus, Status};
+use biplane_kernel::controller::{
+    ControllerState, DatabaseSummary, Explanation, GroupStatus, Status,
+};
+use biplane_kernel::health::Verdict;
 
 use super::ports::NODES;
 use crate::client::reach::Reach;
@@ -54,7 +57,8 @@ impl ClusterSnapshot {
         if self.status.members.len() != count {
             return Err(format!("{} of {count} controllers", self.status.members.len()));
         }
-        let away = self.status.members.iter().find(|m| m.isolated || m.role == "lost");
+        let away =
+            self.status.members.iter().find(|m| m.isolated || m.role == ControllerState::Lost);
         away.map_or(Ok(()), |member| {
             let what = if member.isolated { "isolated" } else { "lost" };
             Err(format!("{} is {what}", member.name))
@@ -65,11 +69,14 @@ impl ClusterSnapshot {
     pub(super) fn all_verdicts_are_up(&self) -> Result<(), String> {
         for service in &self.group().services {
             for (plane, seen) in &service.planes {
-                let odd = seen.reports.iter().find(|(_, state)| state.to_string() != "up");
+                let odd = seen
+                    .reports
+                    .iter()
+                    .find(|(_, state)| **state != biplane_model::HealthState::Up);
                 if let Some((member, state)) = odd {
                     return Err(format!("{member} reports {} as {state} on {plane}", service.name));
                 }
-                if seen.verdict != "up" {
+                if seen.verdict != Verdict::Up {
                     return Err(format!("{} is {} on {plane}", service.name, seen.verdict));
                 }
             }

@@ -3,9 +3,11 @@
 use std::fmt::Write as _;
 
 use biplane_kernel::controller::{AlarmStatus, GroupStatus, Status};
+use biplane_kernel::health::Verdict;
 use biplane_kernel::ledger::{AlarmKind, SplitStatus};
+use biplane_kernel::policy::DecisionKind;
 use biplane_kernel::switchover::Sleep;
-use biplane_model::{GroupName, PlaneName, WallTime};
+use biplane_model::{GroupName, PlaneName, Reason, ReasonKind, WallTime};
 use serde::Serialize;
 
 use crate::block_on;
@@ -40,8 +42,8 @@ fn unhealthy_services(group: &GroupStatus, plane: &PlaneName) -> Vec<String> {
     let ill = critical.filter_map(|service| {
         let seen =
             service.planes.get(plane).filter(|it| it.sleep.is_none() || *plane == group.plane);
-        let verdict = seen?.verdict.as_str();
-        (verdict != "up").then(|| format!("{} is {verdict} on {plane}", service.name))
+        let verdict = &seen?.verdict;
+        (*verdict != Verdict::Up).then(|| format!("{} is {verdict} on {plane}", service.name))
     });
     ill.collect()
 }
@@ -62,7 +64,7 @@ impl Trouble {
         let own: Vec<&AlarmStatus> = alarms.iter().filter(own).collect();
         let stuck = own.iter().find(|alarm| alarm.kind == AlarmKind::Stuck);
         // A group in a drill is not reported as unhealthy.
-        let well = group.decision == "stay" || group.drill.is_some();
+        let well = group.decision == DecisionKind::Stay || group.drill.is_some();
         if well && stuck.is_none() {
             return None;
         }
@@ -88,25 +90,24 @@ impl Trouble {
             shown.join(", ")
         };
         let by_hand = format!("`biplane switch {name}` moves it now");
-        let next = match group.decision.as_str() {
-            // Only a switchover that has given up waiting can be retried. Its alarm then begins
-            // with "ID is stuck".
-            _ if let Some(alarm) = stuck => match &group.switchover {
-                Some(id)
-                    if let text = alarm.reasons.legacy("text", &alarm.text)
-                        && text.starts_with(&format!("{id} is stuck")) =>
-                {
-                    format!("fix the cause, then run `biplane switchover retry {id}`")
+        let reason_of = |alarm: &AlarmStatus| alarm.reasons.reason("text", &alarm.text);
+        let next = match DecisionKind::from_name(&group.decision) {
+            // Only a switchover that has given up waiting can be retried.
+            _ if let Some(alarm) = stuck => {
+                match reason_of(alarm).field_of(ReasonKind::SwitchoverStuck, "id") {
+                    Some(id) if group.switchover.as_ref() == Some(&id) => {
+                        format!("fix the cause, then run `biplane switchover retry {id}`")
+                    }
+                    _ => "fix the cause: the switchover then continues by itself".to_owned(),
                 }
-                _ => "fix the cause: the switchover then continues by itself".to_owned(),
-            },
-            "ask" if own.iter().any(|alarm| alarm.kind == AlarmKind::Ask) => {
+            }
+            Some(DecisionKind::Ask) if own.iter().any(|alarm| alarm.kind == AlarmKind::Ask) => {
                 format!(
                     "`biplane approve {name}` allows the failover, `biplane deny {name}` refuses it"
                 )
             }
-            "ask" => format!("`biplane switch {name}` switches it anyway"),
-            "switch" => "none: the failover is about to start".to_owned(),
+            Some(DecisionKind::Ask) => format!("`biplane switch {name}` switches it anyway"),
+            Some(DecisionKind::Switch) => "none: the failover is about to start".to_owned(),
             _ if is_waking(group) => "none: wait until the waking has ended".to_owned(),
             _ if both => "repair one of the planes".to_owned(),
             _ if group.database.as_ref().is_some_and(|it| it.guarantee.is_none()) => {
@@ -118,16 +119,20 @@ impl Trouble {
             }
             _ if own
                 .iter()
-                .any(|alarm| alarm.reasons.legacy("text", &alarm.text).contains(&by_hand)) =>
+                .any(|alarm| reason_of(alarm).mentions(ReasonKind::GroupHeldByPolicy)) =>
             {
                 by_hand
             }
             _ if group.frozen.is_some() => {
                 format!("`biplane thaw {name}` ends the freeze, or {by_hand}")
             }
-            _ if let Some(rule) = holding_rule(&group.because) => format!(
-                "wait until the rule allows it, or switch against it: `biplane switch {name} --override {rule}`"
-            ),
+            _ if let Some(rule) =
+                holding_rule(&group.reasons.reason("because", &group.because)) =>
+            {
+                format!(
+                    "wait until the rule allows it, or switch against it: `biplane switch {name} --override {rule}`"
+                )
+            }
             _ => format!(
                 "wait until this reason no longer applies, or switch manually: `biplane switch {name}`, with --forced --to PLANE if the other plane is not known to be healthy"
             ),
@@ -208,8 +213,9 @@ pub(crate) fn text(troubles: &[Trouble]) -> String {
 }
 
 /// Returns the safety rule that the reason for a held decision names first.
-fn holding_rule(because: &str) -> Option<&str> {
-    Some(because.strip_prefix("rule `")?.split_once('`')?.0)
+fn holding_rule(because: &Reason) -> Option<String> {
+    let first_hold = because.field("reasons").and_then(|holds| holds.items().first());
+    first_hold.unwrap_or(because).field_of(ReasonKind::HoldRule, "rule")
 }
 
 #[cfg(test)]
@@ -258,7 +264,7 @@ mod tests {
         assert!(asked.next.starts_with("`biplane approve shop`"));
         assert!(next("ask", "").starts_with("`biplane switch shop`"), "the request was denied");
         let by_hand = "`biplane switch shop` moves it now";
-        assert_eq!(next("hold", &format!("dwell; {by_hand}")), by_hand);
+        assert_eq!(next("hold", &format!("shop is not moved: dwell; {by_hand}")), by_hand);
         assert!(next("hold", "").starts_with("wait until this reason no longer applies"));
     }
 
@@ -301,12 +307,15 @@ mod tests {
 
     #[test]
     fn rule_is_found_in_the_reason_that_controllers_give() {
-        use biplane_kernel::policy::{Decision, Hold};
-        use biplane_model::RuleName;
+        use biplane_kernel::policy::Hold;
+        use biplane_model::{RuleName, reasons};
 
-        let held = |hold| Decision::Hold(vec![hold]).to_string();
         let rule = Hold::Rule(RuleName::new("small").unwrap(), "no room".into());
-        assert_eq!(holding_rule(&held(rule)), Some("small"));
-        assert_eq!(holding_rule(&held(Hold::Frozen("see rule `small`".into()))), None);
+        let frozen = Hold::Frozen("see rule `small`".into());
+        for (holds, expected) in [(vec![&rule, &frozen], Some("small")), (vec![&frozen], None)] {
+            let because = reasons::several(&holds);
+            assert_eq!(holding_rule(&because).as_deref(), expected);
+            assert_eq!(holding_rule(&because.legacy().into()).as_deref(), expected);
+        }
     }
 }

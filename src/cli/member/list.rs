@@ -1,6 +1,6 @@
 //! `biplane controller list`: shows the controllers and any replacement in progress.
 
-use biplane_kernel::controller::{MemberChanges, MemberStatus};
+use biplane_kernel::controller::{ControllerState, MemberChanges, MemberStatus};
 
 use super::follow::CHANGES;
 use crate::client::reach::Reach;
@@ -24,7 +24,7 @@ fn listed(members: &[MemberStatus], changes: &MemberChanges) -> String {
     for MemberStatus { id, name, site, role, lag, .. } in members {
         // Standalone observers have no address.
         let Some(address) = changes.addresses.get(id) else { continue };
-        let lag = behind(lag.filter(|_| role != "lost"));
+        let lag = behind(lag.filter(|_| *role != ControllerState::Lost));
         table.row([
             name.to_string(),
             id.to_string(),

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use biplane_kernel::controller::{AlarmStatus, AskStatus};
-use biplane_kernel::ledger::AlarmKind;
+use biplane_kernel::ledger::{AlarmKind, ApprovalState};
 use biplane_model::{AlarmId, AskId, nearest};
 
 use crate::client::reach::Reach;
@@ -167,7 +167,7 @@ async fn wait_for(
         return Ok(Exit::Done);
     }
     if ask.steps.is_some() {
-        let ask = until(reach, ask.id, limit, |ask| ask.state != "open").await?;
+        let ask = until(reach, ask.id, limit, |ask| ask.state != ApprovalState::Open).await?;
         let Some(id) = ask.shift else {
             return Err(not_approved(ask, "see the state of the group"));
         };
@@ -196,7 +196,9 @@ pub(crate) async fn until_switched(
 ) -> Result<Exit, Failure> {
     let began = Instant::now();
     let settled = |ask: &AskStatus| {
-        ask.switchover.is_some() || ["over", "denied"].contains(&ask.state.as_str())
+        ask.switchover.is_some()
+            || ask.state == ApprovalState::Over
+            || ask.state == ApprovalState::Denied
     };
     let ask = until(reach, id, limit, settled).await?;
     let Some(switchover) = ask.switchover.map(|id| id.to_string()) else {
@@ -221,8 +223,8 @@ pub(crate) async fn until_certified(
     id: AskId,
     limit: Duration,
 ) -> Result<AskStatus, Failure> {
-    let ask = until(reach, id, limit, |ask| ask.state != "open").await?;
-    if ask.state == "certified" {
+    let ask = until(reach, id, limit, |ask| ask.state != ApprovalState::Open).await?;
+    if ask.state == ApprovalState::Certified {
         return Ok(ask);
     }
     Err(not_approved(ask, "see which agents the switchover waits for"))

@@ -7,7 +7,9 @@ use std::time::Duration;
 use biplane_api::{DrillBegun, DrillBody};
 use biplane_kernel::controller::{DrillPlan, DrillReport};
 use biplane_kernel::drill::{Drill, DrillKind, State, TestRow};
-use biplane_model::{DrillId, GroupName, PlaneName, RuleName, Verdict, VerificationResult};
+use biplane_model::{
+    DrillId, GroupName, PlaneName, ReasonKind, RuleName, Verdict, VerificationResult,
+};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
@@ -200,7 +202,7 @@ async fn plan(reach: &Reach, args: PlanArgs, json: bool) -> Result<Exit, Failure
 }
 
 fn plan_words(plan: &DrillPlan) -> String {
-    let DrillPlan { group, kind, home, to, steps, obstacles, warnings } = plan;
+    let DrillPlan { group, kind, home, to, steps, obstacles, warnings, reasons } = plan;
     let mut text = format!("drill `{kind}` of {group}, {}:\n", way(home, to));
     for (index, step) in steps.iter().enumerate() {
         text.push_str(&format!("  {}. {}\n", index + 1, printable(step)));
@@ -212,7 +214,7 @@ fn plan_words(plan: &DrillPlan) -> String {
         text.push_str(&format!("obstacle: {}\n", printable(obstacle)));
     }
     text.extend(warnings.iter().map(|warning| labelled("warning", warning)));
-    if obstacles.iter().any(|obstacle| obstacle.starts_with("rule `")) {
+    if reasons.list("obstacles", obstacles).iter().any(|it| it.is_kind(ReasonKind::HoldRule)) {
         text.push_str("to ignore a rule, name it: --override RULE\n");
     }
     text

@@ -5,6 +5,7 @@ use std::time::Duration;
 use biplane_api::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 use biplane_kernel::controller::SwitchoverRecord;
 use biplane_kernel::ledger::Evacuation;
+use biplane_kernel::switchover::State;
 use biplane_model::{EvacuationId, GroupName, PlaneName, VerificationResult};
 
 use crate::client::reach::Reach;
@@ -101,7 +102,7 @@ async fn tell_unverified(reach: &Reach, id: EvacuationId, json: bool) -> usize {
     let records: Vec<SwitchoverRecord> =
         reach.client.get_json("/v1/switchovers").await.unwrap_or_default();
     let mut broken = 0;
-    for record in records.iter().filter(|it| it.evacuation == Some(id) && it.state == "done") {
+    for record in records.iter().filter(|it| it.evacuation == Some(id) && it.state == State::Done) {
         let doubted = record
             .impact
             .verification

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use biplane_api::client::{ApiError, ApiResponse};
 use biplane_api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
-use biplane_kernel::controller::{GroupStatus, Plan, SwitchKind, SwitchoverRecord};
-use biplane_kernel::switchover::{AcceptedLoss, LAGGED};
+use biplane_kernel::controller::{GroupStatus, OnLoss, Plan, SwitchKind, SwitchoverRecord};
+use biplane_kernel::switchover::{AcceptedLoss, State, Step};
 use biplane_model::bits::hex;
-use biplane_model::{Epoch, GroupName, PlaneName, RuleName, VerificationResult};
+use biplane_model::{Epoch, GroupName, PlaneName, ReasonKind, RuleName, VerificationResult};
 use biplane_runtime::clock::Clock;
 use serde::Serialize;
 
@@ -215,8 +215,8 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
 
 /// Returns whether the switchover waits for its target to wake.
 fn is_waking(record: &SwitchoverRecord) -> bool {
-    let mut steps = record.steps.iter().map(|it| it.step.as_str());
-    steps.rfind(|step| *step != "leader-changed") == Some("waking")
+    let last = record.steps.iter().rfind(|it| it.step != Step::LeaderChanged);
+    last.is_some_and(|it| it.step == Step::Waking)
 }
 
 /// Runs the client-side checks, and returns the epoch on which the switchover is conditional:
@@ -318,7 +318,8 @@ async fn group_now(reach: &Reach, group: &GroupName) -> Result<GroupStatus, Fail
 /// to stop.
 fn silent_agent_warnings(status: &GroupStatus) -> Vec<String> {
     // A guard process stops a database when its lease ends.
-    let lease = status.lease.iter().filter(|it| status.database.is_none() || it.on_loss == "keep");
+    let lease =
+        status.lease.iter().filter(|it| status.database.is_none() || it.on_loss == OnLoss::Keep);
     let holders = lease.flat_map(|lease| &lease.holders);
     let silent = holders.filter(|holder| holder.plane == status.plane);
     silent
@@ -352,9 +353,10 @@ fn unreturned(status: &GroupStatus) -> Vec<String> {
 /// switchover ended.
 fn stale_route_warnings(record: &SwitchoverRecord) -> Vec<String> {
     let SwitchoverRecord { from, to, converging, .. } = record;
-    let done = record.state == "done";
-    let late = converging.iter().filter(|_| done).map(|who| {
-        let (what, alarm) = if who.starts_with("member ") {
+    let done = record.state == State::Done;
+    let late = converging.iter().zip(record.reasons.list("converging", converging));
+    let late = late.filter(|_| done).map(|(who, reason)| {
+        let (what, alarm) = if reason.is_kind(ReasonKind::Member) {
             ("its DNS server may still send users to", "dns-behind")
         } else {
             ("its users may still be on", "gateway-behind or gateway-lost")
@@ -413,7 +415,7 @@ pub(crate) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failu
     }
     let SwitchoverRecord { id, state, outcome, group, to, .. } = record;
     let verification = record.impact.verification.as_ref();
-    if state == "done" {
+    if *state == State::Done {
         if verification.is_some_and(|it| it.is_broken()) {
             let next =
                 format!("the route stays on {to}; `biplane ready {group}` says what to repair");
@@ -439,36 +441,48 @@ pub(crate) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failu
         }
         return Ok(Exit::Done);
     }
-    let legacy = record.reasons.legacy("outcome", outcome);
-    let mut next = format!("see the full record: biplane explain {id}");
-    if record.handover.enforcement.is_some() && legacy.contains("the target is not up") {
-        next = format!(
-            "the health checks of {group} must pass on {to} while its service is on standby there: see `services` in the \
-             cluster file, or use --forced; {next}"
-        );
-    }
-    if state == "stuck" {
-        next = format!("fix the cause, then retry: biplane switchover retry {id}; {next}");
-    } else if legacy.starts_with("precheck: users cannot reach") {
-        next = format!(
-            "`biplane ready {group}` says what to repair; to switch anyway: biplane switch {group} --to {to} --forced; {next}"
-        );
-    } else if legacy.contains("precheck") && record.handover.enforcement.is_none() {
-        next = format!(
-            "to switch without the prechecks: biplane switch {group} --to {to} --forced; {next}"
-        );
-    }
-    let lacks_data = legacy.starts_with("the move could lose data");
-    if lacks_data || legacy.starts_with(LAGGED) {
-        next = format!(
-            "switch again when {to} has caught up, or accept the data loss: biplane switch {group} --to {to} --forced \
-             --accept-loss TIME (or any); {next}"
-        );
-    }
     Err(Failure::failed(
         format!("switchover {id} ended {state}: {}", render::printable(outcome)),
-        next,
+        advice_after_failure(record),
     ))
+}
+
+/// Returns what an operator can do about a switchover that has not succeeded, the most useful first.
+fn advice_after_failure(record: &SwitchoverRecord) -> String {
+    use ReasonKind::{
+        CatchUpTimedOut, DatabaseCatchUpTimedOut, HoldTargetLacksData, PrecheckFailed,
+        PrecheckUnreachable, TargetNotUp,
+    };
+    let SwitchoverRecord { id, state, group, to, .. } = record;
+    let outcome = record.reasons.reason("outcome", &record.outcome);
+    let is_stuck = *state == State::Stuck;
+    let is_exclusive = record.handover.enforcement.is_some();
+    let forced = format!("biplane switch {group} --to {to} --forced");
+    let mut advice = Vec::new();
+    // A stuck switchover that waits for data has advice of its own in its outcome.
+    let lacks_data = [HoldTargetLacksData, CatchUpTimedOut, DatabaseCatchUpTimedOut];
+    if lacks_data.into_iter().any(|it| outcome.is_kind(it) || (!is_stuck && outcome.mentions(it))) {
+        advice.push(format!(
+            "switch again when {to} has caught up, or accept the data loss: {forced} --accept-loss TIME (or any)"
+        ));
+    }
+    if is_stuck {
+        advice.push(format!("fix the cause, then retry: biplane switchover retry {id}"));
+    } else if outcome.mentions(PrecheckUnreachable) {
+        advice.push(format!(
+            "`biplane ready {group}` says what to repair; to switch anyway: {forced}"
+        ));
+    } else if outcome.mentions(PrecheckFailed) && !is_exclusive {
+        advice.push(format!("to switch without the prechecks: {forced}"));
+    }
+    if is_exclusive && outcome.mentions(TargetNotUp) {
+        advice.push(format!(
+            "the health checks of {group} must pass on {to} while its service is on standby there: see `services` in the \
+             cluster file, or use --forced"
+        ));
+    }
+    advice.push(format!("see the full record: biplane explain {id}"));
+    advice.join("; ")
 }
 
 #[cfg(test)]
@@ -517,5 +531,30 @@ mod tests {
         let key = fresh_key();
         assert_eq!(key.len(), 32);
         assert_ne!(key, fresh_key());
+    }
+
+    #[test]
+    fn advice_follows_the_kind_of_the_outcome_whatever_its_words() {
+        use biplane_model::{Reasons, reasons};
+
+        for (outcome, flags) in [
+            (reasons::precheck_failed(&"web", &"down", &"west"), "--forced; see"),
+            (reasons::precheck_unreachable(&"west", &"no gateway"), "to switch anyway"),
+            (reasons::hold_target_lacks_data(&"it is behind"), "--forced --accept-loss"),
+            (
+                reasons::catch_up_timed_out(&9_u64, &"it is behind", &1_u64),
+                "--forced --accept-loss",
+            ),
+        ] {
+            let reworded = SwitchoverRecord {
+                reasons: Reasons::of("outcome", &outcome),
+                ..record("undone", 1)
+            };
+            let of_older = SwitchoverRecord { outcome: outcome.legacy(), ..record("undone", 1) };
+            let advice = advice_after_failure(&reworded);
+            assert!(advice.contains(flags), "{advice}");
+            assert_eq!(advice_after_failure(&of_older), advice);
+        }
+        assert!(!advice_after_failure(&record("undone", 1)).contains("--forced"));
     }
 }

@@ -15,7 +15,7 @@ use biplane_kernel::controller::{
 };
 use biplane_kernel::ledger::{RestrictionAuthor, percentages};
 use biplane_kernel::switchover::lag_in_words;
-use biplane_model::MemberName;
+use biplane_model::{MemberName, Reason, ReasonKind};
 pub(crate) use explanation::{explanation, explanation_summary};
 use no_quorum::no_quorum;
 pub(crate) use switchover::{not_updated, switchover, switchover_summary, switchovers};
@@ -57,8 +57,10 @@ fn quorum_and_groups(status: &Status) -> String {
     let without = no_quorum(status);
     without.iter().for_each(|line| push(&mut text, &printable(line)));
     // The lines above already contain this warning.
-    let told = |warning: &&String| !without.is_empty() && warning.starts_with("no quorum:");
-    for warning in status.warnings.iter().filter(|warning| !told(warning)) {
+    let is_repeated =
+        |warning: &Reason| !without.is_empty() && warning.is_kind(ReasonKind::NoQuorum);
+    let warnings = status.warnings.iter().zip(status.reasons.list("warnings", &status.warnings));
+    for (warning, _) in warnings.filter(|(_, reason)| !is_repeated(reason)) {
         push(&mut text, &format!("warning: {}", printable(warning)));
     }
     if status.quorum {

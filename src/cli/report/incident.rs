@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use biplane_kernel::controller::{StepRecord, SwitchoverRecord};
 use biplane_kernel::ledger::{self, Months};
-use biplane_kernel::switchover::{DONE_STEPS, DataLoss, FailedCheck};
+use biplane_kernel::switchover::{DONE_STEPS, DataLoss, FailedCheck, Kind, State, Step};
 use biplane_model::{HealthState, OutageId, Verification, VerificationResult, WallTime, whole_ms};
 use serde::Serialize;
 
@@ -76,8 +76,8 @@ pub(super) fn format_utc(at: WallTime) -> String {
 
 impl Incident {
     pub(super) fn of(record: &SwitchoverRecord, goals: &Goals) -> Self {
-        let by_quorum = matches!(record.kind.as_str(), "automatic" | "approved");
-        let detected = record.steps.iter().any(|step| step.step == "detected");
+        let by_quorum = Kind::from_name(&record.kind).is_some_and(Kind::by_ballots);
+        let detected = record.steps.iter().any(|step| step.step == Step::Detected);
         let outage = (by_quorum || detected) && record.drill.is_none();
         let mut incident = Self {
             now: Vec::new(),
@@ -104,7 +104,7 @@ impl Incident {
         let SwitchoverRecord { group, from, to, by, cause, state, outcome, .. } = record;
         let began = record.steps.first().map_or_else(String::new, |step| format_utc(step.wall));
         let reason = if cause.is_empty() { String::new() } else { format!(" ({cause})") };
-        let by_force = record.kind == "forced";
+        let by_force = record.kind == Kind::Forced;
         let mut said = Vec::new();
         if let Some(drill) = record.drill {
             said.push(format!("This was a drill, {drill}: no plane had failed."));
@@ -134,14 +134,14 @@ impl Incident {
                 .as_ref()
                 .map(|it| format!("At the time of the decision: {}.", it.text)),
         );
-        let who = match record.kind.as_str() {
-            "approved" => format!("{by} approved the failover to {to}"),
-            "automatic" => format!("Biplane switched the route to {to}"),
+        let who = match Kind::from_name(&record.kind) {
+            Some(Kind::Approved) => format!("{by} approved the failover to {to}"),
+            Some(Kind::Automatic) => format!("Biplane switched the route to {to}"),
             _ if by_force => format!("The route was switched to {to} by force, without prechecks"),
             _ => format!("The route was switched to {to}"),
         };
-        match state.as_str() {
-            "done" => {
+        match State::from_name(state) {
+            Some(State::Done) => {
                 let after = self.took("recovered").map(Duration::from_millis).map(duration);
                 let after = after.map_or_else(String::new, |after| {
                     if self.outage {
@@ -153,12 +153,14 @@ impl Incident {
                 said.push(format!("{who}."));
                 said.extend(arrival(record, &after));
             }
-            "undone" => said.push(rolled_back(record)),
-            "overtaken" => said.push(format!("Another switchover replaced this one: {outcome}.")),
-            "stuck" => {
+            Some(State::Undone) => said.push(rolled_back(record)),
+            Some(State::Overtaken) => {
+                said.push(format!("Another switchover replaced this one: {outcome}."))
+            }
+            Some(State::Stuck) => {
                 said.push(format!("The switchover is stuck, and an operator must act: {outcome}."))
             }
-            state => said.push(format!("The switchover is not over yet ({state}).")),
+            _ => said.push(format!("The switchover is not over yet ({state}).")),
         }
         if let Some(delay) = &record.impact.delayed {
             let why = &delay.why;
@@ -174,13 +176,13 @@ impl Incident {
         }
         said.extend(data::sentences(record));
         said.extend(record.impact.connections_lost.map(connections_lost));
-        said.extend((state == "done").then(|| next_step(record)));
+        said.extend((*state == State::Done).then(|| next_step(record)));
         said
     }
 }
 
 fn rolled_back(SwitchoverRecord { steps, from, outcome, .. }: &SwitchoverRecord) -> String {
-    let moved = steps.iter().any(|step| step.step == "routed");
+    let moved = steps.iter().any(|step| step.step == Step::Routed);
     let users = if moved { "was switched back to" } else { "stayed on" };
     format!("The switchover failed, and the route {users} {from}: {outcome}.")
 }
@@ -291,7 +293,7 @@ fn stages(record: &SwitchoverRecord, goals: Option<&Goals>) -> Vec<Stage> {
     // has no verification.
     let serves =
         record.impact.verification.as_ref().is_none_or(|it| it.proven > 0 && !it.is_broken());
-    if let Some(done) = find(&DONE_STEPS).filter(|_| record.state == "done" && serves) {
+    if let Some(done) = find(&DONE_STEPS).filter(|_| record.state == State::Done && serves) {
         stage("recovered", done, goals.map(|goals| goals.recover));
     }
     stages

@@ -7,7 +7,9 @@ use std::path::PathBuf;
 use biplane_api::ConfigBody;
 use biplane_api::client::ApiClient;
 use biplane_config::parse_cluster;
-use biplane_kernel::controller::{MemberStatus, Status, UpgradeStatus};
+use biplane_kernel::controller::{
+    ControllerState, MemberStatus, ObserverKind, Status, UpgradeStatus,
+};
 use biplane_kernel::ledger::{Cluster, RULESET, WATCHED_SINCE};
 use biplane_model::{MemberName, Quorum};
 use futures_util::future::join_all;
@@ -69,7 +71,8 @@ async fn controllers(reach: &Reach, status: &Status, must_answer: bool) -> Vec<C
         // A controller that responds without an upgrade status runs an old version. Trust this over
         // the ruleset that the others report for it, which may predate a downgrade.
         let is_old = own.is_some_and(|(_, _, upgrade)| upgrade.is_none());
-        let runs = ["leader", "follower"].contains(&member.role.as_str());
+        let runs =
+            member.role == ControllerState::Leader || member.role == ControllerState::Follower;
         let is_silent = must_answer && member.api.is_some() && own.is_none();
         Controller {
             name: member.name.clone(),
@@ -82,13 +85,20 @@ async fn controllers(reach: &Reach, status: &Status, must_answer: bool) -> Vec<C
             ruleset,
         }
     };
-    status.members.iter().filter(|member| member.kind != "observer").map(controller).collect()
+    status
+        .members
+        .iter()
+        .filter(|member| member.kind != ObserverKind::Standalone)
+        .map(controller)
+        .collect()
 }
 
 /// Returns the controller to restart next. Unhealthy ones come first, because restarting them costs
 /// nothing, and the leader comes last.
 fn next_of(all: &[Controller]) -> Option<&Controller> {
-    all.iter().filter(|it| !it.upgraded).min_by_key(|it| (it.healthy, it.role == "leader"))
+    all.iter()
+        .filter(|it| !it.upgraded)
+        .min_by_key(|it| (it.healthy, it.role == ControllerState::Leader))
 }
 
 fn named<'a>(all: &'a [Controller], name: &MemberName) -> Result<&'a Controller, Failure> {

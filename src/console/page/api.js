@@ -4,11 +4,13 @@ import { stop } from "./format.js";
 
 /** An error response of the controller. `status` is 0 if there was no response. */
 export class Problem extends Error {
-  constructor(status, { detail, next }) {
-    // Remove JSON positions and hints about API paths, which mean nothing to a console user.
-    const [what, hint] = [detail.replace(/ at line 1 column \d+/, ""), next?.replace(/GET \/v1\/\S+ lists them all/, "").trim()];
+  constructor(status, { detail, next, reasons }) {
+    // Remove the JSON parser's position and advice about API paths, which mean nothing to a console user.
+    const what = detail.replace(/ at line 1 column \d+/, "");
+    const { kind, fields } = reasons?.next ?? {};
+    const hint = kind === "advice_closest_name" ? `did you mean \`${fields.meant}\`?` : kind !== "advice_list" && next;
     super(hint ? `${stop(what)} Next: ${stop(hint)}` : stop(what));
-    Object.assign(this, { status, detail });
+    Object.assign(this, { status, detail, reason: reasons?.detail });
   }
 }
 

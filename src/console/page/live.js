@@ -84,7 +84,7 @@ export async function leave(work) {
 /** Whether this error ends the login. If so, the login form is shown. */
 export function endsLogin(error) {
   if (error.status !== 401 && error.status !== 429) return false;
-  const expired = error.detail.includes("no Authorization header");
+  const expired = [error.reason, error.reason?.fields?.why].some(it => it?.kind === "no_credentials");
   if (live.who) loggedOut(expired ? "Your login has ended. Log in again." : `You were logged out: ${error.detail}.`);
   return true;
 }

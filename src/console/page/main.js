@@ -61,7 +61,8 @@ function top() {
 
 /** Renders a banner that says why the data is old, and which other controllers to try. */
 function outage() {
-  const { node, members, warnings } = live.overview;
+  const { node, members, warnings, reasons } = live.overview;
+  const cause = reasons?.warnings?.[0]?.kind !== "no_quorum" && warnings[0];
   const missing = members.filter(it => it.kind !== "observer" && (it.role === "lost" || it.role === "apart")).map(it => it.name);
   const [title, text] = isLive()
     ? ["No quorum: nothing can be switched from here",
@@ -71,7 +72,7 @@ function outage() {
       live.refusal || "The other controllers may still be working."}`];
   return h("section.card.urgent.outage",
     h("h2", { role: "alert" }, bad(title)), h("p", text),
-    isLive() && warnings.slice(0, 1).filter(warning => !warning.startsWith("no quorum")).map(warning => h("p.small", prose(warning))),
+    isLive() && cause && h("p.small", prose(cause)),
     h("p.links", members.filter(it => it.api && it.name !== node).map(it => consoleLink(it, `Open controller ${it.name}`))));
 }
 

@@ -121,7 +121,7 @@ export function eventWords({ group, text }) {
 /**
  * Whether an event is an alarm that only repeats the event of an approval request or a failover.
  */
-export const isEcho = ({ kind, text }) => kind === "alarm" && /^\S+ (ask|failover)\b/.test(text);
+export const isEcho = ({ kind, reasons }) => kind === "alarm" && ["ask", "failover"].includes(reasons?.text?.fields?.alarm_kind);
 
 /** Renders events as a timeline. */
 export function timeline(all, precise) {

@@ -170,7 +170,7 @@ function incident(record) {
     { id: `step-${place}`, at: it.wall, text: STRIP[it.step] ?? "Another controller became the leader" }));
   const during = at => at >= record.steps[0].wall && (!hasEnded(record) || at <= record.steps.at(-1).wall);
   const belongs = ({ at, kind, about }) => (about?.switchover ? about.switchover === record.id
-    : during(at) || (isOutage(record) && kind === "health") || (kind === "ask" && record.by.includes(", approved by")));
+    : during(at) || (isOutage(record) && kind === "health") || (kind === "ask" && record.reasons?.by?.kind === "approved_author"));
   const events = [...steps, ...wide, ...(own.data?.events ?? [])].filter(belongs).sort((one, other) => one.at - other.at);
   const text = () => [
     `${title(record)} (cluster ${live.overview.cluster}, ${record.id})`, summary(record).join(" "),

@@ -142,7 +142,8 @@ impl Server {
             }
         }
         let mut servers = Vec::new();
-        for (name, session) in [("this server", own), ("the other server", other)] {
+        for (is_own, session) in [(true, own), (false, other)] {
+            let name = if is_own { "this server" } else { "the other server" };
             let Some(session) = session else { continue };
             if session.setting("is_superuser").await? != "on" {
                 let advice = "on the primary, give that role the attribute SUPERUSER";
@@ -151,7 +152,7 @@ impl Server {
             }
             let facts = session.row(FACTS).await?;
             check_settings(name, &session, &facts, topology.max_loss, findings).await?;
-            if name == "this server" {
+            if is_own {
                 self.check_own_start(&facts, findings);
             }
             servers.push((session, facts));

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use biplane_model::{BasicAuth, FieldValue, RequestFields};
+use biplane_net::signature::signature;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
@@ -75,9 +76,9 @@ async fn webhook_body_has_verifiable_signature() {
     let signature = field("biplane-signature");
     let seconds: u64 = signature[2..].split_once(',').unwrap().0.parse().unwrap();
     let body = asked.rsplit_once("\r\n\r\n").unwrap().1.as_bytes();
-    assert_eq!(signature, super::signature(SECRET, seconds, body));
-    assert_ne!(signature, super::signature(b"another secret!!", seconds, body));
-    assert_ne!(signature, super::signature(SECRET, seconds + 1, body));
+    assert_eq!(signature, signature(SECRET, seconds, body));
+    assert_ne!(signature, signature(b"another secret!!", seconds, body));
+    assert_ne!(signature, signature(SECRET, seconds + 1, body));
 }
 
 #[tokio::test]

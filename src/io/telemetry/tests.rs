@@ -107,6 +107,7 @@ fn status(groups: usize) -> Status {
         readiness: None,
     };
     Status {
+        reasons: Reasons::default(),
         cluster: "test".to_owned(),
         node: MemberName::new("a").unwrap(),
         leader: Some(MemberName::new("a").unwrap()),

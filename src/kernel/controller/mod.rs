@@ -109,6 +109,7 @@ pub use view::overview::{
 };
 pub use view::published::{MemberHealth, ReadDetails, RouteTable, View};
 pub use view::receivers::{ReceiverCheck, ReceiverStatus};
+pub use view::states::{ControllerState, ObserverKind, OnLoss};
 pub use view::status::{
     DecisionRecord, Explanation, GatewayStatus, GroupStatus, GuardStatus, HandoverRecord,
     HookRecord, ImpactRecord, LagStatus, MemberStatus, ObserverExplained, PlaneStatus,

@@ -1,20 +1,22 @@
 //! Derives the state of a service on a plane from the states of its checks.
 
-use biplane_model::HealthState;
+use biplane_model::{HealthState, labelled};
 
 use super::Require;
 
-/// The state of one check on one plane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum CheckState {
-    /// There is no valid result.
-    Unknown,
-    /// The check passes.
-    Up,
-    /// The check passes, but exceeds its latency limit.
-    Slow,
-    /// The check fails.
-    Down,
+labelled! {
+    /// The state of one check on one plane.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum CheckState {
+        /// There is no valid result.
+        Unknown = "unknown",
+        /// The check passes.
+        Up = "up",
+        /// The check passes, but exceeds its latency limit.
+        Slow = "slow",
+        /// The check fails.
+        Down = "down",
+    }
 }
 
 /// Evaluates `require` in three-valued logic. The result is `Unknown` unless every possible state

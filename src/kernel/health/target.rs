@@ -239,14 +239,8 @@ impl Target {
     /// Returns the state and recent probes for the API.
     pub(super) fn seen(&self, spec: &ProbeSpec, now: Moment) -> CheckSeen {
         let ProbeCriteria { fall, rise, slow, .. } = &spec.judged;
-        let state = match self.check_state() {
-            CheckState::Unknown => "unknown",
-            CheckState::Up => "up",
-            CheckState::Slow => "slow",
-            CheckState::Down => "down",
-        };
         CheckSeen {
-            state: state.to_owned(),
+            state: self.check_state().to_string(),
             streak: self.results.streak(),
             fall: *fall,
             rise: *rise,

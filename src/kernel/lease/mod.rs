@@ -55,3 +55,6 @@ pub use tenure::{
 };
 pub use tenure_error::TenureError;
 pub use terms::{RenewalTimeouts, Terms, TermsError};
+
+/// The reason for the fence with which a holder begins.
+pub const AGENT_STARTS: &str = "the agent starts";

@@ -34,7 +34,7 @@ use super::switchover::hooks::{hook_ended, note_lag};
 use super::switchover::operator::{intervene, switch};
 use super::switchover::propose::propose;
 use super::switchover::ratify::decide;
-use super::switchover::step::Step;
+use super::switchover::step::Transition;
 use super::switchover::wake::wake_ended;
 use super::upgrade::apply::finish_upgrade;
 use super::users::errors::users_fail;
@@ -80,7 +80,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Propose(it) => once(l, e, it.request, |l, e| propose(l, e, it).map(Outcome::Asked)),
         Command::Intervene(it) => once(l, e, it.request, |l, e| intervene(l, e, it)),
         Command::Advance { switchover, event, question, proof, converging, note, verification } =>
-            advance_switchover(l, e, switchover, Step { event, question, proof, verification }, converging, note),
+            advance_switchover(l, e, switchover, Transition { event, question, proof, verification }, converging, note),
         Command::HookEnded { switchover, receipt } => hook_ended(l, e, switchover, receipt),
         Command::WakeEnded { group, waking, receipt } => wake_ended(l, e, &group, waking, receipt),
         Command::Lag { group, plane, lag_ms } => note_lag(l, &group, plane, lag_ms),

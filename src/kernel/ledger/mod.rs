@@ -63,7 +63,7 @@ pub use alarm::format::Format;
 pub use alarm::kind::AlarmKind;
 pub use alarm::receiver::Wording;
 pub use alarm::state::{Alarm, Alarms, Condition, Notice, Phase};
-pub use approval::ask::{ApprovalRequest, AskState, Certifies};
+pub use approval::ask::{ApprovalRequest, ApprovalState, AskState, Certifies};
 pub use audit::{Audit, AuditHead, AuditLine, AuditLink, AuditPage, AuditRecord};
 pub use author::{Attribution, ClientKey, RequestKey};
 pub use command::{Command, ConfigCommand};

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use biplane_model::labelled;
+
 use super::guard::{Facts, holds, source_holds};
 use super::hold::{Hold, MoveKind};
 use super::settings::Mode;
@@ -21,15 +23,30 @@ pub enum Decision {
     Switch,
 }
 
+labelled! {
+    /// A [`Decision`] without its holds, as the API names it.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum DecisionKind {
+        Stay = "stay",
+        Hold = "hold",
+        Ask = "ask",
+        Switch = "switch",
+    }
+}
+
 impl Decision {
+    pub const fn kind(&self) -> DecisionKind {
+        match self {
+            Self::Stay => DecisionKind::Stay,
+            Self::Hold(_) => DecisionKind::Hold,
+            Self::Ask => DecisionKind::Ask,
+            Self::Switch => DecisionKind::Switch,
+        }
+    }
+
     /// Returns the machine-readable name of the decision.
     pub const fn word(&self) -> &'static str {
-        match self {
-            Self::Stay => "stay",
-            Self::Hold(_) => "hold",
-            Self::Ask => "ask",
-            Self::Switch => "switch",
-        }
+        self.kind().as_str()
     }
 }
 

@@ -4,9 +4,7 @@
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{
-    Field, GroupName, LedgerTime, PlaneName, Reason, RuleName, ServiceName,
-};
+use biplane_model::{Field, GroupName, LedgerTime, PlaneName, Reason, RuleName, ServiceName};
 
 use super::hold::{Hold, MoveKind};
 use super::settings::{Budget, Mode, OutWhen, Policy};
@@ -246,7 +244,7 @@ pub(super) fn left_until(now: LedgerTime, from: LedgerTime, span: Duration) -> u
 
 #[cfg(test)]
 mod tests {
-    use super::reasons;
+    use biplane_model::reasons;
 
     #[test]
     fn remaining_cooldown_is_shown_in_readable_unit() {

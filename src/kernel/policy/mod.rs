@@ -9,7 +9,7 @@ mod rules;
 mod settings;
 mod sum;
 
-pub use decision::{Decision, decide};
+pub use decision::{Decision, DecisionKind, decide};
 pub use guard::{
     Facts, automatic_holds, drill_holds, holds, holds_in_outage, stationary_drill_holds,
 };

@@ -36,9 +36,6 @@ pub struct HookProgram {
     pub timeout: Duration,
 }
 
-/// Prefix of the legacy outcome text of a switchover whose target did not catch up in time.
-pub const LAGGED: &str = "replication lag";
-
 /// The limit on the target's replication lag at activation, and how the lag is measured.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replication {

@@ -7,6 +7,7 @@ mod guards;
 mod hooks;
 mod plan;
 mod record;
+mod step;
 mod table;
 mod wake;
 
@@ -14,7 +15,7 @@ pub use data_loss::DataLoss;
 pub use failed_check::FailedCheck;
 pub use guards::Guards;
 pub use hooks::{
-    AcceptedLoss, Hook, HookNote, HookNotes, HookProgram, Hooks, Intervention, KnownLag, LAGGED,
+    AcceptedLoss, Hook, HookNote, HookNotes, HookProgram, Hooks, Intervention, KnownLag,
     Replication, Wake, parse_lag,
 };
 pub use plan::{
@@ -23,6 +24,7 @@ pub use plan::{
 pub use record::{
     DONE_STEPS, Delay, Fencing, Handover, Impact, Kind, StepTime, Switchover, WorsePlane,
 };
+pub use step::Step;
 pub use table::{Event, IllegalEvent, State, TABLE, picture};
 pub use wake::{BrokenPlane, LastWaking, Sleep, WakeHookResult, Waking, WakingCause, Wakings};
 

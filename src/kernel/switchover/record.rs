@@ -14,6 +14,7 @@ use super::data_loss::DataLoss;
 use super::failed_check::FailedCheck;
 use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
+use super::step::Step;
 use super::table::{Event, IllegalEvent, State};
 use crate::lease::{Enforcement, FencedBy};
 
@@ -206,7 +207,12 @@ pub struct WorsePlane {
 }
 
 /// The names of the steps that complete a switchover.
-pub const DONE_STEPS: [&str; 4] = ["verified", "unverified", "broken", "accepted"];
+pub const DONE_STEPS: [&str; 4] = [
+    Step::Verified.as_str(),
+    Step::Unverified.as_str(),
+    Step::Broken.as_str(),
+    Step::Accepted.as_str(),
+];
 /// Maximum number of steps in a switchover's record. Further steps, such as an operator's repeated
 /// retries, are not recorded.
 const STEPS_MAX: usize = 24;
@@ -235,29 +241,29 @@ impl Switchover {
         self.state = before.next(event)?;
         self.stuck_in = (self.state == State::Stuck).then_some(before);
         let step = match event {
-            Event::Fence => "fencing",
-            Event::Activate => "fenced",
-            Event::Route => "routed",
+            Event::Fence => Step::Fencing,
+            Event::Activate => Step::Fenced,
+            Event::Route => Step::Routed,
             Event::Verified => match self.impact.verification.as_ref().map(|it| it.result) {
-                None | Some(VerificationResult::Verified) => "verified",
-                Some(VerificationResult::Unverified) => "unverified",
-                Some(VerificationResult::Broken) => "broken",
+                None | Some(VerificationResult::Verified) => Step::Verified,
+                Some(VerificationResult::Unverified) => Step::Unverified,
+                Some(VerificationResult::Broken) => Step::Broken,
             },
-            Event::Precheck => "prechecking",
-            Event::Verify => "verifying",
-            Event::Abandon => "abandoned",
-            Event::Undo => "undoing",
-            Event::UndoRouted => "undone",
-            Event::Strand => "stuck",
-            Event::Overtake => "overtaken",
-            Event::Prepare => "preparing",
-            Event::Pause => "paused",
-            Event::Resume => "resumed",
-            Event::RetryActivating => "activating-again",
-            Event::RetryVerifying => "verifying-again",
-            Event::Accept => "accepted",
+            Event::Precheck => Step::Prechecking,
+            Event::Verify => Step::Verifying,
+            Event::Abandon => Step::Abandoned,
+            Event::Undo => Step::Undoing,
+            Event::UndoRouted => Step::Undone,
+            Event::Strand => Step::Stuck,
+            Event::Overtake => Step::Overtaken,
+            Event::Prepare => Step::Preparing,
+            Event::Pause => Step::Paused,
+            Event::Resume => Step::Resumed,
+            Event::RetryActivating => Step::ActivatingAgain,
+            Event::RetryVerifying => Step::VerifyingAgain,
+            Event::Accept => Step::Accepted,
         };
-        self.note(step, at, wall, term);
+        self.note(step.as_str(), at, wall, term);
         Ok(())
     }
 
@@ -295,7 +301,7 @@ impl Switchover {
 
     /// Returns the Raft term in which the route change was logged.
     pub fn routed_in(&self) -> Option<u64> {
-        self.steps.iter().find(|step| step.step == "routed").map(|step| step.term)
+        self.steps.iter().find(|step| step.step == Step::Routed).map(|step| step.term)
     }
 }
 

@@ -84,4 +84,3 @@ pub struct ZoneSettings {
     /// The behaviour while the controller is cut off from the quorum.
     pub cut_off: CutOff,
 }
-

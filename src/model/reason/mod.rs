@@ -8,6 +8,8 @@
 pub mod catalogue;
 mod field;
 mod form;
+mod kind;
+mod older;
 mod render;
 mod shown;
 mod value;
@@ -15,6 +17,7 @@ mod wire;
 
 pub use field::Field;
 pub use form::Form;
+pub use kind::ReasonKind;
 pub use shown::Reasons;
 pub use value::Reason;
 

@@ -9,14 +9,28 @@ use std::time::Duration;
 
 use super::catalogue::{self, Entry};
 use super::value::{DETAIL, Reason, Value};
+use crate::mutants;
 use crate::{WallTime, lag_in_words, span_words, spoken_span};
 
-/// Selects a template from a catalogue entry: either `legacy` or `wording`.
-type Template = fn(&Entry) -> &'static str;
+/// Selects one of the two templates of a catalogue entry.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Template {
+    Legacy,
+    Wording,
+}
+
+impl Template {
+    const fn of(self, entry: &Entry) -> &'static str {
+        match self {
+            Self::Legacy => entry.legacy,
+            Self::Wording => entry.wording,
+        }
+    }
+}
 
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&render(self, |entry| entry.wording))
+        f.pad(&render(self, Template::Wording))
     }
 }
 
@@ -24,7 +38,7 @@ impl Reason {
     /// Returns the legacy sentence: the fixed text that rulesets below 9 store for this reason.
     /// Unlike the `Display` output, it is the same in every version.
     pub fn legacy(&self) -> String {
-        render(self, |entry| entry.legacy)
+        render(self, Template::Legacy)
     }
 
     /// Renders `reasons` and joins them with `separator`.
@@ -55,7 +69,7 @@ fn write(out: &mut String, reason: &Reason, style: &str, template: Template) {
         }
         Value::Kind(node) => {
             if let Some(entry) = catalogue::find(&node.kind) {
-                fill(out, template(entry), reason, template);
+                fill(out, template.of(entry), reason, template);
                 if let Some(detail) = reason.field(DETAIL) {
                     out.push_str("; ");
                     write(out, detail, "clauses", template);
@@ -80,7 +94,11 @@ fn fill(out: &mut String, text: &str, reason: &Reason, template: Template) {
         let optional = place % 2 == 1;
         for (place, piece) in part.split(['{', '}']).enumerate() {
             if place % 2 == 0 {
-                out.push_str(piece);
+                if template == Template::Wording && mutants::is_reworded() {
+                    out.push_str(&piece.to_uppercase().replace(' ', "_"));
+                } else {
+                    out.push_str(piece);
+                }
                 continue;
             }
             let (name, style) = piece.split_once(':').unwrap_or((piece, ""));

@@ -43,6 +43,18 @@ impl Reasons {
         self.0.get(name)
     }
 
+    /// Returns the field `name` as a reason: its structured form, or else `shown`, its text.
+    pub fn reason(&self, name: &str, shown: &str) -> Reason {
+        self.get(name).cloned().unwrap_or_else(|| shown.into())
+    }
+
+    /// Like [`Self::reason`], for each text of a list.
+    pub fn list(&self, name: &str, shown: &[String]) -> Vec<Reason> {
+        let structured = self.get(name).map(Reason::items).unwrap_or_default();
+        let rest = shown.iter().skip(structured.len()).map(|text| text.as_str().into());
+        structured.iter().cloned().chain(rest).collect()
+    }
+
     /// Returns the legacy sentence of the field `name`: the fixed text that rulesets below 9 store,
     /// which does not depend on the server's version. If the field has no structured form, returns
     /// `shown`, its rendered text.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::ledger::{Evidence, FAILBACK, GroupState, Ledger};
 use biplane_kernel::policy::{Decision, Hold};
-use biplane_kernel::switchover::{Kind, State, Switchover};
+use biplane_kernel::switchover::{Kind, State, Step, Switchover};
 use biplane_model::{Field, GroupName, PlaneName, Reason, WallTime, whole_ms};
 
 use super::limits;
@@ -111,7 +111,8 @@ impl History {
             });
             let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
             if *track.plane() != route.plane {
-                let step = last.and_then(|last| last.steps.iter().find(|it| it.step == "routed"));
+                let step =
+                    last.and_then(|last| last.steps.iter().find(|it| it.step == Step::Routed));
                 let at = step.map_or(seen.at, |step| seen.when(step.wall));
                 let at = WallTime(at).max(track.moves.last().map_or(WallTime(0), |last| last.at));
                 let kind = last.map_or("planned", |last| kind_of(last, &route.plane));
@@ -146,8 +147,8 @@ impl History {
 fn fenced_without_agents(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
     let terms = ledger.config()?.groups.get(&switchover.group)?.exclusive?.terms;
     let step = |name| switchover.steps.iter().find(|step| step.step == name).map(|step| step.at);
-    let began = step("fencing")?;
-    let ended = step("fenced")?;
+    let began = step(Step::Fencing.as_str())?;
+    let ended = step(Step::Fenced.as_str())?;
     let lost = !switchover.fencing.is_empty() || ended.since(began) > terms.stop;
     lost.then(|| whole_ms(ledger.time().since(began)))
 }

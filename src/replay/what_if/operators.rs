@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use biplane_kernel::controller::{Action, SwitchKind, SwitchRequest};
 use biplane_kernel::ledger::{AskState, CALENDAR, Cluster, FAILBACK, FOLLOWS, Ledger};
-use biplane_kernel::switchover::{Kind, Switchover};
+use biplane_kernel::switchover::{Kind, Step, Switchover};
 use biplane_model::{AskId, GroupName, LedgerTime, PlaneName};
 
 use super::history::ObservationTime;
@@ -63,7 +63,7 @@ impl Operators {
             if switchover.by == FAILBACK && self.failed_over.contains(group) {
                 continue;
             }
-            let decided = switchover.steps.iter().find(|step| step.step == "decided");
+            let decided = switchover.steps.iter().find(|step| step.step == Step::Decided);
             let ago = decided.map_or(0, |step| ledger.time().0.saturating_sub(step.at.0));
             let at = seen.when(ledger.wall()).saturating_sub(ago);
             let forced = switchover.kind == Kind::Forced;

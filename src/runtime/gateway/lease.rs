@@ -11,7 +11,7 @@ use biplane_gateway::Gateway;
 use biplane_io::agent::{AgentStoreError, FenceStore};
 use biplane_io::packet_filter::{GateSettings, KernelGate};
 use biplane_kernel::controller::RouteTable;
-use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
+use biplane_kernel::lease::{AGENT_STARTS, Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
 use biplane_model::{GroupName, HolderName, HostName, Moment, PlaneName};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -274,7 +274,7 @@ impl GatewayLeases {
         }
         let empty = (hook != HookKind::Activate).then(|| self.gateway.shut(&group, &plane));
         let what = if empty.is_some() { "connections are refused" } else { "connections pass" };
-        let reason = if reason == "the agent starts" { "the gateway starts" } else { reason };
+        let reason = if reason == AGENT_STARTS { "the gateway starts" } else { reason };
         tracing::info!(%group, %plane, "{what}: {reason}");
         self.tasks.spawn(async move {
             let well = match empty {

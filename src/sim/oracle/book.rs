@@ -11,7 +11,7 @@ use std::sync::Arc;
 use biplane_kernel::consensus::{PersistBatch, Recovered};
 use biplane_kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger};
 use biplane_kernel::switchover::Switchover;
-use biplane_model::{GroupName, Incarnation, MemberId, WallTime};
+use biplane_model::{GroupName, Incarnation, MemberId, ReasonKind, WallTime};
 
 use super::{Memberships, Reports, Settings};
 use crate::queue::Micros;
@@ -310,7 +310,7 @@ impl Book {
                 drill.group == s.group && s.drill.is_some_and(|drill| drill.index == s.id.index)
             }
             // An approved proposal begins at its approval.
-            Command::Answer { approve: true, .. } => s.by.legacy().contains(", approved by "),
+            Command::Answer { approve: true, .. } => s.by.is_kind(ReasonKind::ApprovedAuthor),
             Command::Compared { shift, .. } => s.shift == Some(*shift),
             Command::Steer(steer) => s.shift == Some(steer.shift),
             _ => false,

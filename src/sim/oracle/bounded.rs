@@ -14,7 +14,7 @@ use std::time::Duration;
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::{Cluster, Command, FAILBACK};
 use biplane_kernel::shift::Relief;
-use biplane_kernel::switchover::{Event, Kind, Switchover};
+use biplane_kernel::switchover::{Event, Kind, Step, Switchover};
 use biplane_model::{AskId, GroupName, HealthState, ServiceName, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
@@ -77,7 +77,7 @@ fn min_true_duration(span: Duration, worst_ppm: u64) -> Micros {
 /// Returns the steps of a switchover that changed the route. `Undo` counts only if it was applied:
 /// it can be logged and then refused because the switchover is already verified.
 fn steps_of(s: &Switchover) -> impl Iterator<Item = Event> {
-    let undone = s.steps.iter().any(|step| step.step == "undoing");
+    let undone = s.steps.iter().any(|step| step.step == Step::Undoing);
     [Event::Route].into_iter().chain(undone.then_some(Event::Undo))
 }
 

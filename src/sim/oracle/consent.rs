@@ -11,7 +11,7 @@ use biplane_kernel::ledger::{
     ApprovalRequest, AskState, Command, FOLLOWS, InterveneCommand, SwitchCommand,
 };
 use biplane_kernel::switchover::{Intervention, Kind, Switchover};
-use biplane_model::{AskId, GroupName, RuleName, SwitchoverId};
+use biplane_model::{AskId, GroupName, ReasonKind, RuleName, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
@@ -69,7 +69,7 @@ impl Consent {
     /// Returns whether the switchover only gives a lease to the plane that has the users, because
     /// the group has become exclusive. It is forced, and has no data to wait for.
     fn opens_in_place(&self, s: &Switchover) -> bool {
-        self.reconfigured.contains(&s.id.index) && s.cause.to_string().contains("exclusive")
+        self.reconfigured.contains(&s.id.index) && s.cause.mentions(ReasonKind::MadeExclusive)
     }
 
     /// Returns what the record claims without a command, if anything.
@@ -103,9 +103,8 @@ impl Consent {
         let named = self.requests_for(s).flat_map(|it| &it.overrides);
         let named: Vec<&RuleName> = named.chain(of_drill.into_iter().flatten()).collect();
         s.skipped.iter().find_map(|skipped| {
-            let text = skipped.legacy();
-            let rule = text.strip_prefix("rule ")?;
-            (!named.iter().any(|it| it.as_str() == rule)).then(|| format!("overrides {text}"))
+            let rule = skipped.field_of(ReasonKind::SkippedRule, "rule")?;
+            (!named.iter().any(|it| it.as_str() == rule)).then(|| format!("overrides rule {rule}"))
         })
     }
 

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use biplane_kernel::controller::View;
 use biplane_kernel::drill::{Drill, DrillKind, State};
 use biplane_kernel::ledger::Command;
-use biplane_kernel::switchover::Switchover;
+use biplane_kernel::switchover::{Step, Switchover};
 use biplane_model::{DrillId, GroupName, SwitchoverId, Verdict};
 
 use super::fold::{FreezeTracker, FreezesAndDrains};
@@ -106,7 +106,7 @@ fn stayed(view: &View, drill: &Drill) -> bool {
     let switchover = |id: Option<SwitchoverId>| view.ledger.switchovers().get(&id?);
     let there = switchover(drill.away).and_then(|it| it.done_step()).map(|it| it.at.0);
     let back =
-        switchover(drill.back).and_then(|it| it.steps.iter().find(|it| it.step == "decided"));
+        switchover(drill.back).and_then(|it| it.steps.iter().find(|it| it.step == Step::Decided));
     let back = back.map(|it| it.at.0);
     there.zip(back).is_none_or(|(there, back)| back >= there.saturating_add(drill.stay_ms))
 }

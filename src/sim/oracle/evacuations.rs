@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::Evacuation;
-use biplane_kernel::switchover::{State, Switchover};
+use biplane_kernel::switchover::{State, Step, Switchover};
 use biplane_model::{EvacuationId, GroupName};
 
 use super::{Book, Finding, Oracle};
@@ -34,7 +34,7 @@ fn came_back(view: &View, it: &Evacuation, group: &GroupName) -> bool {
 fn was_moved(view: &View, it: &Evacuation, group: &GroupName) -> bool {
     view.ledger.switchovers().values().any(|s| {
         (s.evacuation, &s.group, s.state) == (Some(it.id), group, State::Done)
-            && s.steps.iter().all(|step| step.step.as_str() != "stuck")
+            && s.steps.iter().all(|step| step.step != Step::Stuck)
     })
 }
 

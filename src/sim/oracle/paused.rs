@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::Command;
-use biplane_kernel::switchover::{Intervention, StepTime, Switchover};
+use biplane_kernel::switchover::{Intervention, Step, StepTime, Switchover};
 use biplane_model::SwitchoverId;
 
 use super::{Book, Committed, Finding, Oracle};
@@ -24,17 +24,17 @@ pub(super) struct Paused {
 impl Paused {
     fn judge(&self, s: &Switchover) -> Finding {
         // A leader change is recorded among the steps, but is no progress.
-        let steps = s.steps.iter().filter(|step| step.step != "leader-changed");
+        let steps = s.steps.iter().filter(|step| step.step != Step::LeaderChanged);
         let steps: Vec<&StepTime> = steps.collect();
         for pair in steps.windows(2) {
             if let [paused, next] = pair
-                && paused.step == "paused"
+                && paused.step == Step::Paused
                 && !ENDS.contains(&next.step.as_str())
             {
                 return Err(format!("{} was paused, but continued to `{}`", s.id, next.step));
             }
         }
-        let went_on = steps.iter().filter(|step| step.step == "resumed").count();
+        let went_on = steps.iter().filter(|step| step.step == Step::Resumed).count();
         let wanted = self.resumed.get(&s.id).copied().unwrap_or_default();
         if went_on > wanted {
             return Err(format!(
@@ -68,7 +68,7 @@ impl Oracle for Paused {
         }
         self.shown = view.applied;
         let all = view.ledger.switchovers().values();
-        let paused = all.filter(|s| s.steps.iter().any(|step| step.step == "paused"));
+        let paused = all.filter(|s| s.steps.iter().any(|step| step.step == Step::Paused));
         paused.map(AsRef::as_ref).try_for_each(|s| self.judge(s))
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use biplane_kernel::controller::View;
 use biplane_kernel::drill::{Drill, DrillKind};
 use biplane_kernel::ledger::{Command, Mode, limits};
-use biplane_kernel::switchover::{Kind, Switchover};
+use biplane_kernel::switchover::{Kind, Step, Switchover};
 use biplane_model::{GroupName, PlaneName, Stamp, SwitchoverId, Verdict, whole_ms};
 
 use super::{Book, Committed, Finding, Oracle};
@@ -63,7 +63,7 @@ impl Permitted {
 /// Returns whether a drill that moved the group succeeded at most `license` before the switchover
 /// was decided.
 fn drilled(book: &Book, view: &View, s: &Switchover, license: Duration) -> bool {
-    let Some(decided) = s.steps.iter().find(|step| step.step == "decided") else { return true };
+    let Some(decided) = s.steps.iter().find(|step| step.step == Step::Decided) else { return true };
     let decided = Stamp { at: decided.at, wall: decided.wall };
     let moves = |drill: &Drill| matches!(drill.kind, DrillKind::Switch | DrillKind::Outage);
     let recent = |drill: &Drill| {

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::Cluster;
 use biplane_kernel::policy::{Demand, Rule};
-use biplane_kernel::switchover::{DONE_STEPS, Kind, State, Switchover};
+use biplane_kernel::switchover::{DONE_STEPS, Kind, State, Step, Switchover};
 use biplane_model::{GroupName, LedgerTime, PlaneName, SwitchoverId};
 
 use super::{Book, Finding, Oracle};
@@ -117,7 +117,7 @@ fn is_moving(view: &View, group: &GroupName, then: &Switchover) -> bool {
     let is_end = |name: &str| {
         DONE_STEPS.contains(&name) || ["abandoned", "undone", "overtaken"].contains(&name)
     };
-    let began = then.steps.iter().find(|step| step.step == "decided");
+    let began = then.steps.iter().find(|step| step.step == Step::Decided);
     match last.steps.iter().find(|step| is_end(&step.step)) {
         Some(ended) => began.is_some_and(|began| began.at < ended.at),
         None => !last.state.ended(),

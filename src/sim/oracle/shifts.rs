@@ -16,6 +16,7 @@ use biplane_kernel::ledger::{AlarmKind, Command, Evidence, Mode, SPLIT, ShiftCon
 use biplane_kernel::shift::{
     Compared, PlaneTrafficSummary, Shift, ShiftStep, State, StepComparisonResult,
 };
+use biplane_kernel::switchover::Step;
 use biplane_model::{Epoch, GroupName, Route, ShiftId, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
@@ -89,7 +90,7 @@ fn check_return(view: &View, shift: &Shift) -> Finding {
     let before = view.ledger.switchovers().values().rev();
     let mut before = before.filter(|it| it.group == shift.group && it.id.index < shift.id.index);
     let Some(last) = before.find(|it| it.epoch.is_some()) else { return Ok(()) };
-    let is_undone = last.steps.iter().any(|step| step.step == "undoing");
+    let is_undone = last.steps.iter().any(|step| step.step == Step::Undoing);
     let is_restored = last.base.generation < view.ledger.generation();
     let mut later = view.ledger.shifts().kept.values().filter(|it| it.id.index > last.id.index);
     let is_split_again = later.any(|it| it.to_split && it.id < shift.id);

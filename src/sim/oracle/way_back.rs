@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::switchover::Switchover;
+use biplane_kernel::switchover::{Step, Switchover};
 use biplane_model::SwitchoverId;
 
 use super::{Book, Finding, Oracle};
@@ -44,7 +44,7 @@ impl Oracle for Rollbacks {
             return Ok(());
         }
         let goes_back = |s: &&std::sync::Arc<Switchover>| {
-            s.steps.iter().any(|step| step.step == "undoing") && !self.judged.contains(&s.id)
+            s.steps.iter().any(|step| step.step == Step::Undoing) && !self.judged.contains(&s.id)
         };
         let new: Vec<_> = view.ledger.switchovers().values().filter(goes_back).cloned().collect();
         for switchover in new {

@@ -144,7 +144,7 @@ impl Recorder {
             let lane = self.group(&s.group);
             self.event(at, lane, Class::Decision, "switchover", story(view, s));
             // A newer switchover of the group comes later in this loop, and overwrites the state.
-            let state = if s.state.ended() && s.state.to_string() != "stuck" {
+            let state = if s.state.ended() && s.state != biplane_kernel::switchover::State::Stuck {
                 String::new()
             } else {
                 s.state.to_string()

@@ -8,6 +8,7 @@ use biplane_kernel::consensus::PersistBatch;
 use biplane_kernel::controller::{
     Effect, EffectOrder, Input, Level, Output, Receipt, ReceiptOutcome, Traffic, View,
 };
+use biplane_kernel::policy::DecisionKind;
 use biplane_kernel::switchover::Hook;
 use biplane_model::{EventId, MemberId, NotifyName};
 use bytes::Bytes;
@@ -63,7 +64,8 @@ impl World {
             Output::Publish(view) => self.publish(place, view),
             Output::Event(event) => {
                 self.env.draw(|picture, at| picture.said(at, place, &event));
-                if event.kind == "decision" && event.text.starts_with("hold") {
+                // The event begins with the name that the API has for the decision.
+                if event.kind == "decision" && event.text.starts_with(DecisionKind::Hold.as_str()) {
                     self.env.see(Class::HeldDecision);
                     self.env.watch.held(self.env.now, event.group.as_ref());
                 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_kernel::controller::{Explanation, GroupStatus, GuardStatus, SwitchoverRecord};
-use biplane_kernel::health::SampleSeen;
+use biplane_kernel::health::{CheckState, SampleSeen};
 use biplane_model::{HealthState, PlaneName, ServiceName};
 
 use super::{
@@ -65,7 +65,7 @@ fn samples(explanation: &Explanation, all: bool) -> (Table, usize) {
             for (plane, checks) in planes {
                 for (check, seen) in checks {
                     let passes = seen.samples.first().is_some_and(|newest| newest.error.is_none());
-                    if !all && passes && seen.state == "up" {
+                    if !all && passes && seen.state == CheckState::Up {
                         well += 1;
                         continue;
                     }

@@ -1,6 +1,6 @@
 //! Renders the lines that `status` prints first if there is no quorum.
 
-use biplane_kernel::controller::{MemberStatus, Status};
+use biplane_kernel::controller::{ControllerState, MemberStatus, ObserverKind, Status};
 
 use crate::output::render::millis;
 
@@ -31,7 +31,7 @@ pub(super) fn no_quorum(status: &Status) -> Vec<String> {
     if status.quorum {
         return Vec::new();
     }
-    let votes = |member: &&MemberStatus| member.kind != "observer";
+    let votes = |member: &&MemberStatus| member.kind != ObserverKind::Standalone;
     let members: Vec<&MemberStatus> = status.members.iter().filter(votes).collect();
     let is_missing = |member: &MemberStatus| MISSING.contains(&member.role.as_str());
     let missing: Vec<&MemberStatus> = members.iter().copied().filter(|m| is_missing(m)).collect();
@@ -66,7 +66,8 @@ pub(super) fn no_quorum(status: &Status) -> Vec<String> {
         return lines;
     }
     let name = |member: &&MemberStatus| {
-        let apart = if member.role == "apart" { ", detached: its log says why" } else { "" };
+        let apart =
+            if member.role == ControllerState::Apart { ", detached: its log says why" } else { "" };
         format!("{} (site {}{apart})", member.name, member.site)
     };
     let names: Vec<String> = missing.iter().map(name).collect();

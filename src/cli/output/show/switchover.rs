@@ -1,8 +1,8 @@
 //! Renders the records of switchovers.
 
 use biplane_kernel::controller::{HookRecord, StepRecord, SwitchoverRecord};
-use biplane_kernel::switchover::lag_in_words;
-use biplane_model::WallTime;
+use biplane_kernel::switchover::{Kind, Step, lag_in_words};
+use biplane_model::{Reason, ReasonKind, WallTime};
 
 use super::{comparison, database, guards, lag_words, leases, line, push, readiness, section};
 use crate::output::render::{duration, millis, printable};
@@ -18,7 +18,7 @@ pub(crate) fn switchovers(records: &[SwitchoverRecord]) -> String {
         let because = match record.drill {
             Some(drill) => format!("drill {drill}"),
             None if cause.is_empty() => format!("by {by}"),
-            None if kind == "automatic" => cause.clone(),
+            None if *kind == Kind::Automatic => cause.clone(),
             None => format!("{cause}, by {by}"),
         };
         table.row([id, &decided, group.as_str(), to.as_str(), kind, state, &because]);
@@ -28,7 +28,7 @@ pub(crate) fn switchovers(records: &[SwitchoverRecord]) -> String {
 
 /// Returns the time of the decision. The steps of a failover begin earlier, with the detection.
 pub(super) fn decided_at(record: &SwitchoverRecord) -> Option<WallTime> {
-    record.steps.iter().find(|step| step.step == "decided").map(|step| step.wall)
+    record.steps.iter().find(|step| step.step == Step::Decided).map(|step| step.wall)
 }
 
 /// Renders what a switchover did, why, and with which result.
@@ -43,7 +43,7 @@ pub(crate) fn switchover_summary(record: &SwitchoverRecord) -> String {
         push(&mut text, &format!("{} at {}; {} after {took}", first.step, first.wall, last.step));
     }
     let rehearsed =
-        if kind == "planned" { "" } else { ": a simulated outage, no plane had failed" };
+        if *kind == Kind::Planned { "" } else { ": a simulated outage, no plane had failed" };
     let drill = record.drill.map(|id| format!("{id}{rehearsed}")).unwrap_or_default();
     line(&mut text, "drill", &drill);
     line(&mut text, "evacuation", &record.evacuation.map(|id| id.to_string()).unwrap_or_default());
@@ -88,7 +88,7 @@ pub(crate) fn switchover(record: &SwitchoverRecord) -> String {
                 "\nconditions of the decision, by ruleset {ruleset} and configuration {config}:"
             ),
         );
-        if matches!(record.kind.as_str(), "planned" | "forced") {
+        if record.kind == Kind::Planned || record.kind == Kind::Forced {
             push(&mut text, "(they only apply to automatic switchovers, not to operators)");
         }
         text.push_str(&guards(&record.decided.guards).render());
@@ -140,9 +140,11 @@ fn ballots(record: &SwitchoverRecord) -> Table {
 /// Returns the DNS servers and gateways that had not adopted the new route when the switchover
 /// ended.
 pub(crate) fn not_updated(record: &SwitchoverRecord) -> Vec<String> {
-    let named = |who: &String| match who.strip_prefix("member ") {
+    let named = |(who, reason): (&String, Reason)| match reason.field_of(ReasonKind::Member, "name")
+    {
         Some(name) => format!("the DNS server of controller {name}"),
         None => who.clone(),
     };
-    record.converging.iter().map(named).collect()
+    let reasons = record.reasons.list("converging", &record.converging);
+    record.converging.iter().zip(reasons).map(named).collect()
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_model::{
-    DrillId, GroupName, PlaneName, Reason, RuleName, SwitchoverId, Verdict, reasons,
+    DrillId, GroupName, PlaneName, Reason, Reasons, RuleName, SwitchoverId, Verdict, reasons,
 };
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,9 @@ pub struct DrillPlan {
     /// Problems that would not prevent the drill, but should be known beforehand.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The structured form of `obstacles`.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 /// A drill with the records of its switchovers: `GET /v1/drills/{id}`.
@@ -225,6 +228,7 @@ impl View {
         let waking = waking_warning(&self.ledger, group, &to);
         let warnings = self.capacity_warning(group, &to).into_iter().chain(waking).collect();
         Some(DrillPlan {
+            reasons: Reasons::of("obstacles", &obstacles),
             warnings,
             group: group.clone(),
             kind,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_model::{CheckName, HealthState, MemberId, Moment, ProbeFault, ServiceName};
 
-use crate::health::{CheckSeen, Prober};
+use crate::health::{CheckSeen, CheckState, Prober};
 use crate::ledger::{Command, Fault, SharedFault, limits};
 
 /// Returns a `Faults` command that explains the unhealthy states in `commands`, if there are any.
@@ -35,15 +35,15 @@ pub(super) fn explain(
 /// Returns the newest error of the first check that is down, or else the latency limit of the first
 /// that is slow.
 fn worst(checks: &BTreeMap<CheckName, CheckSeen>) -> Option<Fault> {
-    let in_state = |state| checks.iter().filter(move |(_, seen)| seen.state == state);
-    let failed = in_state("down").find_map(|(name, seen)| {
+    let in_state = |state: CheckState| checks.iter().filter(move |(_, seen)| seen.state == state);
+    let failed = in_state(CheckState::Down).find_map(|(name, seen)| {
         let mut errors = seen.samples.iter().filter_map(|sample| sample.error.as_deref());
         // A check that could not be run says nothing about the service.
         let error = errors.find(|error| !ProbeFault::is_not_probed(error))?;
         Some(Fault::new(Some(name.clone()), error))
     });
     failed.or_else(|| {
-        let (name, seen) = in_state("slow").next()?;
+        let (name, seen) = in_state(CheckState::Slow).next()?;
         Some(Fault::new(Some(name.clone()), &format!("slow: over {} ms", seen.slow_ms?)))
     })
 }

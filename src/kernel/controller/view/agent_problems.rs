@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use biplane_model::{GroupName, PlaneName, Reason, reasons};
 
 use super::leases::{AgentProblem, LeaseStatus, UnreturnedStatus};
+use super::states::OnLoss;
 use crate::controller::lease::heard::HolderLiveness;
 use crate::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
 use crate::ledger::{Cluster, Ledger};
@@ -48,8 +49,8 @@ impl HolderLiveness<'_> {
         let trouble =
             |seat: &RegisteredHolder, known: &Registration| self.trouble(tenure, seat, known);
         let mut status = LeaseStatus::new(config, group, exclusive, tenure, trouble);
-        if status.on_loss == "stop" && ledger.database(group).is_some_and(|(it, _)| it.peer) {
-            "peer".clone_into(&mut status.on_loss);
+        if status.on_loss == OnLoss::Stop && ledger.database(group).is_some_and(|(it, _)| it.peer) {
+            status.on_loss = OnLoss::Peer.to_string();
         }
         for (host, here) in ledger.unreturned() {
             let of = here.iter().filter(|(_, left)| left.groups.contains(group));

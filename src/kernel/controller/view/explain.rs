@@ -11,6 +11,7 @@ use biplane_model::{
 use super::database::DatabaseView;
 use super::guards::guard_statuses;
 use super::published::View;
+use super::states::ConditionName;
 use crate::controller::drill::next::next_freeze;
 use crate::controller::{Explanation, GuardStatus, ObserverExplained, QuestionStatus};
 use crate::ledger::Cluster;
@@ -51,7 +52,7 @@ impl View {
         let mut all = guard_statuses(guards);
         let coming = next_freeze(&self.ledger, group);
         if let (Some(freeze), Some((name, next))) =
-            (all.iter_mut().find(|guard| guard.guard == "freeze"), coming)
+            (all.iter_mut().find(|guard| guard.guard == ConditionName::Freeze), coming)
         {
             let when = next.local;
             freeze.value = format!("{}; freeze window {name} begins on {when}", freeze.value);
@@ -59,7 +60,7 @@ impl View {
         let moving = self.ledger.groups().get(group).and_then(|state| state.switchover);
         let moving = moving.and_then(|id| self.ledger.switchovers().get(&id));
         if let (Some(in_flight), Some(switchover)) = (
-            all.iter_mut().find(|guard| guard.guard == "in-flight" && guard.open),
+            all.iter_mut().find(|guard| guard.guard == ConditionName::InFlight && guard.open),
             moving
                 .filter(|switchover| !switchover.state.ended() || switchover.state == State::Stuck),
         ) {
@@ -67,7 +68,7 @@ impl View {
             let state = switchover.state;
             in_flight.value = format!("{id} is {state}, which does not prevent another one");
         }
-        if let Some(target) = all.iter_mut().find(|guard| guard.guard == "target")
+        if let Some(target) = all.iter_mut().find(|guard| guard.guard == ConditionName::Target)
             && let Some(facts) = self.ledger.facts(group, self.evidence(group))
             && let Some(why) = facts.target_asleep.filter(|_| !target.open)
         {

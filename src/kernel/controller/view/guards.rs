@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use biplane_model::{Field, Reasons, reasons, span_words};
 
+use super::states::ConditionName;
 use crate::controller::GuardStatus;
-use crate::policy::Hold;
+use crate::policy::{Hold, Mode};
 use crate::switchover::Guards;
 
 /// Returns each condition with its value, in order of importance.
@@ -27,17 +28,25 @@ pub(crate) fn guard_statuses(guards: &Guards) -> Vec<GuardStatus> {
             value: format!("{not_out}{source}"),
             ..guard_for("source", *source_out, source)
         },
-        guard_for("target", *target_good, target),
+        guard_for(ConditionName::Target.as_str(), *target_good, target),
         held_by("drain", drained, "not excluded"),
         held_by("flap", guards.unstable.then_some(Hold::TargetUnstable), "not flapping"),
-        own("freeze", guards.frozen.clone().map(Hold::Frozen), "not frozen".to_owned()),
+        own(
+            ConditionName::Freeze.as_str(),
+            guards.frozen.clone().map(Hold::Frozen),
+            "not frozen".to_owned(),
+        ),
         own("dwell", dwell_hold(guards), dwell_words(guards)),
         own("budget", budget_hold(guards), budget_words(guards)),
-        held_by("in-flight", guards.in_flight.then_some(Hold::InFlight), "no switchover under way"),
+        held_by(
+            ConditionName::InFlight.as_str(),
+            guards.in_flight.then_some(Hold::InFlight),
+            "no switchover under way",
+        ),
         sites(guards, own),
         guard(
             "mode",
-            guards.mode == "auto" || guards.approved,
+            guards.mode == Mode::Auto || guards.approved,
             if guards.approved {
                 format!("{}: a person approved", guards.mode)
             } else {

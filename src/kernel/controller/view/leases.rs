@@ -12,6 +12,7 @@ use biplane_model::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::states::OnLoss;
 use crate::lease::{
     Exclusive, FencedBy, GroupLease, RegisteredHolder, Registration, RegistrationState,
 };
@@ -258,7 +259,12 @@ impl LeaseStatus {
             enforcement: settings.enforcement.as_str().to_owned(),
             // A lease that was granted without an end lasts until the next fence, even if the
             // settings have changed since.
-            on_loss: if settings.terms.keep || tenure.keeps() { "keep" } else { "stop" }.to_owned(),
+            on_loss: if settings.terms.keep || tenure.keeps() {
+                OnLoss::Keep
+            } else {
+                OnLoss::Stop
+            }
+            .to_string(),
             plane: active.map(|(plane, _)| plane.clone()),
             epoch: tenure.last(),
             fence,

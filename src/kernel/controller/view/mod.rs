@@ -15,6 +15,7 @@ mod readiness;
 pub(super) mod receivers;
 pub(super) mod show;
 mod split;
+pub(super) mod states;
 pub(super) mod status;
 pub(super) mod upgrade;
 pub(super) mod waiting;

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use biplane_model::{
-    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, WallTime,
+    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, Reasons, ServiceName, ShiftId,
+    WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +36,9 @@ pub struct Overview {
     pub goals: GoalsShown,
     /// The warnings of `status`, except those that have a list here.
     pub warnings: Vec<String>,
+    /// The structured form of `warnings`.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
     /// The planes, in the order of the configuration.
     pub planes: Vec<PlaneStatus>,
     /// The controllers and observers, without `clock_ms` and `lag`.

@@ -18,6 +18,7 @@ use super::database::DatabaseView;
 use super::distance::short_group_timers;
 use super::leases::no_running_agent_reason;
 use super::published::{RouteTable, View};
+use super::states::{ControllerState, ObserverKind};
 use super::status::{
     GatewayStatus, GroupStatus, LagStatus, MemberStatus, PlaneStatus, ServiceOnPlane,
     ServiceStatus, Status,
@@ -31,13 +32,10 @@ use crate::controller::paths::readiness::Inspector;
 use crate::lease::GroupLease;
 use crate::ledger::{
     self, AlarmKind, ApprovalRequest, Attribution, Cluster, Evidence, GoesHome, GroupState,
-    RestrictionAuthor,
+    RestrictionAuthor, Role,
 };
 use crate::policy::Decision;
 use crate::switchover::{State, Switchover};
-
-/// The kind and role of a standalone observer.
-const OBSERVER: &str = "observer";
 
 impl View {
     /// Serves `GET /v1/status`, as of `now` on this node's clock.
@@ -85,19 +83,22 @@ impl View {
             open_questions: ledger.open_questions().count(),
             groups: Vec::new(),
             gateways: Vec::new(),
+            reasons: Reasons::default(),
         };
         if !self.in_quorum {
             let warned = |of: &str| self.warnings.iter().any(|warning| warning == of);
-            let text = if warned(SLOW_DISK) {
-                "ask another controller, and check the disk of this one: gateways do not use it until the write ends"
+            let warning: Reason = if warned(SLOW_DISK) {
+                "ask another controller, and check the disk of this one: gateways do not use it until the write ends".into()
             } else if warned(BEHIND) {
                 "ask another controller, and check whether large packets from the leader reach this one (`ping -M do -s \
-                 1400`): gateways and agents do not use it until it has caught up"
+                 1400`): gateways and agents do not use it until it has caught up".into()
             } else {
-                "no quorum: no switchover is possible; DNS and gateways keep the last routes. A majority of the controllers \
-                 must run and reach each other"
+                reasons::no_quorum()
             };
-            status.warnings.push(text.to_owned());
+            let earlier = self.warnings.iter().map(|text| text.reason());
+            let structured: Vec<Reason> = earlier.chain([warning.clone()]).collect();
+            status.reasons = Reasons::of("warnings", &structured);
+            status.warnings.push(warning.to_string());
         }
         let Some(config) = &self.cluster else { return status };
         config.name.as_str().clone_into(&mut status.cluster);
@@ -179,7 +180,11 @@ impl View {
         let mut members = Vec::new();
         for (id, name, site) in config.all_observers() {
             let member = config.members.get(&id);
-            let kind = member.map_or(OBSERVER, |member| member.role.as_str());
+            let kind = match member.map(|member| member.role) {
+                Some(Role::Controller) => ObserverKind::Controller,
+                Some(Role::Witness) => ObserverKind::Witness,
+                None => ObserverKind::Standalone,
+            };
             warnings.extend(self.member_warning(config, id, now));
             let card = self.cards.get(&id);
             let days = card.and_then(|card| days_left(self.wall, card.certificate_until?));
@@ -190,22 +195,22 @@ impl View {
             let lost = self.silent(config, id, now) || state.is_some_and(|state| state.lost);
             let unreached = !lost && self.apart_alarm_text(name).is_some();
             let role = if self.apart.contains(&id) || unreached {
-                "apart"
+                ControllerState::Apart
             } else if lost {
-                "lost"
+                ControllerState::Lost
             } else if self.leader == Some(id) {
-                "leader"
-            } else if kind == OBSERVER {
-                OBSERVER
+                ControllerState::Leader
+            } else if kind == ObserverKind::Standalone {
+                ControllerState::Observer
             } else {
-                "follower"
+                ControllerState::Follower
             };
             members.push(MemberStatus {
                 id,
                 name: name.clone(),
                 site: site.clone(),
-                role: role.to_owned(),
-                kind: kind.to_owned(),
+                role: role.to_string(),
+                kind: kind.to_string(),
                 isolated: state.is_some_and(|state| state.isolated),
                 clock_ms: card.map(|card| card.clock_ms),
                 lag: self.applied_by.get(&id).map(|applied| self.applied.saturating_sub(*applied)),
@@ -286,15 +291,16 @@ impl View {
         let decision = self.ledger.decision(name, self.evidence(name))?;
         let services =
             settings.services.iter().filter_map(|s| self.service_status(config, s)).collect();
+        let because = self.because(name, &decision, &listener);
         Some(GroupStatus {
             name: name.clone(),
             plane: route.plane.clone(),
             epoch: route.epoch,
             mode: settings.policy.decides(self.ledger.licensed(name)),
             decision: decision.word().to_owned(),
-            because: self.because(name, &decision, &listener),
+            because: because.to_string(),
             frozen: state.frozen.as_ref().map(ToString::to_string),
-            reasons: Reasons::of("frozen", &state.frozen),
+            reasons: Reasons::of("frozen", &state.frozen).and("because", &because),
             frozen_by: state.frozen_by.as_ref().map(RestrictionAuthor::from),
             ask: state.ask.filter(|id| self.ask(*id).is_some_and(|ask| ask.left_ms.is_some())),
             drilled: state.drilled,
@@ -357,8 +363,27 @@ impl View {
         })
     }
 
-    /// Describes the decision, with the operator's next step if one is needed.
+    /// Explains the decision. If its holds are all there is to say, they keep their kinds.
     fn because(
+        &self,
+        group: &GroupName,
+        decision: &Decision,
+        listener: &HolderLiveness<'_>,
+    ) -> Reason {
+        match decision {
+            Decision::Hold(holds)
+                if self.ledger.rehearsed(group).is_none()
+                    && self.troubled_share(group).is_none()
+                    && self.ledger.failing_users(group).is_none() =>
+            {
+                reasons::several(holds)
+            }
+            _ => self.describe_decision(group, decision, listener).into(),
+        }
+    }
+
+    /// Describes the decision, with the operator's next step if one is needed.
+    fn describe_decision(
         &self,
         group: &GroupName,
         decision: &Decision,

@@ -69,6 +69,9 @@ pub struct Status {
     pub groups: Vec<GroupStatus>,
     /// The known gateways.
     pub gateways: Vec<GatewayStatus>,
+    /// The structured form of `warnings`.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 /// One plane.

@@ -19,6 +19,7 @@ use super::super::terms::Terms;
 use super::database::Server;
 use super::exchange::{AgentOutput, CheckRule, HookKind, RETRY_INTERVAL};
 use super::watch::WatchdogState;
+use crate::lease::AGENT_STARTS;
 use crate::lease::renewal::Unwell;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -206,7 +207,7 @@ impl AgentGroup {
                 let why = match () {
                     () if self.unleased => "it runs without a lease",
                     () if self.anew => "its lease begins",
-                    () => "the agent starts",
+                    () => AGENT_STARTS,
                 };
                 self.run(group, (HookKind::Fence, None), why, now + patience, out);
             }

@@ -18,7 +18,7 @@ use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
-use crate::switchover::{FailedCheck, Kind, State, Switchover};
+use crate::switchover::{FailedCheck, Kind, State, Step, Switchover};
 
 /// Returns whether Biplane started the switchover on its own, as a failover or failback outside a
 /// drill.
@@ -193,7 +193,7 @@ fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason>
 /// Returns an upper bound on the outage in milliseconds: from the earliest time that the fault can
 /// have begun until the new plane was verified.
 fn max_outage_ms(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
-    let detected = switchover.steps.iter().find(|step| step.step == "detected")?;
+    let detected = switchover.steps.iter().find(|step| step.step == Step::Detected)?;
     let end = switchover.done_step()?;
     let before = ledger.seen_within_ms(&switchover.group).unwrap_or_default();
     Some(before.saturating_add(end.at.0.saturating_sub(detected.at.0)))

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use biplane_model::{
     AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, ShiftId, SwitchoverId, WallTime,
-    reasons,
+    labelled, reasons,
 };
 use serde::{Deserialize, Serialize};
 
@@ -38,18 +38,33 @@ pub enum AskState {
     Over { why: Reason },
 }
 
+labelled! {
+    /// An [`AskState`] without its details, as the API names it.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ApprovalState {
+        Open = "open",
+        Approved = "approved",
+        Denied = "denied",
+        Switched = "switched",
+        Certified = "certified",
+        Shifted = "shifted",
+        Over = "over",
+    }
+}
+
 impl AskState {
     /// Returns the name of the state in the API.
     pub const fn word(&self) -> &'static str {
-        match self {
-            Self::Open {} => "open",
-            Self::Approved { .. } => "approved",
-            Self::Denied { .. } => "denied",
-            Self::Switched { .. } => "switched",
-            Self::Certified { .. } => "certified",
-            Self::Shifted { .. } => "shifted",
-            Self::Over { .. } => "over",
-        }
+        let state = match self {
+            Self::Open {} => ApprovalState::Open,
+            Self::Approved { .. } => ApprovalState::Approved,
+            Self::Denied { .. } => ApprovalState::Denied,
+            Self::Switched { .. } => ApprovalState::Switched,
+            Self::Certified { .. } => ApprovalState::Certified,
+            Self::Shifted { .. } => ApprovalState::Shifted,
+            Self::Over { .. } => ApprovalState::Over,
+        };
+        state.as_str()
     }
 
     /// Returns whether the request is open, or approved and not yet carried out.

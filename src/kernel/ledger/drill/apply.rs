@@ -19,7 +19,7 @@ use crate::ledger::guard::rules::known_rules;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::{admit_home, keep_rules};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
-use crate::ledger::switchover::step::{Step, abort_event};
+use crate::ledger::switchover::step::{Transition, abort_event};
 use crate::ledger::{
     Applied, AskState, DRILLS_SINCE, EVIDENCE_SINCE, EventKind, MONTHS_SINCE, Move, Outcome,
     RefusalReason,
@@ -298,7 +298,7 @@ fn turn_drill_back(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, by: &Rea
                     ledger,
                     entry,
                     away,
-                    Step::without_proof(event),
+                    Transition::without_proof(event),
                     Vec::new(),
                     note,
                 );
@@ -338,7 +338,7 @@ pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillI
     if let Some(away) = away
         && let Some(Ok(event)) = ledger.switchovers().get(&away).map(|away| abort_event(away))
     {
-        advance_switchover(ledger, entry, away, Step::without_proof(event), Vec::new(), why);
+        advance_switchover(ledger, entry, away, Transition::without_proof(event), Vec::new(), why);
     }
     ledger.set_timers();
 }

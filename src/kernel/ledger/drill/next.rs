@@ -14,7 +14,7 @@ use super::fault::{FaultStep, next_of_fault, next_of_unmoved};
 use crate::drill::{Drill, DrillKind, State};
 use crate::ledger::{Evidence, GroupState, Ledger};
 use crate::policy::{Decision, PlaneSum};
-use crate::switchover::{self, Switchover};
+use crate::switchover::{self, Step, Switchover};
 
 /// The next step of a drill.
 #[derive(Debug)]
@@ -214,7 +214,7 @@ fn next_of_leaving(
 }
 
 fn next_of_returning(ledger: &Ledger, drill: &Drill, back: &Switchover) -> Option<NextDrillStep> {
-    let changed = |step: &str| matches!(step, "fencing" | "routed");
+    let changed = |step: &str| matches!(Step::from_name(step), Some(Step::Fencing | Step::Routed));
     match back.state {
         switchover::State::Done if back.is_broken() && drill.trouble.is_none() => {
             Some(NextDrillStep::End(

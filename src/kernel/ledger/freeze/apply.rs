@@ -14,7 +14,7 @@ use crate::ledger::question::apply::close_questions;
 use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::advance_switchover;
-use crate::ledger::switchover::step::Step;
+use crate::ledger::switchover::step::Transition;
 use crate::ledger::{
     ALARMS_SINCE, Applied, Cluster, EventKind, FreezeWindow, GroupState, KINDS_SINCE, MONTHS_SINCE,
     Outcome, RefusalReason, Refused,
@@ -227,7 +227,7 @@ fn abandon_switchovers(
             ledger,
             entry,
             id,
-            Step::without_proof(Event::Abandon),
+            Transition::without_proof(Event::Abandon),
             Vec::new(),
             note,
         );

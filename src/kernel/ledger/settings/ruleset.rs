@@ -7,11 +7,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_model::{Address, Affinity, EngineKind, MaxLoss, OnSwitch, ProbeTarget, ProxyProtocol, StickyKey};
+use biplane_model::{
+    Address, Affinity, EngineKind, MaxLoss, OnSwitch, ProbeTarget, ProxyProtocol, StickyKey,
+};
 
 use super::cluster::{
-    Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind, Observer,
-    Plane, PublicEndpointCheck, Role, Timing,
+    Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind,
+    Observer, Plane, PublicEndpointCheck, Role, Timing,
 };
 use super::comparison::{ComparisonSettings, Metric, MetricLabels, MetricSource};
 use crate::drill::{AbortRule, DrillKind, RegularDrill};

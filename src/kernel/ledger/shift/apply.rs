@@ -22,7 +22,7 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::admit;
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
 use crate::ledger::switchover::budget::note_automatic;
-use crate::ledger::switchover::step::{Step, abort_event};
+use crate::ledger::switchover::step::{Transition, abort_event};
 use crate::ledger::switchover::wake::begin_waking;
 use crate::ledger::{
     Applied, DRILLS_SINCE, EventKind, Evidence, MONTHS_SINCE, Move, Outcome, RefusalReason, limits,
@@ -372,7 +372,14 @@ fn steered(
             ledger.shifts.change(id, |shift| {
                 shift.turned = Some((Verdict::Interrupted, why));
             });
-            advance_switchover(ledger, entry, last, Step::without_proof(event), Vec::new(), note);
+            advance_switchover(
+                ledger,
+                entry,
+                last,
+                Transition::without_proof(event),
+                Vec::new(),
+                note,
+            );
         }
         (_, state) => return Err(RefusalReason::ShiftIs(id, state)),
     }

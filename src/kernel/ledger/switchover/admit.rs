@@ -11,7 +11,6 @@ use std::collections::BTreeSet;
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, PlaneName, Reason, RuleName, reasons};
 
-use crate::policy::{MoveKind, Hold, WhenBothDown};
 use super::apply::new_switchover;
 use super::checks::check_base;
 use super::command::{Move, SwitchCommand};
@@ -19,6 +18,7 @@ use crate::ledger::author::shortened;
 use crate::ledger::facts::rules_against_a_wish;
 use crate::ledger::guard::rules::known_rules;
 use crate::ledger::{Evidence, KINDS_SINCE, Ledger, RefusalReason};
+use crate::policy::{Hold, MoveKind, WhenBothDown};
 use crate::switchover::{AcceptedLoss, Kind, State, Switchover, forced_skips};
 
 /// The way in which an operator requests a switchover.
@@ -218,7 +218,11 @@ fn holds_against(
 }
 
 /// Returns the holds that stop a kind of move whatever the request says, as they stop a failover.
-pub(super) fn holds_of_any_request(ledger: &Ledger, group: &GroupName, kind: MoveKind) -> Vec<Hold> {
+pub(super) fn holds_of_any_request(
+    ledger: &Ledger,
+    group: &GroupName,
+    kind: MoveKind,
+) -> Vec<Hold> {
     let facts = ledger.facts(group, Evidence::Reports);
     let mut holds = facts.map(|facts| facts.holds_against(kind)).unwrap_or_default();
     holds.retain(|hold| {

@@ -15,7 +15,7 @@ use super::delay::delayed;
 use super::kept::SwitchoverKey;
 use super::passed_over::passed_over_by;
 use super::recheck::{check_holds, check_resume};
-use super::step::Step;
+use super::step::Transition;
 use super::wake::wake_for_switchover;
 use crate::ledger::approval::apply::{ask_is_moot, end_proposals};
 use crate::ledger::drill::status::{drill_leaves_healthy, of_drill};
@@ -29,7 +29,7 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
     Applied, EVIDENCE_SINCE, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason, Refused,
 };
-use crate::switchover::{Event, FailedCheck, Handover, Impact, Kind, State, Switchover};
+use crate::switchover::{Event, FailedCheck, Handover, Impact, Kind, State, Step, Switchover};
 
 /// Returns the record of a switchover before its first step.
 pub(crate) fn new_switchover(
@@ -94,7 +94,7 @@ pub(crate) fn begin_switchover(
             settings.and_then(|group| Some(group.exclusive?.enforcement));
     }
     if let Some((seen, located)) = detection_times(ledger, &switchover) {
-        switchover.note("detected", seen.at, seen.wall, entry.term);
+        switchover.note(Step::Detected.as_str(), seen.at, seen.wall, entry.term);
         if let Some(located) = located {
             switchover.note("located", located.at, located.wall, entry.term);
             begin_outage(ledger, &switchover.group, seen, located);
@@ -105,7 +105,7 @@ pub(crate) fn begin_switchover(
     switchover.impact.worse = ledger.alarms_kept().worse_plane(&switchover.group);
     let form = ledger.form();
     switchover.convert_reasons(form);
-    switchover.note("decided", ledger.time, ledger.wall, entry.term);
+    switchover.note(Step::Decided.as_str(), ledger.time, ledger.wall, entry.term);
     switchover
         .advance(Event::Precheck, ledger.time, ledger.wall, entry.term)
         .expect("a planned switchover takes `precheck`: it stands in the table");
@@ -170,7 +170,7 @@ pub(crate) fn advance_switchover(
     ledger: &mut Ledger,
     entry: &mut Entry,
     id: SwitchoverId,
-    step: Step,
+    step: Transition,
     converging: Vec<Reason>,
     note: Reason,
 ) {
@@ -209,7 +209,7 @@ pub(super) fn take_step(
     ledger: &mut Ledger,
     entry: &mut Entry,
     id: SwitchoverId,
-    Step { event, question, proof, verification }: Step,
+    Transition { event, question, proof, verification }: Transition,
 ) -> Result<(), RefusalReason> {
     let switchover =
         ledger.switchovers().get(&id).cloned().ok_or(RefusalReason::NoSuchSwitchover(id))?;

@@ -4,7 +4,6 @@
 
 use biplane_model::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
 
-use crate::policy::MoveKind;
 use super::admit::admit;
 use super::apply::begin_switchover;
 use super::command::Move;
@@ -14,6 +13,7 @@ use crate::ledger::settings::kept::SettingsStore;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::errors::left_for_user_errors;
 use crate::ledger::{DATABASES_SINCE, Evidence, limits};
+use crate::policy::MoveKind;
 use crate::switchover::{Kind, State, Switchover};
 
 impl Ledger {

@@ -12,7 +12,7 @@ use biplane_model::{Reason, Verdict, reasons};
 use super::admit::{Authorization, admit_switch};
 use super::apply::{begin_switchover, take_step};
 use super::command::{InterveneCommand, SwitchCommand};
-use super::step::{Step, abort_event};
+use super::step::{Transition, abort_event};
 use crate::ledger::author::shortened;
 use crate::ledger::drill::apply::end_drill;
 use crate::ledger::request_outcomes::RequestOutcomes;
@@ -78,7 +78,7 @@ pub(crate) fn intervene(
         Intervention::Resume => (Some(Event::Resume), reasons::operator_resumed(&by, &reason)),
     };
     match event {
-        Some(event) => take_step(ledger, entry, id, Step::without_proof(event))?,
+        Some(event) => take_step(ledger, entry, id, Transition::without_proof(event))?,
         None => skip(ledger, entry, &switchover, &by, accept_loss)?,
     }
     let done = ledger.form().of(done);
@@ -129,7 +129,7 @@ fn skip(
                 }
                 s.skipped.push(form.of(reasons::skipped_before_hook()));
             });
-            take_step(ledger, entry, id, Step::without_proof(Event::Precheck))
+            take_step(ledger, entry, id, Transition::without_proof(Event::Precheck))
         }
         (State::Fencing, _) if catches_up(ledger, switchover) => {
             let loss = accept_loss.ok_or(RefusalReason::NoLossNamed)?;
@@ -144,14 +144,14 @@ fn skip(
             Ok(())
         }
         (State::Activating, _) | (State::Stuck, Some(State::Activating)) => {
-            take_step(ledger, entry, id, Step::without_proof(Event::Route))?;
+            take_step(ledger, entry, id, Transition::without_proof(Event::Route))?;
             ledger
                 .switchovers
                 .change(id, |s| s.skipped.push(form.of(reasons::skipped_start_report())));
             Ok(())
         }
         (State::Verifying, _) | (State::Stuck, Some(State::Verifying)) => {
-            take_step(ledger, entry, id, Step::without_proof(Event::Accept))?;
+            take_step(ledger, entry, id, Transition::without_proof(Event::Accept))?;
             ledger
                 .switchovers
                 .change(id, |s| s.skipped.push(form.of(reasons::skipped_verification())));

@@ -6,13 +6,13 @@
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::reasons;
 
-use crate::policy::{MoveKind, Hold};
 use super::admit::holds_of_any_request;
 use super::follows::FOLLOWS;
 use super::kept::FAILBACK;
 use crate::ledger::facts::rules_against_a_wish;
 use crate::ledger::since::RECHECKS_SINCE;
 use crate::ledger::{Ledger, RefusalReason};
+use crate::policy::{Hold, MoveKind};
 use crate::switchover::{Kind, Switchover};
 
 impl Ledger {

@@ -6,7 +6,7 @@ use biplane_model::{GroupName, SwitchoverId, reasons};
 
 use super::kept::SwitchoverKey;
 use crate::ledger::Ledger;
-use crate::switchover::{State, Switchover};
+use crate::switchover::{State, Step, Switchover};
 
 /// Ends running and stuck switchovers, drops pending `after` hooks and wakings, and starts the
 /// cooldown of every group.
@@ -23,7 +23,7 @@ pub(crate) fn end_switchovers(ledger: &mut Ledger) {
             it.handover.owes_after = false;
             if open(it) {
                 (it.state, it.stuck_in, it.outcome) = (State::Overtaken, None, outcome.clone());
-                it.note("overtaken", now, wall, term);
+                it.note(Step::Overtaken.as_str(), now, wall, term);
             }
         });
     }

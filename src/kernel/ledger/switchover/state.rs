@@ -7,7 +7,7 @@ use biplane_model::{DrillId, GroupName, LedgerTime, SwitchoverId, WallTime};
 
 use crate::ledger::store::store;
 use crate::ledger::{GroupState, limits};
-use crate::switchover::{Fencing, Switchover};
+use crate::switchover::{Fencing, Step, Switchover};
 
 store! {
     /// Running and recent switchovers.
@@ -85,7 +85,7 @@ impl SwitchoverStore {
             .map(|s| s.id)
             .collect();
         for id in live {
-            self.change(id, |s| s.note("leader-changed", now, wall, term));
+            self.change(id, |s| s.note(Step::LeaderChanged.as_str(), now, wall, term));
         }
     }
 }

@@ -9,14 +9,14 @@ use crate::switchover::{Event, State, Switchover};
 
 /// A step of a switchover, with its evidence.
 #[derive(Clone, Debug)]
-pub(crate) struct Step {
+pub(crate) struct Transition {
     pub(crate) event: Event,
     pub(crate) question: Option<QuestionId>,
     pub(crate) proof: Option<FenceProof>,
     pub(crate) verification: Option<Arc<Verification>>,
 }
 
-impl Step {
+impl Transition {
     /// Creates a step without any evidence.
     pub(crate) const fn without_proof(event: Event) -> Self {
         Self { event, question: None, proof: None, verification: None }

@@ -15,12 +15,12 @@ use super::apply::advance_switchover;
 use super::command::HookReceipt;
 use super::delay::look_at_delays;
 use super::kept::SwitchoverKey;
-use super::step::Step;
+use super::step::Transition;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, Evidence};
 use crate::policy::Mode;
 use crate::switchover::{
-    BrokenPlane, Event, Kind, LastWaking, State, WakeHookResult, Waking, WakingCause, Wakings,
+    BrokenPlane, Event, Kind, LastWaking, State, Step, WakeHookResult, Waking, WakingCause, Wakings,
 };
 
 /// Shortest time between a waking that failed and the next one for the same outage.
@@ -40,7 +40,7 @@ pub(super) fn wake_for_switchover(ledger: &mut Ledger, entry: &mut Entry, id: Sw
     let reason = it.cause.clone();
     let cause = WakingCause { kind: it.kind, reason, switchover: Some(id), drill: it.drill };
     if begin_waking(ledger, entry, &it.group, &it.to, cause) && it.kind == Kind::Planned {
-        note_step(ledger, entry, id, "waking");
+        note_step(ledger, entry, id, Step::Waking.as_str());
     }
 }
 
@@ -269,7 +269,7 @@ fn end_waking(
     if ledger.reported(group, plane).good() {
         note_step(ledger, entry, id, "awake");
     } else {
-        let step = Step::without_proof(Event::Abandon);
+        let step = Transition::without_proof(Event::Abandon);
         advance_switchover(ledger, entry, id, step, Vec::new(), text);
     }
 }

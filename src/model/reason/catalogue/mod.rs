@@ -7,6 +7,7 @@
 
 mod access;
 mod alarm;
+mod api;
 mod approval;
 mod comparison;
 mod data;
@@ -39,6 +40,7 @@ mod wake;
 
 pub use access::*;
 pub use alarm::*;
+pub use api::*;
 pub use approval::*;
 pub use comparison::*;
 pub use data::*;
@@ -74,6 +76,7 @@ pub use wake::*;
 pub(super) const FILES: &[&[Entry]] = &[
     access::ENTRIES,
     alarm::ENTRIES,
+    api::ENTRIES,
     approval::ENTRIES,
     comparison::ENTRIES,
     data::ENTRIES,

@@ -33,6 +33,7 @@ impl View {
             config_version: status.config_version,
             goals: GoalsShown::default(),
             warnings: status.warnings,
+            reasons: status.reasons,
             planes: status.planes,
             members: (status.members.into_iter())
                 .map(|member| MemberStatus { clock_ms: None, lag: None, ..member })
