@@ -382,7 +382,8 @@ pub(super) fn add_node_headers(headers: &mut HeaderMap, view: &View) {
         return;
     }
     let known = view.cluster.as_ref().and_then(|cluster| cluster.members.get(&view.member));
-    let node = known.map_or_else(|| view.member.to_string(), |member| member.name.to_string());
+    let node =
+        known.map_or_else(|| view.member.to_string(), |controller| controller.name.to_string());
     if let Ok(value) = HeaderValue::from_str(&node) {
         headers.insert(NODE, value);
     }
@@ -393,7 +394,8 @@ pub(super) fn add_node_headers(headers: &mut HeaderMap, view: &View) {
 /// address, so it adds no header.
 fn announce_controllers(headers: &mut HeaderMap, view: &View) {
     let Some(cluster) = view.cluster.as_ref().filter(|_| view.in_quorum) else { return };
-    let addresses = cluster.members.values().filter_map(|member| member.api_address.as_ref());
+    let addresses =
+        cluster.members.values().filter_map(|controller| controller.api_address.as_ref());
     let addresses: Vec<_> = addresses.map(ToString::to_string).collect();
     if let Ok(value) = HeaderValue::from_str(&addresses.join(", ")) {
         headers.insert(CONTROLLERS, value);

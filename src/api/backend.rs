@@ -1,6 +1,4 @@
 //! The interface between the API and the node that runs it.
-//!
-//! A view is a snapshot of a controller's state, which its kernel publishes when the state changes.
 
 use std::sync::Arc;
 

@@ -87,7 +87,7 @@ pub(super) async fn reply(
     let settle = action.settled_by();
     let asked = state.backend.command(principal.name.to_string(), action, principal.key.clone());
     Ok(match tokio::time::timeout(state.limits.ask, asked).await {
-        Ok(Reply::Unknown { settle: told }) if told.is_empty() => Reply::Unknown { settle },
+        Ok(Reply::Unknown { settle: url }) if url.is_empty() => Reply::Unknown { settle },
         answered => answered.unwrap_or(Reply::Unknown { settle }),
     })
 }

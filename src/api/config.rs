@@ -202,15 +202,15 @@ pub(super) async fn put(
         return Err(Problem::new(ProblemKind::NoCondition, why, next));
     }
     let (text, parsed) = checked(&state, text).await?;
-    let renewed = with_active_members(&state, &text, &parsed.0).await;
-    let note = renewed.is_some().then(|| MEMBERS_RENEWED.to_owned());
+    let renewed = with_active_controllers(&state, &text, &parsed.0).await;
+    let note = renewed.is_some().then(|| CONTROLLERS_RENEWED.to_owned());
     let (text, (cluster, warnings)) = match renewed {
         Some(text) => checked(&state, text).await?,
         None => (text, parsed),
     };
-    let wish =
+    let request =
         ConfigRequest { text, cluster: Arc::new(cluster), base, dry_run, reason: reason(why)? };
-    match reply(&state, &principal, Action::Configure(Arc::new(wish))).await? {
+    match reply(&state, &principal, Action::Configure(Arc::new(request))).await? {
         Reply::ConfigPlan(mut plan) => {
             plan.notes.extend(note);
             rendered(StatusCode::OK, &ConfigDryRun { plan, warnings })
@@ -219,11 +219,11 @@ pub(super) async fn put(
     }
 }
 
-const MEMBERS_RENEWED: &str = "the file names controllers that have been replaced, so [controllers] stays as in the active configuration";
+const CONTROLLERS_RENEWED: &str = "the file names controllers that have been replaced, so [controllers] stays as in the active configuration";
 
 /// Returns `text` with the active controllers, if it dates from before a replacement or a restore.
 /// Controllers write the text to their own files, so it must not name former ones.
-async fn with_active_members(state: &ApiState, text: &str, file: &Cluster) -> Option<String> {
+async fn with_active_controllers(state: &ApiState, text: &str, file: &Cluster) -> Option<String> {
     let view = state.backend.view().borrow().clone()?;
     let ledger = &view.ledger;
     let active = ledger.configs().get(&ledger.config_version());

@@ -66,6 +66,24 @@ pub struct DrillBody {
     pub reason: String,
 }
 
+impl DrillBody {
+    /// Returns the request for a drill of `group` with all defaults.
+    pub fn new(group: GroupName) -> Self {
+        Self {
+            group,
+            kind: DrillKind::default(),
+            goal_ms: None,
+            stay_ms: None,
+            overrides: BTreeSet::new(),
+            percent: None,
+            delay_ms: None,
+            for_ms: None,
+            dry_run: false,
+            reason: String::new(),
+        }
+    }
+}
+
 /// The response to a drill request that was logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

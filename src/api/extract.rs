@@ -109,10 +109,10 @@ async fn json_bytes(payload: Payload, limit: usize) -> Result<Bytes, Problem> {
     let given = headers.get(header::CONTENT_TYPE).and_then(|v| v.to_str().ok()).unwrap_or("");
     let essence = given.split(';').next().unwrap_or("").trim().to_ascii_lowercase();
     if essence != "application/json" && !essence.ends_with("+json") {
-        let said = if given.is_empty() { "nothing" } else { given };
+        let shown = if given.is_empty() { "nothing" } else { given };
         return Err(Problem::new(
             ProblemKind::NotJson,
-            format!("Content-Type says {said}"),
+            format!("Content-Type says {shown}"),
             "send JSON, with Content-Type: application/json",
         ));
     }

@@ -1,6 +1,6 @@
 //! Endpoints for the lease holders of exclusive groups: agents and gateways.
 //!
-//! A fence is the revocation of a plane's lease. It is identified by the index of its log entry.
+//! It is identified by the index of its log entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

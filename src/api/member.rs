@@ -89,8 +89,8 @@ pub(super) async fn replace(
     let ReplaceBody { version, text, hold, living, accept_site, reason: why } =
         payload.json(CONFIG_BYTES).await?;
     let file = new_file(&state, version, text).await?;
-    let wish = MemberWish::Replace { file, hold, living, accept_site };
-    command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
+    let change = MemberWish::Replace { file, hold, living, accept_site };
+    command(&state, &principal, Action::Members { wish: change, reason: reason(why)? }).await
 }
 
 /// `POST /v1/members/move`.
@@ -101,8 +101,8 @@ pub(super) async fn relocate(
 ) -> Result<Response, Problem> {
     let _turn = one_at_a_time(&state)?;
     let MoveBody { version, text, member, reason: why } = payload.json(CONFIG_BYTES).await?;
-    let wish = MemberWish::Move { file: new_file(&state, version, text).await?, member };
-    command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
+    let change = MemberWish::Move { file: new_file(&state, version, text).await?, member };
+    command(&state, &principal, Action::Members { wish: change, reason: reason(why)? }).await
 }
 
 /// `POST /v1/members/changes/promote`.
@@ -112,8 +112,8 @@ pub(super) async fn promote(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
-    let wish = MemberWish::Promote {};
-    command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
+    let change = MemberWish::Promote {};
+    command(&state, &principal, Action::Members { wish: change, reason: reason(why)? }).await
 }
 
 /// `POST /v1/members/changes/cancel`.
@@ -123,6 +123,6 @@ pub(super) async fn cancel(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
-    let wish = MemberWish::Cancel {};
-    command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
+    let change = MemberWish::Cancel {};
+    command(&state, &principal, Action::Members { wish: change, reason: reason(why)? }).await
 }

@@ -1,6 +1,5 @@
 //! `GET /v1/certificates`: the authorities that each party trusts and the credentials that it
-//! presents, as this controller sees them. A party is a process or a person that connects to
-//! controllers.
+//! presents, as this controller sees them.
 
 use std::sync::Arc;
 

@@ -86,7 +86,7 @@ impl ApiListener {
     async fn run(self, listener: TcpListener) {
         let room = SlotPool::new(self.limits.connections, self.limits.connections_per_address);
         let mut connections = JoinSet::new();
-        let mut told: Option<Instant> = None;
+        let mut last_logged: Option<Instant> = None;
         loop {
             let accepted = tokio::select! {
                 () = self.shutdown.cancelled() => break,
@@ -96,8 +96,8 @@ impl ApiListener {
             let (stream, from) = match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    if told.is_none_or(|at| at.elapsed() >= ACCEPT_LOG_INTERVAL) {
-                        told = Some(Instant::now());
+                    if last_logged.is_none_or(|at| at.elapsed() >= ACCEPT_LOG_INTERVAL) {
+                        last_logged = Some(Instant::now());
                         tracing::warn!(%error, "the API cannot accept connections: raise the limit of open files of this process");
                     }
                     tokio::time::sleep(ACCEPT_PAUSE).await;

@@ -63,6 +63,23 @@ pub struct ShiftBody {
     pub reason: String,
 }
 
+impl ShiftBody {
+    /// Returns the request for a gradual shift of `group` with all defaults.
+    pub const fn new(group: GroupName) -> Self {
+        Self {
+            group,
+            steps: None,
+            bake_ms: None,
+            answers: None,
+            admit_permille: None,
+            trial: false,
+            to_split: false,
+            dry_run: false,
+            reason: String::new(),
+        }
+    }
+}
+
 /// The response to a shift request that was logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -52,12 +52,12 @@ impl Silences {
             // If either plane reports a latency, a plane with neither a latency nor a failure
             // counts as having no data, whatever its request count.
             let timed = both.iter().any(|reading| reading.median_us.is_some());
-            let heard = both
+            let measured = both
                 .map(|it| it.median_us.is_some() || it.failures > 0 || (!timed && it.answers > 0));
             for (plane, silence) in silences.iter_mut().enumerate() {
-                if heard[plane] {
+                if measured[plane] {
                     silence.run.0 = 0;
-                } else if heard[1 - plane] {
+                } else if measured[1 - plane] {
                     silence.add(second);
                 }
             }

@@ -414,8 +414,8 @@ mod tests {
             ("0\t1,234", "line 1: the comma in `1,234`"),
             ("0,NaN", "no values"),
         ] {
-            let said = rows(text.as_bytes()).unwrap_err();
-            assert!(said.contains(why), "{text}: {said}");
+            let output = rows(text.as_bytes()).unwrap_err();
+            assert!(output.contains(why), "{text}: {output}");
         }
     }
 

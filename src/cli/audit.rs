@@ -16,7 +16,7 @@ use judge::{Verified, judge};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::{Context, block_on, output, print, print_json, say};
+use crate::{Context, block_on, eprint_line, output, print, print_json};
 
 /// Commands on the audit log.
 #[derive(Debug, clap::Subcommand)]
@@ -50,7 +50,10 @@ pub(super) fn run(command: AuditCommand, context: &Context) -> Result<Exit, Fail
                 print_json(&head)?;
             } else {
                 print(&format!("{}\n", head.head));
-                say(&format!("biplane: {} entries, the last is {}", head.count, head.index));
+                eprint_line(&format!(
+                    "biplane: {} entries, the last is {}",
+                    head.count, head.index
+                ));
             }
             Ok(Exit::Done)
         }

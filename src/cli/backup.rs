@@ -11,7 +11,7 @@ use biplane_storage::{read_backup, read_backup_from, write_whole};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::{Context, block_on, print, print_exactly, print_json, say};
+use crate::{Context, block_on, eprint_line, print, print_exactly, print_json};
 
 /// The file name that stands for standard input or output.
 const PIPE: &str = "-";
@@ -73,7 +73,10 @@ fn to_standard_output(args: &BackupArgs, context: &Context) -> Result<Exit, Fail
             "discard the incomplete output, and check the program or file that receives it",
         )
     })?;
-    say(&format!("the backup is written to standard output\n{}", described(&backup).trim_end()));
+    eprint_line(&format!(
+        "the backup is written to standard output\n{}",
+        described(&backup).trim_end()
+    ));
     Ok(Exit::Done)
 }
 

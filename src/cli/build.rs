@@ -20,7 +20,8 @@ fn main() {
 
 /// Runs git and returns its output, or `None` without git or a repository.
 fn git(args: &[&str]) -> Option<String> {
-    let said = Command::new("git").args(args).output().ok().filter(|said| said.status.success())?;
-    let text = String::from_utf8(said.stdout).ok()?.trim().to_owned();
+    let output =
+        Command::new("git").args(args).output().ok().filter(|output| output.status.success())?;
+    let text = String::from_utf8(output.stdout).ok()?.trim().to_owned();
     (!text.is_empty()).then_some(text)
 }

@@ -4,7 +4,7 @@ use biplane_api::LoginLink;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::{Context, block_on, print, print_json, say};
+use crate::{Context, block_on, eprint_line, print, print_json};
 
 /// Requests a one-time login link from any controller. Returns the URL and its lifetime in minutes.
 pub(super) async fn link(reach: &Reach) -> Result<(String, u64), Failure> {
@@ -24,7 +24,7 @@ pub(super) fn run(context: &Context) -> Result<Exit, Failure> {
         print_json(&serde_json::json!({ "url": url, "valid_minutes": minutes }))?;
     } else {
         print(&format!("{url}\n"));
-        say(&format!("This link logs in with your token, once, within {minutes} minutes."));
+        eprint_line(&format!("This link logs in with your token, once, within {minutes} minutes."));
     }
     Ok(Exit::Done)
 }

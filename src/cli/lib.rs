@@ -213,7 +213,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() => {
             // clap does not wrap its errors.
-            say(error.to_string().trim_end());
+            eprint_line(error.to_string().trim_end());
             return Exit::Usage.into();
         }
         Err(help_or_version) => {
@@ -235,13 +235,13 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(act)) {
         Ok(Ok(exit)) => report_stdout_error(exit, json).into(),
         Ok(Err(failure)) => {
-            say_failure(&failure, json);
+            print_failure(&failure, json);
             failure.exit.into()
         }
         Err(_) => {
             let place = biplane_sim::trace::last_panic();
             if !place.is_empty() {
-                say(&format!(
+                eprint_line(&format!(
                     "biplane: internal error at {place}\n  next: report this line and the command that you ran"
                 ));
             }
@@ -399,11 +399,11 @@ fn print_unwrapped(text: &str) {
 }
 
 /// Prints a line to standard error, with control characters escaped.
-fn say(text: &str) {
+fn eprint_line(text: &str) {
     write_err(text, Terminal::of_stderr());
 }
 
-fn say_failure(failure: &Failure, json: bool) {
+fn print_failure(failure: &Failure, json: bool) {
     write_err(&failure.render(json), Terminal::of_stderr().filter(|_| !json));
 }
 
@@ -455,7 +455,7 @@ fn report_stdout_error(exit: Exit, json: bool) -> Exit {
         "the command ran, but its output is incomplete. If it changes something, check `biplane status` before you \
          run it again",
     );
-    say_failure(&failure, json);
+    print_failure(&failure, json);
     if exit == Exit::Done { failure.exit } else { exit }
 }
 

@@ -12,7 +12,7 @@ use biplane_model::{GroupName, legible};
 use crate::client::client_dir::DirSources;
 use crate::client::reach::{LOGIN_FILE, Reach};
 use crate::exit::{Exit, Failure};
-use crate::{Context, block_on, output, say};
+use crate::{Context, block_on, eprint_line, output};
 
 /// The default pause between polls, and its increase if the provider asks for one (RFC 8628).
 const POLL_STEP: Duration = Duration::from_secs(5);
@@ -61,7 +61,7 @@ async fn device_flow(client: &ApiClient) -> Result<(String, Whoami), Failure> {
     };
     let url = legible::one_line(&begun.verification_uri_complete.unwrap_or(begun.verification_uri));
     let code = legible::one_line(&begun.user_code);
-    say(&format!(
+    eprint_line(&format!(
         "To log in, open this page in any browser, and confirm the code {code}:\n  {url}"
     ));
 
@@ -80,7 +80,7 @@ async fn device_flow(client: &ApiClient) -> Result<(String, Whoami), Failure> {
             Err(_) if has_warned => {}
             Err(error) => {
                 has_warned = true;
-                say(&format!("biplane: {}; trying again", Failure::from(error).what));
+                eprint_line(&format!("biplane: {}; trying again", Failure::from(error).what));
             }
         }
     }

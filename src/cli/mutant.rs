@@ -2,8 +2,8 @@
 
 use biplane_model::mutants::{self, Mutant};
 
+use crate::eprint_line;
 use crate::exit::Failure;
-use crate::say;
 
 /// Names the fault to plant. Unlike an option, it reaches every process that a campaign starts.
 const VARIABLE: &str = "BIPLANE_MUTANT";
@@ -27,6 +27,8 @@ pub(crate) fn plant_from_environment() -> Result<(), Failure> {
         return Ok(());
     };
     plant(&name)?;
-    say(&format!("warning: this process has the planted fault {name}, because {VARIABLE} is set"));
+    eprint_line(&format!(
+        "warning: this process has the planted fault {name}, because {VARIABLE} is set"
+    ));
     Ok(())
 }

@@ -21,7 +21,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::render::printable;
 use crate::serve::node::read_cluster;
 use crate::setup::config::text_of;
-use crate::{Context, block_on, print, print_json, say};
+use crate::{Context, block_on, eprint_line, print, print_json};
 
 /// The configuration file of a controller that runs from the systemd unit.
 const INSTALLED: &str = "/etc/biplane/node.toml";
@@ -133,7 +133,10 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
         Ok(tested) => tested,
         // Scripts run this command on a controller's host, which usually has no client directory.
         Err(Untested::NoAccess(failure)) if Path::new(INSTALLED).exists() => {
-            say(&format!("note: testing only from this host, with {INSTALLED}: {}", failure.what));
+            eprint_line(&format!(
+                "note: testing only from this host, with {INSTALLED}: {}",
+                failure.what
+            ));
             return test_here(name, Path::new(INSTALLED), context);
         }
         Err(Untested::NoAccess(failure) | Untested::Failed(failure)) => return Err(failure),
@@ -158,7 +161,7 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
     let failed = controllers.iter().filter(|it| it.fault.is_some()).map(|it| it.name.as_str());
     let failed: Vec<&str> = failed.collect();
     if taken {
-        caveat.into_iter().for_each(say);
+        caveat.into_iter().for_each(eprint_line);
         return Ok(Exit::Done);
     }
     let what = format!("the test of `{name}` failed at {}", failed.join(", "));
@@ -181,7 +184,7 @@ async fn ask_all(reach: &Reach, name: &NotifyName) -> Result<Tested, Untested> {
     let cluster = parse_cluster("the active configuration", &text).map_err(Failure::from)?.cluster;
     let notify = receiver(&cluster, name, "the active configuration")?;
     let members = || cluster.members.values();
-    let answers = join_all(members().map(|member| ask(reach, member, name, notify))).await;
+    let answers = join_all(members().map(|controller| ask(reach, controller, name, notify))).await;
     if !answers.iter().flatten().any(Result::is_ok)
         && let Some(untested) = gravest(answers.iter().flatten().filter_map(|it| it.as_ref().err()))
     {
@@ -189,17 +192,17 @@ async fn ask_all(reach: &Reach, name: &NotifyName) -> Result<Tested, Untested> {
     }
     let checks = statuses(reach).await.into_iter().filter(|it| it.name == *name);
     let checks: Vec<_> = checks.flat_map(|it| it.controllers).collect();
-    let result = |(member, answer): (&Member, Option<Result<ReceiverTest, ApiError>>)| {
+    let result = |(controller, answer): (&Member, Option<Result<ReceiverTest, ApiError>>)| {
         let tested = answer.is_some();
         let fault = match answer {
             Some(Ok(test)) => test.fault,
             Some(Err(error)) => Some(format!("it gave no result: {error}")),
             None => checks
                 .iter()
-                .find(|it| it.controller == member.name)
+                .find(|it| it.controller == controller.name)
                 .and_then(|it| it.fault.clone()),
         };
-        ControllerResult { name: member.name.clone(), tested, fault }
+        ControllerResult { name: controller.name.clone(), tested, fault }
     };
     let controllers = members().zip(answers).map(result).collect();
     Ok(Tested { format: notify.wording(name).format, chat: notify.chat(), controllers })
@@ -208,14 +211,14 @@ async fn ask_all(reach: &Reach, name: &NotifyName) -> Result<Tested, Untested> {
 /// Asks one controller to send the test. Returns `None` for a witness.
 async fn ask(
     reach: &Reach,
-    member: &Member,
+    controller: &Member,
     name: &NotifyName,
     notify: &Notify,
 ) -> Option<Result<ReceiverTest, ApiError>> {
     let usual = ClientTimes::default();
     // The alarm and its end may each take the receiver's timeout.
     let times = ClientTimes { answer: usual.answer + 2 * notify.timeout, ..usual };
-    let client = reach.client.of(member.api_address.clone()?).with_times(times);
+    let client = reach.client.of(controller.api_address.clone()?).with_times(times);
     let path = format!("/v1/receivers/{name}/test");
     Some(client.post_json(&path, &serde_json::json!({}), None).await.map(|answer| answer.body))
 }
@@ -233,7 +236,7 @@ fn test_here(name: &NotifyName, node: &Path, context: &Context) -> Result<Exit, 
         print_json(&NotifyTestResult { name, format, taken: true, controllers })?;
     } else {
         print(&(accepted(name, format) + "\n"));
-        caveat(notify.chat()).into_iter().for_each(say);
+        caveat(notify.chat()).into_iter().for_each(eprint_line);
     }
     Ok(Exit::Done)
 }
@@ -289,12 +292,12 @@ pub(crate) async fn warn_of_unusable_receivers(reach: &Reach) {
         }
     };
     if tokio::time::timeout(LONGEST_CHECK, poll).await.is_err() && !receivers.is_empty() {
-        say(
+        eprint_line(
             "note: some controllers still check the receivers; `biplane status` will show a failure",
         );
     }
     for warning in receivers.iter().flat_map(ReceiverStatus::warnings) {
-        say(&format!("warning: {}", printable(&warning)));
+        eprint_line(&format!("warning: {}", printable(&warning)));
     }
 }
 

@@ -34,15 +34,15 @@ pub(super) fn run(args: &ReplayArgs, context: &Context) -> Result<Exit, Failure>
     if args.what_if.are_given() {
         return what_if::run(&args.journal, &args.what_if, json);
     }
-    let mut told = Vec::new();
-    let mut tell = |one: ReplayedEvent<'_>| {
+    let mut events = Vec::new();
+    let mut print_event = |one: ReplayedEvent<'_>| {
         if args.tell && json {
-            told.push(told_json(&one));
+            events.push(event_json(&one));
         } else if args.tell {
-            print(&told_line(&one));
+            print(&event_line(&one));
         }
     };
-    let report = quietly(|| replay(&args.journal, &mut tell));
+    let report = quietly(|| replay(&args.journal, &mut print_event));
     let report = report.map_err(|error| unreadable(&args.journal, &error))?;
     if report.segments.is_empty() {
         return Err(no_journal(&args.journal));
@@ -54,7 +54,7 @@ pub(super) fn run(args: &ReplayArgs, context: &Context) -> Result<Exit, Failure>
         })?;
         value["same"] = Value::Bool(report.is_good());
         if args.tell {
-            value["told"] = Value::Array(told);
+            value["told"] = Value::Array(events);
         }
         print_json(&value)?;
     } else {
@@ -87,15 +87,15 @@ fn quietly<T>(act: impl FnOnce() -> T) -> T {
     done
 }
 
-fn told_line(told: &ReplayedEvent<'_>) -> String {
-    let ReplayedEvent { member, at, input, event } = told;
+fn event_line(replayed: &ReplayedEvent<'_>) -> String {
+    let ReplayedEvent { member, at, input, event } = replayed;
     let group = event.group.as_ref().map_or_else(String::new, |group| format!("{group}: "));
     let text = printable(&event.text);
     format!("{at}  member {member}  input {input:<8}  {:<10}  {group}{text}\n", event.kind)
 }
 
-fn told_json(told: &ReplayedEvent<'_>) -> Value {
-    let ReplayedEvent { member, at, input, event } = told;
+fn event_json(replayed: &ReplayedEvent<'_>) -> Value {
+    let ReplayedEvent { member, at, input, event } = replayed;
     json!({
         "member": member, "at": at, "input": input, "kind": event.kind, "group": event.group, "text": event.text,
     })
@@ -181,10 +181,10 @@ fn sentence(report: &Report) -> String {
             if segments == 1 { "" } else { "s" }
         );
     }
-    let mut said = Vec::new();
+    let mut parts = Vec::new();
     if differ > 0 {
         let other = of(Outcome::Differs).all(|segment| segment.other_build.is_some());
-        said.push(if other {
+        parts.push(if other {
             format!(
                 "{differ} of {segments} segments differ, but all of them were written by another build, which may behave \
                  differently. Replay them with that build."
@@ -197,7 +197,7 @@ fn sentence(report: &Report) -> String {
         });
     }
     if unreadable > 0 {
-        said.push(format!("{unreadable} of {segments} segments cannot be read completely."));
+        parts.push(format!("{unreadable} of {segments} segments cannot be read completely."));
     }
-    said.join(" ") + &gaps
+    parts.join(" ") + &gaps
 }

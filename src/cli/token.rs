@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::table::Table;
-use crate::{Context, block_on, output, print, print_json, say, typed};
+use crate::{Context, block_on, eprint_line, output, print, print_json, typed};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -68,7 +68,7 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
                 print_json(&CreatedToken { name: &body.name, role, token: &token, expires })?;
             } else {
                 print(&format!("{token}\n"));
-                say(&format!(
+                eprint_line(&format!(
                     "this is the token of {}, valid until {expires}; it is not shown again",
                     body.name
                 ));
@@ -97,7 +97,7 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
                     "{name} is revoked: the cluster no longer accepts tokens and certificates with this name\n"
                 ));
                 if !tokens.contains_key(&name) {
-                    say(
+                    eprint_line(
                         "biplane: the cluster stored no token of that name. Check the spelling, unless it belongs to a \
                          certificate or to a controller's `tokens` file",
                     );

@@ -122,11 +122,11 @@ fn sanitise(words: &str) -> String {
     // Escaping never shortens text, so a prefix of this length is enough.
     let begin: String = words.chars().take(MAX_MESSAGE_CHARS + 1).collect();
     let shown = one_line(&begin);
-    let mut told: String = shown.chars().take(MAX_MESSAGE_CHARS).collect();
+    let mut shortened: String = shown.chars().take(MAX_MESSAGE_CHARS).collect();
     if shown.chars().nth(MAX_MESSAGE_CHARS).is_some() {
-        told.push('…');
+        shortened.push('…');
     }
-    told
+    shortened
 }
 
 /// Truncates the parts of a line before and from an error, and escapes them so that a file cannot
@@ -211,9 +211,12 @@ mod tests {
     #[test]
     fn control_characters_from_the_file_are_escaped() {
         let line = "a = \"x\u{202e}y\" \u{1b}[31m\n";
-        let told = shown(line, 4..11);
-        assert!(told.contains(" 1 | a = \"x\\u202ey\" \\u001b[31m\n"), "{told}");
-        assert!(told.contains("\n   |     ^^^^^^^^^^\n"), "as wide as what is shown: {told}");
+        let reported = shown(line, 4..11);
+        assert!(reported.contains(" 1 | a = \"x\\u202ey\" \\u001b[31m\n"), "{reported}");
+        assert!(
+            reported.contains("\n   |     ^^^^^^^^^^\n"),
+            "as wide as what is shown: {reported}"
+        );
         let fault = Fault {
             place: 0..1,
             path: "\u{1b}".repeat(3),

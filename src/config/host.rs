@@ -250,9 +250,9 @@ mod tests {
             ("-x.test:80", "cannot begin with `-`"),
             (&long, "63 between two dots"),
         ] {
-            let told = endpoint(text).expect_err(text);
-            assert!(told.contains(words), "{text}: {told}");
-            assert!(told.starts_with(&format!("`{text}` is not HOST:PORT: ")), "{told}");
+            let reported = endpoint(text).expect_err(text);
+            assert!(reported.contains(words), "{text}: {reported}");
+            assert!(reported.starts_with(&format!("`{text}` is not HOST:PORT: ")), "{reported}");
         }
     }
 

@@ -9,26 +9,26 @@ use toml::de::{DeTable, DeValue};
 use crate::renamed::CONTROLLERS;
 
 /// Returns `text` with the `[controllers]` of `active`, the text of another cluster file. Returns
-/// `None` if either has no members, or if either or the result is not valid TOML.
+/// `None` if either has no controllers, or if either or the result is not valid TOML.
 pub fn with_members_of(text: &str, active: &str) -> Option<String> {
     let (file, active) = (Lines::of(text)?, Lines::of(active)?);
     let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
-    let mut members = Vec::new();
+    let mut controllers = Vec::new();
     for line in active.members.iter().map(|number| active.all[*number]) {
-        if is_header(line) && !members.is_empty() {
-            members.push("");
+        if is_header(line) && !controllers.is_empty() {
+            controllers.push("");
         }
-        members.push(line);
+        controllers.push(line);
     }
     // Top-level keys such as `members.a.id` must precede the first table header. A header such as
     // `[members.a]` must follow all top-level keys, or they would become part of its table.
     let first = *file.members.first()?;
-    let place = match (is_header(members.first()?), is_header(file.all[first])) {
+    let place = match (is_header(controllers.first()?), is_header(file.all[first])) {
         (false, _) => 0,
         (true, true) => first,
         (true, false) => file.all.len(),
     };
-    // Drop the blank lines between the old members too.
+    // Drop the blank lines between the old controllers too.
     let separates = |number: usize| {
         number > first && file.all[number].is_empty() && file.members.contains(&(number + 1))
     };
@@ -36,7 +36,7 @@ pub fn with_members_of(text: &str, active: &str) -> Option<String> {
         let others = numbers.filter(|it| !file.members.contains(it) && !separates(*it));
         others.map(|number| file.all[number])
     };
-    let lines = kept(0..place).chain(members).chain(kept(place..file.all.len()));
+    let lines = kept(0..place).chain(controllers).chain(kept(place..file.all.len()));
     let changed: String = lines.flat_map(|line| [line, newline]).collect();
     DeTable::parse(&changed).is_ok().then_some(changed)
 }
@@ -44,7 +44,7 @@ pub fn with_members_of(text: &str, active: &str) -> Option<String> {
 /// The lines of a cluster file.
 struct Lines<'a> {
     all: Vec<&'a str>,
-    /// The indexes of the lines that define members.
+    /// The indexes of the lines that define controllers.
     members: BTreeSet<usize>,
 }
 

@@ -120,14 +120,14 @@ mod tests {
     use super::*;
 
     fn faults(text: &str) -> (bool, Vec<String>) {
-        let mut told = Vec::new();
-        let table = parse(text, |fault| told.push(format!("{:?} {}", fault.place, fault.what)));
-        (table.is_some(), told)
+        let mut reported = Vec::new();
+        let table = parse(text, |fault| reported.push(format!("{:?} {}", fault.place, fault.what)));
+        (table.is_some(), reported)
     }
 
     #[test]
     fn parsing_continues_after_an_error_in_one_key() {
-        for (text, told) in [
+        for (text, expected) in [
             ("a = 1\na = 2\nb = 3", "6..7 `a` is defined twice"),
             ("[x]\na = 1\n[x]\nb = 2", "11..12 `x` is defined twice"),
             ("a = east", "4..8 a text needs quotes"),
@@ -135,7 +135,7 @@ mod tests {
         ] {
             let (goes_on, all) = faults(text);
             assert!(goes_on, "{text}");
-            assert_eq!(all[0], told);
+            assert_eq!(all[0], expected);
         }
     }
 
@@ -187,9 +187,9 @@ mod tests {
             ("a = 2026-13-45", A_VALUE),
             ("a = 1\r", "remove the carriage return, or put a newline after it"),
         ] {
-            let mut told = Vec::new();
-            parse(text, |fault| told.push(fault.write));
-            assert_eq!(told, [write], "{text}");
+            let mut reported = Vec::new();
+            parse(text, |fault| reported.push(fault.write));
+            assert_eq!(reported, [write], "{text}");
         }
     }
 

@@ -12,7 +12,7 @@ use super::reader::Section;
 struct Owner {
     address: Address,
     key: &'static str,
-    /// A phrase that names the section, such as " of member `a`". Empty at the top level.
+    /// A phrase that names the section, such as " of controller `a`". Empty at the top level.
     of: String,
     path: String,
     /// The line, or 0 if the address is a default that the file omits.

@@ -34,8 +34,8 @@ pub(crate) async fn output(command: &mut Command) -> Result<String, EngineError>
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    let said = String::from_utf8_lossy(&output.stderr);
-    let said = said.trim();
-    let said = &said[said.ceil_char_boundary(said.len().saturating_sub(QUOTED_BYTES))..];
-    Err(EngineError(format!("{program} failed ({}): {said}", output.status)))
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let stderr = stderr.trim();
+    let stderr = &stderr[stderr.ceil_char_boundary(stderr.len().saturating_sub(QUOTED_BYTES))..];
+    Err(EngineError(format!("{program} failed ({}): {stderr}", output.status)))
 }

@@ -25,9 +25,9 @@ pub(super) struct FinishedProgram {
 impl FinishedProgram {
     /// Describes the exit status and the output, for messages.
     pub(super) fn summary(&self) -> String {
-        let said = detail(if self.errors.is_empty() { &self.output } else { &self.errors });
-        let colon = if said.is_empty() { "" } else { ": " };
-        format!("`{}` ended with {}{colon}{said}", self.program, describe(self.status))
+        let last_words = detail(if self.errors.is_empty() { &self.output } else { &self.errors });
+        let colon = if last_words.is_empty() { "" } else { ": " };
+        format!("`{}` ended with {}{colon}{last_words}", self.program, describe(self.status))
     }
 }
 

@@ -67,7 +67,7 @@ impl Replicas {
     async fn gather<T>(
         &self,
         calls: Vec<Reply<'_, T>>,
-        patience: impl Fn(&T) -> Duration,
+        time_limit: impl Fn(&T) -> Duration,
     ) -> Vec<Result<T, Failure>> {
         let silent = |it: &Replica| Err(Failure::Unknown(format!("{} did not answer", it.name)));
         let mut results: Vec<_> = self.servers.iter().map(silent).collect();
@@ -79,7 +79,7 @@ impl Replicas {
         let mut deadline = Instant::now() + self.timeout * 9 / 10;
         while let Ok(Some((index, result))) = timeout_at(deadline, running.next()).await {
             if let Ok(value) = &result {
-                deadline = deadline.min(Instant::now() + patience(value));
+                deadline = deadline.min(Instant::now() + time_limit(value));
             }
             results[index] = result;
         }
@@ -129,12 +129,12 @@ impl Target for Replicas {
         let calls = self.servers.iter().map(|server| server.read(wanted).boxed()).collect();
         // A server without a stamp may be written only if no other one has a foreign stamp, so the
         // first write waits for all.
-        let patience = move |seen: &Observed| match compare(wanted, seen) {
+        let time_limit = move |seen: &Observed| match compare(wanted, seen) {
             Ok(Inspection::Differs) if seen.stamp.is_some() => limits::REPLICA_WAIT_BEFORE_WRITE,
             _ => limits::REPLICA_WAIT,
         };
         Box::pin(async move {
-            let results = self.gather(calls, patience).await;
+            let results = self.gather(calls, time_limit).await;
             let unread = self.unread(&results);
             Ok(Observed { unread, ..combine(wanted, results)? })
         })

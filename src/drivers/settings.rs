@@ -370,8 +370,8 @@ mod tests {
         });
         let transport = Transport::Webhook { url, secret, ca };
         for kind in [kubernetes, Kind::External { transport, epoch_on_disk: false }] {
-            let said = target(kind).check_files().unwrap_err().to_string();
-            assert!(said.contains("(`ca`) is not a readable certificate"), "{said}");
+            let output = target(kind).check_files().unwrap_err().to_string();
+            assert!(output.contains("(`ca`) is not a readable certificate"), "{output}");
         }
     }
 
@@ -410,8 +410,8 @@ mod tests {
                 expect: None,
                 haproxy: None,
             });
-            let said = warnings(kind, &wanted(1, "east", 0), found);
-            assert_eq!(said.contains("not checked whether a program loads web.conf"), warns);
+            let output = warnings(kind, &wanted(1, "east", 0), found);
+            assert_eq!(output.contains("not checked whether a program loads web.conf"), warns);
         }
     }
 }

@@ -137,7 +137,7 @@ struct Writer {
 
 impl Writer {
     fn run(mut self, queue: &Arc<Queue>, dropped: &metrics::Counter) {
-        let told = LogThrottle::default();
+        let throttle = LogThrottle::default();
         let mut open = true;
         while open {
             std::thread::sleep(limits::ACCESS_LOG_EVERY);
@@ -146,13 +146,13 @@ impl Writer {
             let mut rest = &batch[..];
             if let Err(error) = self.write(&mut rest) {
                 dropped.increment(rest.iter().filter(|byte| **byte == b'\n').count() as u64);
-                if told.should_log() {
+                if throttle.should_log() {
                     tracing::warn!(
                         "lines of the access log are lost: {error}; check `access_log` in gateway.toml, and its disk"
                     );
                 }
             }
-            if queue.overflow.swap(0, Ordering::Relaxed) > 0 && told.should_log() {
+            if queue.overflow.swap(0, Ordering::Relaxed) > 0 && throttle.should_log() {
                 tracing::warn!(
                     "lines of the access log are lost, because its disk or reader is too slow"
                 );

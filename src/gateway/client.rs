@@ -47,12 +47,12 @@ pub(super) async fn identify(
     listen: &Listen,
 ) -> Result<Client, Refused> {
     let client = |ends| Client { ends, proxy_protocol: listen.proxy_protocol };
-    let told = || {
+    let from_header = || {
         listen.proxy_protocol.is_some()
             || route.entry.borrow().as_ref().is_none_or(|it| it.proxy_protocol.is_some())
     };
     // Skip the system call if no plane will receive the local address.
-    let needed = !listen.proxies.is_empty() || listen.http.is_some() || told();
+    let needed = !listen.proxies.is_empty() || listen.http.is_some() || from_header();
     let local = needed.then(|| stream.local_addr().ok()).flatten();
     let own = Ends::new(*peer, local.unwrap_or(listen.address));
     if listen.proxies.is_empty() {
@@ -72,7 +72,7 @@ pub(super) async fn identify(
         return Err(refuse(Refusal::Sender, &why));
     }
     match Box::pin(proxy::read(stream, limits::PROXY_HEADER)).await {
-        Ok(told) => Ok(client(told.unwrap_or(own))),
+        Ok(from_header) => Ok(client(from_header.unwrap_or(own))),
         // Port checks connect and close without sending anything, so do not log this.
         Err(ProxyFault::Ended(_)) => {
             route.count_refused(Refusal::NoHeader, 1);

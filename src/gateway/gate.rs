@@ -78,10 +78,10 @@ impl Gate {
     }
 
     /// Admits a connection if the gate is open or opens within `patience`.
-    pub(super) async fn enter(self: &Arc<Self>, patience: Duration) -> Option<Pass> {
+    pub(super) async fn enter(self: &Arc<Self>, time_limit: Duration) -> Option<Pass> {
         let mut turns = self.turns.subscribe();
         let opened = turns.wait_for(|turn| Self::opens(*turn));
-        tokio::time::timeout(patience, opened).await.ok()?.ok()?;
+        tokio::time::timeout(time_limit, opened).await.ok()?.ok()?;
         // Count the connection before checking the gate, so that a later shutting waits for it.
         self.inside.send_modify(|inside| *inside += 1);
         let turn = *self.turns.borrow();

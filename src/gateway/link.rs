@@ -143,9 +143,9 @@ async fn enter_and_connect(
     };
     let endpoint = to.server();
     let began = Instant::now();
-    let patience = lane.connect_timeout(shared.settings.load().connect_timeout);
+    let time_limit = lane.connect_timeout(shared.settings.load().connect_timeout);
     let connected = async {
-        let mut stream = upstream::connect(&shared.names, endpoint, began + patience).await?;
+        let mut stream = upstream::connect(&shared.names, endpoint, began + time_limit).await?;
         lane.connected_in(began.elapsed());
         if entry.exclusive {
             upstream::limit_unsent_data(&stream);
@@ -167,10 +167,10 @@ async fn enter_and_connect(
         let route = &route.name;
         tracing::warn!(%route, %plane, %endpoint, "cannot connect to a server: {error}; if `biplane status` shows the plane up, check `upstream` in [routes.{route}] and the network of this host");
     }
-    if began.elapsed() >= patience {
+    if began.elapsed() >= time_limit {
         lane.connect_timed_out();
     }
-    let slow = began.elapsed() >= patience / 2;
+    let slow = began.elapsed() >= time_limit / 2;
     to.failed(if slow { ServerFault::Silent } else { ServerFault::Refused });
     // Skip only a plane that was slow to fail. Trying one that refuses at once costs no time.
     let all_silent = || entry.servers(plane).all(|server| lane.servers.is_silent(server));

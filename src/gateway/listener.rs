@@ -199,7 +199,7 @@ async fn accept(
     listener: Arc<TcpListener>,
     over: CancellationToken,
 ) {
-    let mut told: Option<Instant> = None;
+    let mut last_logged: Option<Instant> = None;
     // Accept the queued connections separately: they may have arrived before the listener's socket
     // options were set, and then have not inherited them.
     let queue = || std::iter::from_fn(|| accept_queued(&listener)).take(limits::BACKLOG as usize);
@@ -214,8 +214,8 @@ async fn accept(
         match client {
             Ok((stream, peer)) => take(&shared, &entry, Accepted { stream, peer }),
             Err(error) => {
-                if told.is_none_or(|at| at.elapsed() >= limits::ACCEPT_AGAIN) {
-                    told = Some(Instant::now());
+                if last_logged.is_none_or(|at| at.elapsed() >= limits::ACCEPT_AGAIN) {
+                    last_logged = Some(Instant::now());
                     let route = &entry.route.name;
                     tracing::warn!(%route, %error, "cannot accept connections: raise the limit of open files of this process");
                 }

@@ -12,10 +12,10 @@ pub(crate) struct LogThrottle(Mutex<Option<Instant>>);
 impl LogThrottle {
     /// Returns whether the message may be logged again, and records the time if so.
     pub(crate) fn should_log(&self) -> bool {
-        let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let again = told.is_none_or(|at| at.elapsed() >= limits::REFUSED_AGAIN);
+        let mut last_logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let again = last_logged.is_none_or(|at| at.elapsed() >= limits::REFUSED_AGAIN);
         if again {
-            *told = Some(Instant::now());
+            *last_logged = Some(Instant::now());
         }
         again
     }

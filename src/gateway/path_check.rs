@@ -76,12 +76,12 @@ async fn check_server(
 ) -> (PathResult, Option<IpAddr>) {
     // Use the longest timeout that a user's connection could get, because a plane without users has
     // no measured round trip.
-    let patience = shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
-    let peer = match knock(&shared.names, endpoint, patience).await {
+    let time_limit = shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
+    let peer = match knock(&shared.names, endpoint, time_limit).await {
         Ok(peer) => Some(peer),
         Err(error) => return (unconnected(&error), None),
     };
-    let connect = || dial(shared, endpoint, path, patience);
+    let connect = || dial(shared, endpoint, path, time_limit);
     if check.http.is_none() && path.http.is_some_and(PlaneProtocol::uses_tls) {
         return (connect().await.err().unwrap_or(PathResult::Passed), peer);
     }
@@ -92,11 +92,11 @@ async fn dial(
     shared: &GatewayState,
     endpoint: &Endpoint,
     Path { plane, header, http }: Path<'_>,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<PathConnection, PathResult> {
     let connected = async {
         let mut stream =
-            upstream::connect(&shared.names, endpoint, Instant::now() + patience).await?;
+            upstream::connect(&shared.names, endpoint, Instant::now() + time_limit).await?;
         if let Some(version) = header {
             stream.write_all(&proxy::header(version, None)).await?;
         }
@@ -105,7 +105,7 @@ async fn dial(
     let stream = connected.await.map_err(|error| unconnected(&error))?;
     let Some(http) = http else { return Ok(PathConnection::Raw(stream)) };
     let secured = tokio::time::timeout(
-        patience * limits::UPSTREAM_HANDSHAKE,
+        time_limit * limits::UPSTREAM_HANDSHAKE,
         http.secure(stream, plane, endpoint),
     );
     let secured = secured.await.unwrap_or_else(|late| Err(late.into()));

@@ -59,7 +59,7 @@ pub(super) enum ProxyFault {
 /// connections or other socket types.
 pub(super) async fn read(
     stream: &mut TcpStream,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<Option<Ends>, ProxyFault> {
     let read = async {
         let mut start = [0; START];
@@ -72,7 +72,7 @@ pub(super) async fn read(
             Err(ProxyFault::None)
         }
     };
-    tokio::time::timeout(patience, read).await.map_err(|_| ProxyFault::Late(patience))?
+    tokio::time::timeout(time_limit, read).await.map_err(|_| ProxyFault::Late(time_limit))?
 }
 
 /// Reads a version 1 line. It has no length field, so peek before reading: the bytes after it
@@ -326,7 +326,7 @@ mod tests {
     #[tokio::test]
     async fn malformed_header_is_refused() {
         let long = [b"PROXY TCP4 ".as_slice(), &[b'1'; 200]].concat();
-        for (bytes, says) in [
+        for (bytes, expected) in [
             (b"GET / HTTP/1.1\r\n\r\n".as_slice(), "does not begin"),
             (b"PROXY TCP4 1.2.3.4 1.2.3.5 1\r\n", "no port"),
             (b"PROXY TCP4 1.2.3.4 1.2.3.5 01 2\r\n", "no port"),
@@ -341,7 +341,7 @@ mod tests {
             (b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0cabcd", "ended"),
         ] {
             let why = sent(&[bytes]).await.0.expect_err("it is broken").to_string();
-            assert!(why.contains(says), "{}: {why}", String::from_utf8_lossy(bytes));
+            assert!(why.contains(expected), "{}: {why}", String::from_utf8_lossy(bytes));
         }
     }
 

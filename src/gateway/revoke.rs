@@ -74,7 +74,7 @@ async fn cut_by_route(
                 None => pending().await,
             }
         };
-        let drained = async {
+        let excluded = async {
             match history.drain_deadline(|| shared.settings.load().drain_timeout) {
                 Some(deadline) => Box::pin(sleep_until(deadline)).await,
                 None => pending().await,
@@ -85,7 +85,7 @@ async fn cut_by_route(
             // This cannot fail, because the sender lives as long as the route.
             _ = entries.changed() => {}
             Ok(()) = probed => {}
-            () = drained => return "they have drained for `drain_timeout`",
+            () = excluded => return "they have drained for `drain_timeout`",
         }
     }
 }

@@ -22,7 +22,7 @@ pub(super) struct CarriedRoute {
     lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<SkippedPlane>>,
     /// Rate-limits the log of refused clients, by [`Refusal`].
-    told: [LogThrottle; Refusal::ALL.len()],
+    throttles: [LogThrottle; Refusal::ALL.len()],
 }
 
 /// A plane that is skipped because connecting to it timed out.
@@ -62,8 +62,8 @@ impl Refusal {
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
         let entry = watch::Sender::new(None);
-        let (fault, lanes, silent, told) = Default::default();
-        let route = Self { name, entry, fault, lanes, silent, told };
+        let (fault, lanes, silent, throttles) = Default::default();
+        let route = Self { name, entry, fault, lanes, silent, throttles };
         // Initialise the counters, so that a rate includes the first refusal.
         Refusal::ALL.into_iter().for_each(|why| route.count_refused(why, 0));
         route
@@ -133,7 +133,7 @@ impl CarriedRoute {
     /// Counts a refused client. Returns whether the caller should log it.
     pub(super) fn refused(&self, why: Refusal) -> bool {
         self.count_refused(why, 1);
-        self.told[why as usize].should_log()
+        self.throttles[why as usize].should_log()
     }
 
     pub(super) fn count_refused(&self, why: Refusal, more: u64) {

@@ -127,7 +127,7 @@ pub fn hand_over(
 ) -> Result<Successor, TakeoverFault> {
     set_timeouts(&stream, TAKEOVER_MESSAGE_TIMEOUT)?;
     let hello = line(&mut stream)?;
-    let Some((name, pid)) = hello.strip_prefix("takeover 1 ").and_then(|told| told.split_once(' '))
+    let Some((name, pid)) = hello.strip_prefix("takeover 1 ").and_then(|rest| rest.split_once(' '))
     else {
         stream.write_all(b"no: this process speaks version 1 of this\n")?;
         return Err(TakeoverFault::Word(hello));
@@ -215,9 +215,9 @@ impl Predecessor {
     }
 }
 
-fn set_timeouts(stream: &UnixStream, patience: Duration) -> io::Result<()> {
-    stream.set_read_timeout(Some(patience))?;
-    stream.set_write_timeout(Some(patience))
+fn set_timeouts(stream: &UnixStream, time_limit: Duration) -> io::Result<()> {
+    stream.set_read_timeout(Some(time_limit))?;
+    stream.set_write_timeout(Some(time_limit))
 }
 
 /// Reads exactly one line, without buffering: the following bytes carry the sockets.
@@ -306,14 +306,14 @@ mod tests {
 
     #[test]
     fn takeover_line_over_size_limit_is_refused() {
-        let said = |length: usize| {
+        let output = |length: usize| {
             let (mut one, mut other) = UnixStream::pair().expect("a pair");
             one.write_all(&vec![b'x'; length]).expect("room");
             one.write_all(b"\n").expect("room");
             line(&mut other).map(|line| line.len())
         };
-        assert_eq!(said(TAKEOVER_LINE).expect("it ends"), TAKEOVER_LINE);
-        assert!(said(TAKEOVER_LINE + 1).is_err());
+        assert_eq!(output(TAKEOVER_LINE).expect("it ends"), TAKEOVER_LINE);
+        assert!(output(TAKEOVER_LINE + 1).is_err());
     }
 
     #[test]

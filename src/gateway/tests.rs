@@ -77,8 +77,8 @@ async fn hole() -> Hole {
     socket.listen(0).expect("listens");
     let address = socket.local_addr().expect("bound").as_socket().expect("an address");
     let mut filling = Vec::new();
-    let patience = Duration::from_millis(100);
-    while let Ok(connected) = tokio::time::timeout(patience, TcpStream::connect(address)).await {
+    let time_limit = Duration::from_millis(100);
+    while let Ok(connected) = tokio::time::timeout(time_limit, TcpStream::connect(address)).await {
         filling.push(connected.expect("connects"));
         assert!(filling.len() < 100, "the queue never fills");
     }
@@ -142,7 +142,7 @@ impl World {
     }
 
     async fn publish_entry(&self, epoch: u64, plane: &str, change: impl FnOnce(&mut RouteEntry)) {
-        let told = self.published.fetch_add(1, Ordering::Relaxed) + 1;
+        let reported = self.published.fetch_add(1, Ordering::Relaxed) + 1;
         let upstream: BTreeMap<PlaneName, Endpoint> = ["east", "west"]
             .into_iter()
             .zip(self.planes)
@@ -174,7 +174,7 @@ impl World {
         change(&mut entry);
         let counting = RouteEntry {
             group: name(GroupName::new("tables")),
-            epoch: Epoch { generation: 1, counter: told },
+            epoch: Epoch { generation: 1, counter: reported },
             exclusive: false,
             share: 0,
             counted: false,
@@ -188,14 +188,14 @@ impl World {
         let routes = [("web", entry), ("tables", counting)]
             .map(|(route, entry)| (name(ServiceName::new(route)), entry));
         let table = RouteTable {
-            revision: told,
+            revision: reported,
             routes: routes.into_iter().collect(),
             ..RouteTable::default()
         };
         let mut changes = self.gateway().changes();
         self.table.send_replace(Arc::new(table));
         let taken = || self.gateway().report().groups.get("tables").map(|e| e.counter);
-        in_time(changes.wait_for(|_| taken() == Some(told))).await.expect("runs");
+        in_time(changes.wait_for(|_| taken() == Some(reported))).await.expect("runs");
     }
 
     async fn connect(&self) -> TcpStream {

@@ -14,6 +14,7 @@ mod decimal;
 pub mod enums;
 mod epoch;
 mod from_text;
+mod ids;
 mod json;
 pub mod legible;
 mod lineage;
@@ -28,7 +29,6 @@ pub mod pairs;
 mod person;
 mod probe;
 mod probe_kind;
-mod question;
 mod reason;
 mod request;
 mod round_trip;
@@ -54,6 +54,10 @@ pub use certificate::{
 pub use database::{DATABASE_TEXT, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss};
 pub use decimal::Decimal;
 pub use epoch::Epoch;
+pub use ids::{
+    AlarmId, AskId, DrillId, EvacuationId, EventId, IdError, OutageId, QuestionId, ShiftId,
+    SwitchoverId,
+};
 pub use json::{JsonError, read_json};
 pub use lineage::{
     Kinship, Lineage, RESTORE_GAP, first_index_of, generation_at, is_before_restore,
@@ -71,10 +75,6 @@ pub use probe::{
 };
 pub use probe_kind::{
     DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,
-};
-pub use question::{
-    AlarmId, AskId, DrillId, EvacuationId, EventId, IdError, OutageId, QuestionId, ShiftId,
-    SwitchoverId,
 };
 pub use reason::{Field, Form, Reason, ReasonKind, Reasons, catalogue as reasons};
 pub use request::{BasicAuth, FieldValue, RequestFields};

@@ -37,7 +37,7 @@ listed! {
         M13ReadBeforeApplied = 13,
         /// A repeated read round reuses its context, and so does a restarted controller.
         M14ReadContextReused = 14,
-        /// A snapshot lists the cluster's founding members instead of the current ones.
+        /// A snapshot lists the cluster's founding controllers instead of the current ones.
         M15FoundersInSnapshot = 15,
         /// A controller with an empty disk returns under its old id.
         M16WipedKeepsItsId = 16,
@@ -204,7 +204,7 @@ listed! {
         M94LearnerVotesOnHealth = 94,
         /// A restore leaves the old generation in the epochs of the routes.
         M95RestoreKeepsGeneration = 95,
-        /// A restore keeps the member ids, and the outcomes of their requests.
+        /// A restore keeps the controller ids, and the outcomes of their requests.
         M96RestoreKeepsIds = 96,
         /// A restored exclusive group opens after the wait for leases, without certification by
         /// operators.

@@ -31,16 +31,16 @@ struct SegmentEndState {
 ///
 /// # Errors
 /// Fails if the directory cannot be read.
-pub fn replay(dir: &Path, tell: &mut dyn FnMut(ReplayedEvent<'_>)) -> io::Result<Report> {
-    replay_to(dir, &mut Events(tell))
+pub fn replay(dir: &Path, on_event: &mut dyn FnMut(ReplayedEvent<'_>)) -> io::Result<Report> {
+    replay_to(dir, &mut Events(on_event))
 }
 
 /// A listener that forwards only events.
 struct Events<'a>(&'a mut dyn FnMut(ReplayedEvent<'_>));
 
 impl Listener for Events<'_> {
-    fn tells(&mut self, told: ReplayedEvent<'_>) {
-        (self.0)(told);
+    fn on_logged(&mut self, event: ReplayedEvent<'_>) {
+        (self.0)(event);
     }
 }
 

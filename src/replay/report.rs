@@ -1,7 +1,6 @@
 //! The result of replaying a controller's journal.
 //!
-//! A segment is one file of the journal. A checkpoint is a copy of the kernel's state at the start
-//! of a segment.
+//! A checkpoint is a copy of the kernel's state at the start of a segment.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -42,8 +41,8 @@ pub struct SegmentReport {
     /// The file name.
     pub file: String,
     pub outcome: Outcome,
-    /// The member that wrote the segment. If even the header is unreadable, this is `None` and the
-    /// other header fields are empty.
+    /// The controller that wrote the segment. If even the header is unreadable, this is `None` and
+    /// the other header fields are empty.
     pub member: Option<MemberId>,
     /// The incarnation of the process that wrote the segment.
     pub incarnation: Incarnation,
@@ -93,7 +92,7 @@ pub struct Difference {
 #[derive(Debug)]
 pub struct ReplayedEvent<'a> {
     pub member: MemberId,
-    /// The time on the member's wall clock.
+    /// The time on the controller's wall clock.
     pub at: WallTime,
     /// The number of the input that caused the event, within its process.
     pub input: u64,

@@ -21,7 +21,7 @@ pub(super) trait Listener {
     fn gives(&mut self, _output: &Output) {}
 
     /// Called for each event that the kernel logs.
-    fn tells(&mut self, _told: ReplayedEvent<'_>) {}
+    fn on_logged(&mut self, _told: ReplayedEvent<'_>) {}
 
     /// Called after the kernel has handled an input, if its outputs matched the recording.
     fn turned(&mut self, _kernel: &Controller) {}
@@ -119,7 +119,12 @@ impl<'a> Run<'a> {
             if let Output::Event(event) = &output {
                 let at = self.wall();
                 let input = self.header.inputs + self.inputs;
-                self.listener.tells(ReplayedEvent { member: self.header.member, at, input, event });
+                self.listener.on_logged(ReplayedEvent {
+                    member: self.header.member,
+                    at,
+                    input,
+                    event,
+                });
             }
             self.listener.gives(&output);
             let digest = OutputDigest::of(&output);

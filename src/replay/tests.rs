@@ -1,7 +1,4 @@
 //! Tests that replay the journals of a real kernel: intact, damaged, truncated and with gaps.
-//!
-//! A segment is one file of the journal. A checkpoint is a copy of the kernel's state at the start
-//! of a segment.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -149,9 +146,9 @@ fn journal_of_several_segments_replays_identically_and_reports_events() {
         });
     }
     let inputs = life.stop();
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     let report = replay(dir.path(), &mut |one| {
-        told.push((one.at, one.event.kind, one.event.text.clone()));
+        reported.push((one.at, one.event.kind, one.event.text.clone()));
     });
     let report = report.unwrap();
     assert!(report.is_good(), "{report:#?}");
@@ -161,7 +158,7 @@ fn journal_of_several_segments_replays_identically_and_reports_events() {
     let ends: Vec<_> = report.segments.iter().map(|s| s.end.clone().unwrap()).collect();
     let (last, others) = ends.split_last().unwrap();
     assert!(others.iter().all(|end| *end == End::Continued) && *last == End::Stopped, "{ends:?}");
-    assert!(told.iter().any(|(at, kind, text)| {
+    assert!(reported.iter().any(|(at, kind, text)| {
         *kind == "peer" && text.contains("cannot read") && *at > WallTime(951_827_696_789)
     }));
 }

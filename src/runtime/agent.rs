@@ -9,7 +9,7 @@ mod database;
 mod guard;
 mod hooks;
 mod listen;
-mod teller;
+mod responder;
 mod unheld;
 mod watchdog;
 
@@ -32,7 +32,7 @@ use guard::GuardKeeper;
 pub use guard::{GuardCommand, run_guard};
 use hooks::{HookOrder, HookRunner};
 use listen::listen;
-use teller::AgentResponder;
+use responder::AgentResponder;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -212,9 +212,9 @@ impl RunningAgent {
         let tasks = TaskTracker::new();
         let end = CancellationToken::new();
         let unheld = Arc::new(UnholdableGroups::default());
-        let unheard = LastRequestError::default();
+        let last_error = LastRequestError::default();
         let occupied = OccupiedGroups::default();
-        let told = AgentResponder {
+        let responder = AgentResponder {
             machine: Arc::clone(&machine),
             name: settings.name.clone(),
             plane: settings.plane.clone(),
@@ -226,10 +226,10 @@ impl RunningAgent {
             watchdog: Arc::clone(&watchdog),
             gate: gate.clone(),
             unheld: Arc::clone(&unheld),
-            unheard: LastRequestError::clone(&unheard),
+            last_error: LastRequestError::clone(&last_error),
             metrics,
         };
-        listen(&settings, Arc::new(told), &tasks, &end).await?;
+        listen(&settings, Arc::new(responder), &tasks, &end).await?;
         // Record this run after the last step that can fail, but before any controller learns of
         // it. The next process must know about it.
         let after = kept.begin(run)?;
@@ -265,7 +265,7 @@ impl RunningAgent {
                 after,
                 gateway: false,
                 gate: gate.clone(),
-                last_error: unheard,
+                last_error,
                 occupied,
                 retry_after_ms: HolderClient::default_retry_after(),
                 requests: Mutex::default(),
@@ -412,7 +412,7 @@ impl RunningAgent {
                 Some(AgentOutput::ReadState { group }) => self.read_state(group),
                 Some(AgentOutput::AskPeer(request)) => self.ask_peer(*request),
                 Some(AgentOutput::Keep { group, epoch }) => self.persist_fenced_epoch(group, epoch),
-                Some(said) => self.send_to_controllers(said),
+                Some(outgoing) => self.send_to_controllers(outgoing),
             }
         }
     }
@@ -502,7 +502,7 @@ impl RunningAgent {
     }
 
     /// Sends a request to the controllers. The state machine repeats requests that get no response.
-    fn send_to_controllers(&self, said: AgentOutput) {
+    fn send_to_controllers(&self, outgoing: AgentOutput) {
         let speaker = Arc::clone(&self.holder_client);
         let into = self.input_sender.clone();
         let end = self.end.clone();
@@ -510,7 +510,7 @@ impl RunningAgent {
         let earlier = Arc::clone(&self.earlier);
         self.tasks.spawn(end.run_until_cancelled_owned(async move {
             let plane = &settings.plane;
-            if let Some(input) = speaker.send_request(plane, said).await {
+            if let Some(input) = speaker.send_request(plane, outgoing).await {
                 let seats = settings.groups.keys().map(|group| (plane.clone(), group.clone()));
                 earlier.handle_response(plane, &input, &seats.collect()).await;
                 let _ = into.send(input).await;
@@ -546,12 +546,12 @@ async fn fence_all(settings: &AgentSettings, hooks: &HookRunner, databases: &Dat
 
 /// Waits for `step`, and cancels `kill` if that takes longer than `patience`.
 async fn within<T>(
-    patience: Duration,
+    time_limit: Duration,
     kill: &CancellationToken,
     step: impl Future<Output = T>,
 ) -> T {
     tokio::pin!(step);
-    if let Ok(result) = tokio::time::timeout(patience, &mut step).await {
+    if let Ok(result) = tokio::time::timeout(time_limit, &mut step).await {
         return result;
     }
     kill.cancel();

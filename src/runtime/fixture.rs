@@ -16,7 +16,7 @@ use biplane_model::{
     OnSwitch, PlaneName, ProbeKind, ProbeTarget, ServiceName, SiteName, WallTime,
 };
 
-/// Returns the view of member 1 in a new cluster.
+/// Returns the view of controller 1 in a new cluster.
 pub(super) fn view(leader: Option<u64>) -> View {
     View {
         learned: Arc::default(),
@@ -88,13 +88,13 @@ fn shop(home: PlaneName) -> Group {
     }
 }
 
-/// Returns a cluster of three members at three sites, with short timings. It has one service and
-/// one group, which prefers `east` and fails over to `west` automatically.
+/// Returns a cluster of three controllers at three sites, with short timings. It has one service
+/// and one group, which prefers `east` and fails over to `west` automatically.
 pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
     let east = name(PlaneName::new("east"));
     let west = name(PlaneName::new("west"));
     let site = |site: &str| name(SiteName::new(site));
-    let member = |id: u8, at: &str| {
+    let controller = |id: u8, at: &str| {
         let member_address = addresses[usize::from(id) - 1];
         Member {
             id: MemberId(u64::from(id)),
@@ -120,8 +120,8 @@ pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
     };
     let checks = [(name(CheckName::new("tcp")), check)].into();
     let group = shop(east.clone());
-    let members = [member(1, "north"), member(2, "south"), member(3, "middle")];
-    let members = members.into_iter().map(|member| (member.id, member)).collect();
+    let members = [controller(1, "north"), controller(2, "south"), controller(3, "middle")];
+    let members = members.into_iter().map(|controller| (controller.id, controller)).collect();
     let planes =
         [("north", east), ("south", west)].map(|(at, name)| Plane { name, site: site(at) });
     Cluster {

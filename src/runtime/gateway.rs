@@ -322,8 +322,8 @@ impl RunningGateway {
         // This must precede the successor's ready message, because the service manager trusts only
         // its main process.
         service::successor(pid);
-        let told = tokio::task::spawn_blocking(move || successor.go()).await;
-        if let Ok(Err(error)) = told {
+        let handed_over = tokio::task::spawn_blocking(move || successor.go()).await;
+        if let Ok(Err(error)) = handed_over {
             tracing::error!(pid, "the process that takes over is gone: {error}");
         }
         if !self.gateway.exclusive().is_empty()
@@ -343,16 +343,16 @@ impl RunningGateway {
         }
         resign(self.holder_client.as_deref(), exclusive).await;
         let open = self.gateway.connections();
-        let patience = self.parts.drain_timeout;
+        let time_limit = self.parts.drain_timeout;
         tracing::info!(
             pid,
             open,
             "another process has taken over; open connections have {} s to end",
-            patience.as_secs()
+            time_limit.as_secs()
         );
         tokio::select! {
             () = self.gateway.drained() => {}
-            () = tokio::time::sleep(patience) => {}
+            () = tokio::time::sleep(time_limit) => {}
             () = stop.cancelled() => {
                 let _ = timeout(self.parts.stop_timeout, self.gateway.drained()).await;
             }

@@ -81,16 +81,16 @@ type Acts = BTreeMap<GroupName, (PlaneName, Epoch)>;
 
 /// Returns the shortest timeout of these leases in milliseconds, or the default if none has one.
 fn shortest_timeout_ms(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
-    let said = leases.values().map(|entry| entry.timeout).filter(|timeout| !timeout.is_zero());
-    let patience = said.min().unwrap_or(AGENT_ANSWER);
-    whole_ms(patience)
+    let timeouts = leases.values().map(|entry| entry.timeout).filter(|timeout| !timeout.is_zero());
+    let time_limit = timeouts.min().unwrap_or(AGENT_ANSWER);
+    whole_ms(time_limit)
 }
 
 /// Returns whether `next` asks for nothing that `pending` does not. Each repetition of a database
 /// report has a new number and newer positions, which are no reason for another log entry.
 fn repeats(next: &AgentOutput, pending: &AgentOutput) -> bool {
-    let decisive = |said: &AgentOutput| {
-        let AgentOutput::Report { group, report } = said else { return None };
+    let decisive = |outgoing: &AgentOutput| {
+        let AgentOutput::Report { group, report } = outgoing else { return None };
         let guarantee = report.replication.as_ref().map(|it| (it.epoch, it.guarantee));
         let position = report.fence.map(|fence| (fence, report.state.position));
         Some((group.clone(), report.state.role, guarantee, position))
@@ -109,10 +109,10 @@ impl HolderClient {
     }
 
     /// Marks a request as pending. Returns `None` if the same request is already pending.
-    fn begin(&self, plane: &PlaneName, said: &AgentOutput) -> Option<InFlight<'_>> {
-        let request = (plane.clone(), said.clone());
+    fn begin(&self, plane: &PlaneName, outgoing: &AgentOutput) -> Option<InFlight<'_>> {
+        let request = (plane.clone(), outgoing.clone());
         let in_flight = &mut self.requests().in_flight;
-        if in_flight.iter().any(|(at, pending)| at == plane && repeats(said, pending)) {
+        if in_flight.iter().any(|(at, pending)| at == plane && repeats(outgoing, pending)) {
             return None;
         }
         in_flight.push(request.clone());
@@ -129,13 +129,13 @@ impl HolderClient {
     pub(super) async fn send_request(
         &self,
         plane: &PlaneName,
-        said: AgentOutput,
+        outgoing: AgentOutput,
     ) -> Option<AgentInput> {
-        let _in_flight = self.begin(plane, &said)?;
-        let said = self.prepare_packet_filter(plane, said).await?;
-        let heard = self.ask(plane, said).await;
-        self.record_outcome(plane, heard.as_ref().err());
-        self.open_packet_filter(heard.ok().flatten()?).await
+        let _in_flight = self.begin(plane, &outgoing)?;
+        let outgoing = self.prepare_packet_filter(plane, outgoing).await?;
+        let reply = self.ask(plane, outgoing).await;
+        self.record_outcome(plane, reply.as_ref().err());
+        self.open_packet_filter(reply.ok().flatten()?).await
     }
 
     fn record_outcome(&self, plane: &PlaneName, error: Option<&ApiError>) {
@@ -165,11 +165,11 @@ impl HolderClient {
     async fn prepare_packet_filter(
         &self,
         plane: &PlaneName,
-        said: AgentOutput,
+        outgoing: AgentOutput,
     ) -> Option<AgentOutput> {
-        let Some(gate) = &self.gate else { return Some(said) };
-        match said {
-            AgentOutput::Register(_) => gate.make().await.is_ok().then_some(said),
+        let Some(gate) = &self.gate else { return Some(outgoing) };
+        match outgoing {
+            AgentOutput::Register(_) => gate.make().await.is_ok().then_some(outgoing),
             // Arm the filter before sending, so that the filter's permission for traffic expires
             // before the controllers consider this renewal expired.
             AgentOutput::Renew(renewals) => {
@@ -191,7 +191,7 @@ impl HolderClient {
                 .await;
                 (!groups.is_empty()).then_some(AgentOutput::Resign(groups))
             }
-            said => Some(said),
+            outgoing => Some(outgoing),
         }
     }
 
@@ -212,9 +212,9 @@ impl HolderClient {
 
     /// Opens the filter for granted renewals. Drops each grant for which that fails, so that no
     /// service is started behind a closed filter.
-    async fn open_packet_filter(&self, heard: AgentInput) -> Option<AgentInput> {
-        let (Some(gate), AgentInput::Renewed(answers)) = (&self.gate, &heard) else {
-            return Some(heard);
+    async fn open_packet_filter(&self, reply: AgentInput) -> Option<AgentInput> {
+        let (Some(gate), AgentInput::Renewed(answers)) = (&self.gate, &reply) else {
+            return Some(reply);
         };
         let mut granted = Vec::new();
         let mut others = Vec::new();
@@ -232,9 +232,9 @@ impl HolderClient {
     async fn ask(
         &self,
         plane: &PlaneName,
-        said: AgentOutput,
+        outgoing: AgentOutput,
     ) -> Result<Option<AgentInput>, ApiError> {
-        Ok(Some(match said {
+        Ok(Some(match outgoing {
             AgentOutput::Register(groups) => self.register(plane, groups).await?,
             AgentOutput::Renew(renewals) => {
                 let answers: Vec<RenewalReply> = self.put("renew", &RenewBody { renewals }).await?;
@@ -312,19 +312,19 @@ impl HolderClient {
     }
 
     async fn started(&self, acts: Acts) -> Result<AgentInput, ApiError> {
-        let told = acts.iter().map(|(group, (_, at))| (group.clone(), *at)).collect();
+        let reported = acts.iter().map(|(group, (_, at))| (group.clone(), *at)).collect();
         let holder = self.holder.clone();
         let unwell = BTreeMap::new();
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
-        Ok(AgentInput::StartedTold { told, unseated: leases.unseated })
+        Ok(AgentInput::StartedTold { told: reported, unseated: leases.unseated })
     }
 
     async fn unwell(&self, unwell: BTreeMap<GroupName, Unwell>) -> Result<AgentInput, ApiError> {
         let holder = self.holder.clone();
         let acts = BTreeMap::new();
-        let told = unwell.clone();
+        let reported = unwell.clone();
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
-        Ok(AgentInput::UnwellTold { told, unseated: leases.unseated })
+        Ok(AgentInput::UnwellTold { told: reported, unseated: leases.unseated })
     }
 
     async fn give_back(
@@ -355,13 +355,13 @@ impl HolderClient {
         body: &B,
     ) -> Result<T, ApiError> {
         let path = format!("/v1/holders/{}/{what}", self.holder.name);
-        let patience = Duration::from_millis(self.retry_after_ms.load(Ordering::Relaxed));
+        let time_limit = Duration::from_millis(self.retry_after_ms.load(Ordering::Relaxed));
         // A controller that is not the leader needs two round trips.
         let longest = RoundTrip::SUPPORTED * 2;
         let usual = self.requests().latency.get();
-        let patience = patience + usual.map_or(longest, |usual| usual.min(longest));
+        let time_limit = time_limit + usual.map_or(longest, |usual| usual.min(longest));
         let began = Instant::now();
-        let answer = self.client.put_json_for(&path, body, patience).await?;
+        let answer = self.client.put_json_for(&path, body, time_limit).await?;
         self.requests().latency.add(began.elapsed());
         Ok(answer)
     }

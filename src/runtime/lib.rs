@@ -1,5 +1,5 @@
 //! The runtime (layer F7 in `docs/architecture.md`), which runs the kernel on tokio with real
-//! clocks and I/O. The kernel is Biplane's deterministic state machine, which makes all decisions.
+//! clocks and I/O.
 
 #![allow(
     clippy::disallowed_types,

@@ -5,7 +5,7 @@
 //! | lane | when full | why that is safe |
 //! |---|---|---|
 //! | disk, wall clock, stop | never full: one slot each, the newest wins | a receipt covers all earlier ones |
-//! | members | the producer waits, TCP slows the sender, and its queue drops the oldest | Raft repairs loss |
+//! | controllers | the producer waits, TCP slows the sender, and its queue drops the oldest | Raft repairs loss |
 //! | health checks, receipts | the producer waits | each answers an order, which the kernel limits |
 //! | requests | refused with 503 | clients can retry |
 //! | hints | the new one is dropped and counted | health checks find the failure anyway |

@@ -94,7 +94,7 @@ use crate::service;
 /// An error that prevents a controller from starting, or makes it exit.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// The member is not in the cluster file.
+    /// The controller is not in the cluster file.
     #[error("the cluster file has no controller `{0}`: check `controller` in node.toml")]
     NoMember(MemberName),
     /// `node.toml` configures a server, but the cluster file makes this member a witness.
@@ -236,9 +236,10 @@ async fn run_until_stopped(
     let views = node.shell.backend().view();
     let file = cluster_file::watch(settings.cluster.clone(), node.shell.inbox(), views);
     let _file = AbortOnDropHandle::new(tokio::spawn(file));
-    let told = credentials::tell_kernel(reloaded, Arc::clone(&node.parties), node.shell.backend());
-    let _certificates =
-        [tokio::spawn(certificates.keep_current()), tokio::spawn(told)].map(AbortOnDropHandle::new);
+    let reporting =
+        credentials::report_to_kernel(reloaded, Arc::clone(&node.parties), node.shell.backend());
+    let _certificates = [tokio::spawn(certificates.keep_current()), tokio::spawn(reporting)]
+        .map(AbortOnDropHandle::new);
     service::ready();
     let alive = service::watch(Arc::new(node.shell.backend()));
     let alive = AbortOnDropHandle::new(tokio::spawn(alive));
@@ -267,8 +268,8 @@ async fn run_until_stopped(
 impl Node {
     /// Opens the store, binds all listeners and starts the kernel.
     pub async fn start(parts: NodeParts) -> Result<Self, NodeError> {
-        let (member, clock) = (parts.member.clone(), Clock);
-        let me = member.id;
+        let (controller, clock) = (parts.member.clone(), Clock);
+        let me = controller.id;
         let (store, recovered, founders) = open_store(&parts).await?;
         let joins = founders.is_empty();
         let published = Arc::new(ArcSwap::from_pointee(Published {
@@ -312,7 +313,7 @@ impl Node {
         })?;
         let parties = Arc::new(Parties::new(&parts, shell.transport().guests()));
         let identity = IdentityChecks {
-            name: member.name.clone(),
+            name: controller.name.clone(),
             store: store_check,
             clones: shell.transport().clones(),
             parties: Arc::clone(&parties),
@@ -361,20 +362,20 @@ impl Node {
             _keeps: keeps,
             _probe_threads: probe_threads,
         };
-        node.log_started(&member, &parts.cluster, incarnation);
+        node.log_started(&controller, &parts.cluster, incarnation);
         Ok(node)
     }
 
-    fn log_started(&self, member: &Member, cluster: &Cluster, incarnation: Incarnation) {
+    fn log_started(&self, controller: &Member, cluster: &Cluster, incarnation: Incarnation) {
         tracing::info!(
-            member = %member.id,
-            name = %member.name,
+            member = %controller.id,
+            name = %controller.name,
             cluster = %cluster.name,
             incarnation = incarnation.0,
             members_at = %self.shell.transport().address(),
             dns_at = self.dns.as_ref().map(|dns| tracing::field::display(dns.local_addr())),
             api_at = self.api.as_ref().map(|api| tracing::field::display(api.address)),
-            role = member.role.as_str(),
+            role = controller.role.as_str(),
             "node started"
         );
     }
@@ -447,7 +448,7 @@ async fn start_transport(
     Ok((transport, incoming))
 }
 
-/// Starts the API server. Returns `None` if this member serves no API.
+/// Starts the API server. Returns `None` if this controller serves no API.
 async fn start_api(
     parts: &NodeParts,
     shell: &Shell,
@@ -484,7 +485,7 @@ async fn start_api(
 }
 
 /// Starts the tasks that run beside the kernel: identity checks, certificate expiries, name
-/// resolution, links to members, path checks and upkeep.
+/// resolution, links to controllers, path checks and upkeep.
 fn start_background_tasks(
     parts: &NodeParts,
     shell: &Shell,

@@ -155,7 +155,8 @@ fn transport_settings(
     cluster: &Arc<Cluster>,
     certificates: &Certificates,
 ) -> TransportSettings {
-    let peers = cluster.members.values().map(|member| peer(member, &cluster.name)).collect();
+    let peers =
+        cluster.members.values().map(|controller| peer(controller, &cluster.name)).collect();
     let known = Arc::clone(cluster);
     TransportSettings {
         me: mine.id,
@@ -164,8 +165,9 @@ fn transport_settings(
         peers,
         tls: certificates.member.clone(),
         identify: Arc::new(move |chain| {
-            let members = known.members.values().map(|member| (member.id, &member.name));
-            peer_member(chain, members, known.name.as_str())
+            let controllers =
+                known.members.values().map(|controller| (controller.id, &controller.name));
+            peer_member(chain, controllers, known.name.as_str())
         }),
         observers: Arc::new(|_| None),
         lineage: Lineage::default(),
@@ -196,7 +198,7 @@ impl RunningObserver {
         let mut alive = interval(service::watched_every().unwrap_or(WALL_CLOCK_EVERY));
         alive.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while self.left.is_none() {
-            let patience = self.patience();
+            let time_limit = self.patience();
             let input = tokio::select! {
                 () = stop.cancelled() => break,
                 _ = wall.tick() => ObserverInput::WallClock(Clock.wall()),
@@ -211,7 +213,7 @@ impl RunningObserver {
                 },
                 own = self.reloads.next() => ObserverInput::Certificate(own.until()),
                 Some(result) = probed.recv() => ObserverInput::Probed(result),
-                () = tokio::time::sleep(patience) => ObserverInput::TimePassed,
+                () = tokio::time::sleep(time_limit) => ObserverInput::TimePassed,
             };
             self.turn(input);
         }
@@ -230,8 +232,9 @@ impl RunningObserver {
         while let Some(output) = self.machine.poll() {
             match output {
                 ObserverOutput::Send { to, frame } => self.visits.send(to, frame),
-                ObserverOutput::Members(members) => {
-                    let peers = members.iter().map(|member| peer(member, &self.cluster));
+                ObserverOutput::Members(controllers) => {
+                    let peers =
+                        controllers.iter().map(|controller| peer(controller, &self.cluster));
                     self.visits.rosters().set(Roster::of(peers.collect()));
                 }
                 ObserverOutput::Probe(order) => self.runner.start(order),

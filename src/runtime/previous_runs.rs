@@ -32,10 +32,10 @@ impl PreviousRuns {
     pub(super) async fn handle_response(
         &self,
         plane: &PlaneName,
-        heard: &AgentInput,
+        reply: &AgentInput,
         all: &BTreeSet<RegistrationKey>,
     ) {
-        let AgentInput::Registered { asked, refused } = heard else { return };
+        let AgentInput::Registered { asked, refused } = reply else { return };
         if self.runs.is_empty() || !self.is_last(plane, asked.difference(refused), all) {
             return;
         }
@@ -56,10 +56,10 @@ impl PreviousRuns {
         given: impl Iterator<Item = &'a GroupName>,
         all: &BTreeSet<RegistrationKey>,
     ) -> bool {
-        let mut told = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = all.is_subset(&told);
-        told.extend(given.map(|group| (plane.clone(), group.clone())));
-        !before && all.is_subset(&told)
+        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = all.is_subset(&reported);
+        reported.extend(given.map(|group| (plane.clone(), group.clone())));
+        !before && all.is_subset(&reported)
     }
 }
 

@@ -39,7 +39,10 @@ pub fn outlive_hangups(what: &'static str) -> io::Result<()> {
 
 /// Waits until another controller leads, and returns `false` if `patience` expires first. Returns
 /// at once if this controller is not the leader.
-pub async fn handed_over(mut view: watch::Receiver<Option<Arc<View>>>, patience: Duration) -> bool {
+pub async fn handed_over(
+    mut view: watch::Receiver<Option<Arc<View>>>,
+    time_limit: Duration,
+) -> bool {
     let led = |view: &Option<Arc<View>>| {
         view.as_ref().is_some_and(|view| view.leader == Some(view.member))
     };
@@ -49,7 +52,7 @@ pub async fn handed_over(mut view: watch::Receiver<Option<Arc<View>>>, patience:
     let other = |view: &Option<Arc<View>>| {
         view.as_ref().is_some_and(|view| view.leader.is_some_and(|leader| leader != view.member))
     };
-    tokio::time::timeout(patience, view.wait_for(other)).await.is_ok_and(|seen| seen.is_ok())
+    tokio::time::timeout(time_limit, view.wait_for(other)).await.is_ok_and(|seen| seen.is_ok())
 }
 
 #[cfg(test)]

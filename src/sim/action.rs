@@ -1,7 +1,4 @@
 //! The actions that a scenario can apply to a simulation: faults, repairs and client requests.
-//!
-//! A frame is a message between controllers or observers. A fence is the log entry that revokes a
-//! plane's lease. A mutant is a bug that is planted to test the simulator.
 
 use biplane_kernel::switchover::Hook;
 use biplane_model::{labelled, listed};
@@ -143,9 +140,9 @@ impl std::fmt::Debug for LinkQuality {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Frames {
     pub kind: Option<Kind>,
-    /// Index of the sending member or observer.
+    /// Index of the sending controller or observer.
     pub from: Option<usize>,
-    /// Index of the receiving member or observer.
+    /// Index of the receiving controller or observer.
     pub to: Option<usize>,
 }
 
@@ -155,7 +152,7 @@ impl Frames {
         Self { kind: Some(kind), from: None, to: None }
     }
 
-    /// Selects all frames that a member or observer sends (if `sent`) or receives.
+    /// Selects all frames that a controller or observer sends (if `sent`) or receives.
     pub const fn of(place: usize, sent: bool) -> Self {
         if sent {
             Self { kind: None, from: Some(place), to: None }
@@ -271,7 +268,7 @@ pub enum Action {
         trouble: DeviceTrouble,
         span: Micros,
     },
-    /// Removes all cuts: between members, to the planes and from outside.
+    /// Removes all cuts: between controllers, to the planes and from outside.
     Heal,
     /// Cuts or restores an observer's link to a plane.
     Blind {

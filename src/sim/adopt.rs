@@ -14,8 +14,8 @@ use super::cluster::FIRST_OBSERVER;
 /// A cluster adapted for simulation.
 #[derive(Clone, Debug)]
 pub struct Adopted {
-    /// The configuration. Its members have the ids 1, 2, …, and each service has its own endpoints
-    /// on each plane.
+    /// The configuration. Its controllers have the ids 1, 2, …, and each service has its own
+    /// endpoints on each plane.
     pub cluster: Arc<Cluster>,
     /// One line for each part of the file that is not simulated.
     pub left_out: Vec<String>,
@@ -29,8 +29,11 @@ pub fn adopt(own: &Cluster) -> Adopted {
         .members
         .values()
         .zip(1..)
-        .map(|(member, id)| {
-            (MemberId(id), biplane_kernel::ledger::Member { id: MemberId(id), ..member.clone() })
+        .map(|(controller, id)| {
+            (
+                MemberId(id),
+                biplane_kernel::ledger::Member { id: MemberId(id), ..controller.clone() },
+            )
         })
         .collect();
     cluster.observers = own
@@ -100,7 +103,7 @@ fn left_out(own: &Cluster) -> Vec<String> {
         }
     };
     add(
-        own.members.values().any(|member| member.role == Role::Witness),
+        own.members.values().any(|controller| controller.role == Role::Witness),
         "[controllers] role = \"witness\": simulated witnesses also answer DNS",
     );
     add(

@@ -186,9 +186,9 @@ pub struct ContactedNodeState<'a> {
 }
 
 impl ContactedNodeState<'_> {
-    /// Gives `cluster` the current members, because an operator would edit the active
+    /// Gives `cluster` the current controllers, because an operator would edit the active
     /// configuration.
-    fn with_members(self, cluster: Cluster) -> Cluster {
+    fn with_controllers(self, cluster: Cluster) -> Cluster {
         match self.config {
             Some(config) => Cluster { members: config.members.clone(), ..cluster },
             None => cluster,
@@ -273,7 +273,7 @@ impl Op {
             }
             ClientOperation::Configure(which) => Action::Configure(Arc::new(ConfigRequest {
                 text: format!("# {reason}\n"),
-                cluster: Arc::new(known.with_members(another(first, *which))),
+                cluster: Arc::new(known.with_controllers(another(first, *which))),
                 base: None,
                 dry_run: false,
                 reason,
@@ -305,7 +305,9 @@ impl Op {
                 }
                 None => Action::Read,
             },
-            ClientOperation::Members(wish) => Action::Members { wish: wish.clone(), reason },
+            ClientOperation::Members(operation) => {
+                Action::Members { wish: operation.clone(), reason }
+            }
             ClientOperation::Certify { group, plane, fence } => {
                 let group = group.clone();
                 let plane = plane.clone();

@@ -1,5 +1,5 @@
-//! The built-in cluster under test: three members at three sites, two planes, a few services and
-//! short timings.
+//! The built-in cluster under test: three controllers at three sites, two planes, a few services
+//! and short timings.
 
 mod others;
 
@@ -33,11 +33,11 @@ use super::holders::{gateway_at, host_name};
 use super::receivers;
 use super::workload::UserPolicy;
 
-/// Number of members.
+/// Number of controllers.
 pub const NODES: usize = 3;
 /// Names of the planes, and of their sites.
 pub const PLANES: [&str; 2] = ["east", "west"];
-/// Names of the members' sites.
+/// Names of the controllers' sites.
 const SITES: [&str; NODES] = ["east", "west", "third"];
 /// Names and sites of the standalone observers.
 pub const OBSERVERS: [(&str, &str); 2] = [("far", "fourth"), ("near", "west")];
@@ -85,7 +85,7 @@ pub struct Shape {
     /// The keys of the first group that act on what its users get.
     pub users: UserPolicy,
     /// Whether every site has reference addresses. Observers probe them, in addition to the
-    /// members, to test whether they reach other sites.
+    /// controllers, to test whether they reach other sites.
     pub references: bool,
     /// Whether the third agent has the same name as the first.
     pub twins: bool,
@@ -217,12 +217,12 @@ pub fn cluster(shape: &Shape) -> Cluster {
         .enumerate()
         .map(|(place, name)| (service_name(name.as_str()), route(name, place)))
         .collect();
-    let members = SITES.iter().enumerate().map(|(place, at)| member(place, at));
+    let controllers = SITES.iter().enumerate().map(|(place, at)| member(place, at));
     let planes = PLANES.map(|name| Plane { name: plane(name), site: site(name) });
     Cluster {
         name: MemberName::new("simulated").expect(PROOF),
         planes,
-        members: members.map(|member| (member.id, member)).collect(),
+        members: controllers.map(|member| (member.id, member)).collect(),
         observers: (FIRST_OBSERVER..).zip(OBSERVERS).map(observer).take(shape.observers).collect(),
         services,
         zones: BTreeMap::from([("biplane.test".to_owned(), zone(groups.keys()))]),

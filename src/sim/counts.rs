@@ -19,7 +19,7 @@ labelled! {
         LeaderChange = "leader-change",
         /// The leader changed during a switchover, and the switchover continued.
         LeaderChangeInMidSwitch = "leader-change-in-mid-switch",
-        /// An automatic switchover happened while a link between members was cut.
+        /// An automatic switchover happened while a link between controllers was cut.
         SwitchoverInPartition = "switchover-in-partition",
         /// A plane was unhealthy, but the leader held back the failover.
         HeldDecision = "held-decision",
@@ -53,7 +53,7 @@ labelled! {
         Pause = "pause",
         /// A process was paused between reading the clock and using the value.
         PauseAfterRead = "pause-after-read",
-        /// A link between members was cut both ways.
+        /// A link between controllers was cut both ways.
         Partition = "partition",
         /// A link was cut one way.
         OneWayCut = "one-way-cut",
@@ -172,7 +172,7 @@ labelled! {
         CleanStop = "clean-stop",
         /// Two cuts applied to the same link at once.
         CutsOverlap = "cuts-overlap",
-        /// All frames on a link of one member were subject to delay, loss or duplication.
+        /// All frames on a link of one controller were subject to delay, loss or duplication.
         LinkStruck = "link-struck",
         /// An observer's link to a plane was lossy or slow.
         RoughSight = "rough-sight",

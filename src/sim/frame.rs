@@ -1,5 +1,5 @@
-//! Classifies a frame between members or observers by its first bytes. Like the `one_vote` oracle,
-//! it parses frames independently of the kernel.
+//! Classifies a frame between controllers or observers by its first bytes. Like the `one_vote`
+//! oracle, it parses frames independently of the kernel.
 
 use biplane_model::labelled;
 
@@ -25,7 +25,7 @@ labelled! {
         Commands = "commands",
         /// Notices that a plane has begun to fail its checks.
         Suspicions = "suspicions",
-        /// Liveness and status messages of members and observers.
+        /// Liveness and status messages of controllers and observers.
         Presence = "presence",
         /// State updates for standalone observers.
         Briefs = "briefs",

@@ -1,4 +1,4 @@
-//! The simulated network among members and observers, with one directed link for each pair. A
+//! The simulated network among controllers and observers, with one directed link for each pair. A
 //! message is dropped if its link is cut when it *arrives*, so a cut also loses the messages in
 //! flight.
 
@@ -80,9 +80,9 @@ pub struct Network {
 
 impl Network {
     /// Creates a network without cuts.
-    pub fn new(nodes: usize, weather: NetworkConditions) -> Self {
+    pub fn new(nodes: usize, conditions: NetworkConditions) -> Self {
         Self {
-            weather,
+            weather: conditions,
             held: BTreeMap::new(),
             lost: BTreeMap::new(),
             doubled: BTreeMap::new(),
@@ -92,13 +92,13 @@ impl Network {
 
     /// Draws the delivery of one message.
     pub fn fate(&self, rng: &mut Rng) -> Fate {
-        let weather = &self.weather;
-        let mut delay = weather.delay_min + rng.small(weather.delay_spread);
-        if rng.chance(weather.held) {
-            delay += weather.held_for;
+        let conditions = &self.weather;
+        let mut delay = conditions.delay_min + rng.small(conditions.delay_spread);
+        if rng.chance(conditions.held) {
+            delay += conditions.held_for;
         }
-        let first = (!rng.chance(weather.loss)).then_some(delay);
-        let again = rng.chance(weather.duplicates).then(|| delay + rng.below(weather.replay));
+        let first = (!rng.chance(conditions.loss)).then_some(delay);
+        let again = rng.chance(conditions.duplicates).then(|| delay + rng.below(conditions.replay));
         Fate { first, again }
     }
 

@@ -46,7 +46,7 @@ pub enum Target {
         /// Index of the service, in order of names.
         service: usize,
     },
-    /// The member with this index.
+    /// The controller with this index.
     Member(usize),
     /// An address that observers check to learn whether they are isolated (a reference), by the
     /// index of its site among the sites that have any.
@@ -112,8 +112,8 @@ impl Planes {
                 }
             }
         }
-        for (place, member) in cluster.members.values().enumerate() {
-            endpoints.insert(member.member_address.endpoint(), Target::Member(place));
+        for (place, controller) in cluster.members.values().enumerate() {
+            endpoints.insert(controller.member_address.endpoint(), Target::Member(place));
         }
         for (site, references) in cluster.references.values().enumerate() {
             for endpoint in references {

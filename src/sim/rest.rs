@@ -1,5 +1,6 @@
-//! The liveness check. After the faults end, a quorum (the core) is healed and the other members
-//! stay broken. The cluster must then come to rest: converge, and finish all work in progress.
+//! The liveness check. After the faults end, a quorum (the core) is healed and the other
+//! controllers stay broken. The cluster must then come to rest: converge, and finish all work in
+//! progress.
 
 mod database;
 
@@ -15,7 +16,7 @@ use super::gateway::Gateway;
 use super::queue::{Micros, SECOND};
 use super::world::World;
 
-/// Maximum difference between the applied indices of members at rest.
+/// Maximum difference between the applied indices of controllers at rest.
 pub const BEHIND: u64 = 64;
 /// Time allowed for coming to rest, in addition to a few elections and verifications.
 pub const PATIENCE: Micros = 90 * SECOND;
@@ -27,8 +28,8 @@ fn patience(cluster: &Cluster) -> Micros {
     PATIENCE + Micros::try_from(longest.as_micros()).unwrap_or(PATIENCE)
 }
 
-/// Runs the simulation until the `core` members are at rest. On a timeout, returns what keeps them
-/// from it. `after` is called after each event.
+/// Runs the simulation until the `core` controllers are at rest. On a timeout, returns what keeps
+/// them from it. `after` is called after each event.
 pub fn wait(
     world: &mut World,
     core: &[usize],
@@ -66,7 +67,7 @@ fn held_by_a_person(world: &World, view: &View, group: &GroupName, plane: usize)
 /// operator. One that has fenced its source and has a dead target may wait too, if an alarm reports
 /// it.
 fn switchover_should_progress(world: &World, view: &View, s: &Switchover) -> bool {
-    let told = || has_alarm(view, AlarmKind::Stuck, &s.group);
+    let is_reported = || has_alarm(view, AlarmKind::Stuck, &s.group);
     let dead = || {
         let target = world.cluster().plane_index(&s.to);
         target.is_some_and(|plane| world.planes().bad(&s.group, plane).any(|(_, bad)| bad))
@@ -79,7 +80,7 @@ fn switchover_should_progress(world: &World, view: &View, s: &Switchover) -> boo
             let runs = |hooks: &Hooks| hooks.after.is_some();
             s.handover.owes_after && last == Some(s.id) && view.ledger.hooks(s).is_some_and(runs)
         }
-        State::Fencing => !((dead() || database::awaits_acceptance(view, s)) && told()),
+        State::Fencing => !((dead() || database::awaits_acceptance(view, s)) && is_reported()),
         state => !state.ended(),
     }
 }
@@ -174,22 +175,22 @@ fn shifts(world: &World, view: &View, id: ShiftId) -> bool {
 /// Returns a description of an unfinished replacement of a controller, unless an operator is
 /// holding it.
 fn replaces(world: &World, reference: &View, core: &[usize]) -> Option<String> {
-    let members = reference.ledger.members();
-    if let Some(change) = members.change.as_ref().filter(|change| !change.hold) {
+    let controllers = reference.ledger.members();
+    if let Some(change) = controllers.change.as_ref().filter(|change| !change.hold) {
         return Some(format!(
             "the replacement of member {} is {}",
             change.old,
             change.step.as_str()
         ));
     }
-    let waits = members.retired.iter().find(|(_, retired)| !retired.released);
+    let waits = controllers.retired.iter().find(|(_, retired)| !retired.released);
     if let Some((id, _)) = waits.filter(|_| core.len() == world.cluster().members.len()) {
         return Some(format!("member {id} has left, and is not released"));
     }
     None
 }
 
-/// Returns what keeps the core's members from being at rest, or `None` if they are.
+/// Returns what keeps the core's controllers from being at rest, or `None` if they are.
 fn unrest_reason(world: &World, core: &[usize]) -> Option<String> {
     let mut views = Vec::new();
     for node in core {

@@ -10,7 +10,7 @@ use biplane_model::bits::{mix, next_splitmix};
 pub enum Stream {
     /// The kinds of fault in this seed, and all parameters.
     Swarm = 1,
-    /// Delay, loss and duplication between members.
+    /// Delay, loss and duplication between controllers.
     Network = 2,
     /// Disk latencies, and the writes that survive a crash.
     Disk = 3,

@@ -89,7 +89,7 @@ impl<'a> Cause<'a> {
         let cluster = view.cluster.as_ref()?;
         let from = cluster.plane_index(&switchover.from)?;
         let is_down = |service: &ServiceName| {
-            let votes = switchover.ballots.values().filter_map(|ballot| ballot.get(service));
+            let votes = switchover.ballots.values().filter_map(|vote| vote.get(service));
             let against = votes.filter(|pair| pair.0[from] == HealthState::Down).count();
             cluster.services.get(service).is_some_and(|it| it.critical)
                 && against * 2 > cluster.all_observers().count()

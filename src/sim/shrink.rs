@@ -283,17 +283,17 @@ mod tests {
 
     #[test]
     fn shrinking_drops_irrelevant_actions_and_rounds_times() {
-        let mut told = Vec::new();
+        let mut reported = Vec::new();
         let shrunk = shrink(&failing(), &mut |left, _| {
-            told.push(left);
+            reported.push(left);
             true
         })
         .expect("it fails");
         assert_eq!(shrunk.oracle, "liveness");
-        // One dead member of the quorum that must recover is enough.
+        // One dead controller of the quorum that must recover is enough.
         let left: Vec<_> = shrunk.scenario.actions.clone();
         assert_eq!(left, [(2 * SECOND, crash(1))], "{}", shrunk.what);
-        assert_eq!(told.first(), Some(&5));
+        assert_eq!(reported.first(), Some(&5));
         let text = shrunk.scenario.text(&[]);
         let again = Scenario::parse(&text).expect("it was written by us");
         assert_eq!(again.run(false).violation.map(|v| v.oracle), Some("liveness"));

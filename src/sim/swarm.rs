@@ -1,7 +1,7 @@
 //! Swarm testing (Groce et al., "Swarm testing", ISSTA 2012): each seed selects its own parameters
 //! and kinds of fault. A run has two phases. First faults are injected. Then a quorum is healed,
-//! the other members stay broken, and the cluster must come to rest: converge, and finish all work
-//! in progress.
+//! the other controllers stay broken, and the cluster must come to rest: converge, and finish all
+//! work in progress.
 
 mod around;
 mod carriers;
@@ -192,7 +192,7 @@ impl Plan {
     /// A run may replace controllers, restore or upgrade the cluster, or rotate its certificates.
     /// Some runs do several of these. Returns whether it replaces controllers.
     fn draw_upkeep(&mut self, seed: u64) -> bool {
-        let replaces = self.draw_members(&mut Rng::stream(seed, Stream::Members));
+        let replaces = self.draw_controllers(&mut Rng::stream(seed, Stream::Members));
         if !replaces && self.params.shape.database.is_none() {
             self.draw_lifecycle(&mut Rng::stream(seed, Stream::Lifecycle));
         }
@@ -203,9 +203,9 @@ impl Plan {
     /// Generates the general faults. With `calm` there are only a few, in addition to those of the
     /// run's theme, the situation that it focuses on.
     fn draw_faults(&mut self, rng: &mut Rng, calm: bool) {
-        let weather = |fault: &Fault| fault.is_weather();
+        let is_network_fault = |fault: &Fault| fault.is_network_fault();
         let (lasting, kinds): (Vec<Fault>, Vec<Fault>) =
-            self.faults.iter().partition(|f| weather(f));
+            self.faults.iter().partition(|f| is_network_fault(f));
         self.struck = lasting.len() as u64;
         let pause = rng.between(400 * MS, 4 * SECOND) + if calm { 6 * SECOND } else { 0 };
         let mut at = FAULTS_FROM + rng.below(2 * SECOND);
@@ -225,11 +225,11 @@ impl Plan {
         self.actions.push((at, action));
     }
 
-    /// Generates the second phase, which heals a quorum and may leave one member broken. A
-    /// replacement needs all members.
+    /// Generates the second phase, which heals a quorum and may leave one controller broken. A
+    /// replacement needs all controllers.
     fn draw_rest(&mut self, rng: &mut Rng, replaces: bool) {
         let outside = rng.chance(500).then(|| rng.place(self.nodes()));
-        // A cluster of one must keep its only member.
+        // A cluster of one must keep its only controller.
         let outside = outside.filter(|_| self.nodes() > 1 && !replaces);
         self.core = (0..self.nodes()).filter(|node| Some(*node) != outside).collect();
         self.dead = rng.chance(600).then(|| rng.place(2));
@@ -261,8 +261,8 @@ impl Plan {
             let thaw = ClientOperation::Freeze { groups: Vec::new(), on: false };
             self.put(at, Action::Ask { who, wish: thaw });
             for plane in self.cluster.planes.clone() {
-                let wish = ClientOperation::Drain { plane: plane.name, on: false };
-                self.put(at, Action::Ask { who, wish });
+                let operation = ClientOperation::Drain { plane: plane.name, on: false };
+                self.put(at, Action::Ask { who, wish: operation });
             }
         }
     }
@@ -289,7 +289,7 @@ impl Plan {
         self.put(at, action);
     }
 
-    /// Restarts the observers. Two members and one observer are a quorum, so the second of two
+    /// Restarts the observers. Two controllers and one observer are a quorum, so the second of two
     /// observers may stay down.
     fn draw_rest_of_observers(&mut self, rng: &mut Rng, at: Micros) {
         let count = self.cluster.observers.len();

@@ -3,9 +3,9 @@
 //! `biplane init` puts a token into each data directory, and the first start turns it into a store.
 //! A node that has neither refuses to start.
 //!
-//! The token, and later the store, also records the founding members. Until the first snapshot the
-//! voters come from the cluster file, so a controller whose file omits the others would otherwise
-//! elect itself.
+//! The token, and later the store, also records the founding controllers. Until the first snapshot
+//! the voters come from the cluster file, so a controller whose file omits the others would
+//! otherwise elect itself.
 
 use std::fmt::Write as _;
 use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
@@ -25,40 +25,40 @@ pub const BIRTH_TOKEN_FILE: &str = "birth-token";
 pub const STORE_FILE: &str = "biplane.redb";
 /// The temporary name of a store that is being created.
 const NEW_STORE_FILE: &str = "biplane.redb.new";
-/// The separator between a token's random part and the ids of the founding members.
+/// The separator between a token's random part and the ids of the founding controllers.
 const MEMBERS: &str = " members=";
-/// The separator in the token of a member that joins a running cluster.
+/// The separator in the token of a controller that joins a running cluster.
 const JOINS: &str = " joins=";
 /// Maximum size of a birth token, in bytes.
 pub(super) const TOKEN_BYTES: u64 = 256;
 
-/// Formats a birth token: `entropy` (at least 16 bytes) in hexadecimal, followed by the members'
-/// ids.
-pub fn birth_token(entropy: &[u8], members: impl IntoIterator<Item = MemberId>) -> String {
+/// Formats a birth token: `entropy` (at least 16 bytes) in hexadecimal, followed by the
+/// controllers' ids.
+pub fn birth_token(entropy: &[u8], controllers: impl IntoIterator<Item = MemberId>) -> String {
     let mut token = hex(entropy);
     token.push_str(MEMBERS);
-    for (place, member) in members.into_iter().enumerate() {
-        let _ = write!(token, "{}{member}", if place == 0 { "" } else { "," });
+    for (place, controller) in controllers.into_iter().enumerate() {
+        let _ = write!(token, "{}{controller}", if place == 0 { "" } else { "," });
     }
     token
 }
 
-/// Formats the birth token of a member that joins a running cluster. The token lists no founders,
-/// so the member votes only once the log makes it a voter.
-pub fn join_token(entropy: &[u8], member: MemberId) -> String {
-    format!("{}{JOINS}{member}", hex(entropy))
+/// Formats the birth token of a controller that joins a running cluster. The token lists no
+/// founders, so the controller votes only once the log makes it a voter.
+pub fn join_token(entropy: &[u8], controller: MemberId) -> String {
+    format!("{}{JOINS}{controller}", hex(entropy))
 }
 
-/// Returns the joining member's id, if this is a join token.
+/// Returns the joining controller's id, if this is a join token.
 fn joiner_of(token: &str) -> Option<MemberId> {
     let (_, rest) = token.split_once(JOINS)?;
     rest.split(' ').next()?.parse().ok().map(MemberId)
 }
 
-/// Returns the founding members that a token lists.
-fn members_of(token: &str) -> Option<Vec<MemberId>> {
-    let (_, members) = token.split_once(MEMBERS)?;
-    members.split(',').map(|id| id.parse().ok().map(MemberId)).collect()
+/// Returns the founding controllers that a token lists.
+fn controllers_of(token: &str) -> Option<Vec<MemberId>> {
+    let (_, controllers) = token.split_once(MEMBERS)?;
+    controllers.split(',').map(|id| id.parse().ok().map(MemberId)).collect()
 }
 
 /// Opens the store in a data directory. If there is none yet, creates it and consumes the birth
@@ -99,7 +99,7 @@ pub fn open_dir(dir: &Path, identity: &Identity) -> Result<RedbStore, StoreError
     Ok(store)
 }
 
-/// Predicts whether [`open_dir`] would refuse a directory as empty or as another member's. It
+/// Predicts whether [`open_dir`] would refuse a directory as empty or as another controller's. It
 /// neither locks nor writes, so the controller may run or start meanwhile. Without `identity`, it
 /// checks only that there is a store or a birth token.
 ///
@@ -140,12 +140,12 @@ fn identity_from_token(
     token: &str,
 ) -> Result<Identity, StoreError> {
     match joiner_of(token) {
-        Some(member) if member == identity.member => {
+        Some(controller) if controller == identity.member => {
             Ok(Identity { members: Vec::new(), ..identity.clone() })
         }
         Some(token) => Err(StoreError::OtherJoiner { token, file: identity.member }),
         None => {
-            let born = members_of(token).ok_or_else(|| StoreError::NoToken(dir.to_owned()))?;
+            let born = controllers_of(token).ok_or_else(|| StoreError::NoToken(dir.to_owned()))?;
             identity.check_members(&born).map(|()| identity.clone())
         }
     }

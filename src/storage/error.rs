@@ -9,19 +9,19 @@ use rustix::io::Errno;
 /// The reason why a store cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The directory has neither a store nor a birth token, so this disk may not use the member's
-    /// id.
+    /// The directory has neither a store nor a birth token, so this disk may not use the
+    /// controller's id.
     #[error(
         "{0} holds neither a store nor a birth token, so it has no controller data. Check data_dir in node.toml first. If the disk was lost, leave this controller stopped, and do not start it from a copy: it must not vote again under its old id. Two of three controllers keep the cluster running; to have three again, run `biplane controller replace`"
     )]
     NoBirth(PathBuf),
-    /// The birth token does not list the members.
+    /// The birth token does not list the controllers.
     #[error(
         "the birth token in {0} was not made by `biplane init`: put back the one that init made for this \
          member, or make a new cluster with `biplane init` in another directory"
     )]
     NoToken(PathBuf),
-    /// The members in the cluster file differ from the founding members.
+    /// The controllers in the cluster file differ from the founding controllers.
     #[error(
         "the cluster file names the members {file}, but this cluster was created with {born}: a node with other members could elect a second leader. Put the members back into the cluster file as they were"
     )]
@@ -41,7 +41,7 @@ pub enum StoreError {
         /// The id in the cluster file.
         file: MemberId,
     },
-    /// The file belongs to another cluster or member.
+    /// The file belongs to another cluster or controller.
     #[error(
         "the store belongs to {found}, but this node is {wanted}: check `data_dir` and `cluster` in node.toml. After `biplane recover`, `restore` or `controller replace`, a controller needs both the data directory and the cluster.toml that the command wrote"
     )]
@@ -177,9 +177,9 @@ mod tests {
             (Errno::IO, "Check the disk"),
         ];
         for (errno, words) in causes {
-            let said = StoreError::of_io(&errno.into()).to_string();
-            assert!(said.contains(words), "{said}");
-            assert_eq!(said.contains("Check the disk"), errno == Errno::IO, "{said}");
+            let output = StoreError::of_io(&errno.into()).to_string();
+            assert!(output.contains(words), "{output}");
+            assert_eq!(output.contains("Check the disk"), errno == Errno::IO, "{output}");
         }
     }
 

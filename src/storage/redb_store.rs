@@ -28,29 +28,29 @@ const INCARNATION: &str = "incarnation";
 const HARD_STATE: &str = "hard-state";
 const SNAPSHOT: &str = "snapshot";
 
-/// The cluster and member that a store belongs to.
+/// The cluster and controller that a store belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     pub cluster: String,
     pub member: MemberId,
-    /// The ids of all members, in order.
+    /// The ids of all controllers, in order.
     pub members: Vec<MemberId>,
 }
 
 impl Identity {
-    /// Fails unless `members` equals the founding members `born`.
+    /// Fails unless `members` equals the founding controllers `born`.
     pub fn check_members(&self, born: &[MemberId]) -> Result<(), StoreError> {
         if self.members == born {
             return Ok(());
         }
-        let list = |members: &[MemberId]| {
-            members.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+        let list = |controllers: &[MemberId]| {
+            controllers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
         };
         Err(StoreError::OtherMembers { born: list(born), file: list(&self.members) })
     }
 
     /// Fails unless `members` can result from replacing founders. A replacement keeps the number of
-    /// members and adds a higher id.
+    /// controllers and adds a higher id.
     fn check_replacements(&self, founders: &[MemberId]) -> Result<(), StoreError> {
         let fits = |id: &MemberId| founders.contains(id) || Some(id) > founders.iter().max();
         let heirs = self.members.len() == founders.len() && self.members.iter().all(fits);
@@ -83,7 +83,7 @@ pub struct RedbStore {
 /// The treatment of a database that contains no store.
 #[derive(Clone, Copy, Debug)]
 enum IfEmpty<'a> {
-    /// Initialise it for this member, with this birth token.
+    /// Initialise it for this controller, with this birth token.
     Initialize(&'a str),
     /// Refuse it, because it has lost its content.
     Refuse,
@@ -140,7 +140,7 @@ fn writing(database: &Database) -> Result<WriteTransaction, StoreError> {
 }
 
 impl RedbStore {
-    /// Opens a store file. Refuses a missing or empty file, and the store of another member.
+    /// Opens a store file. Refuses a missing or empty file, and the store of another controller.
     pub fn open_file(path: &Path, identity: &Identity) -> Result<Self, StoreError> {
         guarded(|| {
             let database = opened(builder(limits::CACHE_BYTES).open(path))?;
@@ -256,14 +256,14 @@ impl RedbStore {
         write.commit().map_err(failed)
     }
 
-    /// Returns the voters at the time the store was created. Empty if the member joined a running
-    /// cluster.
+    /// Returns the voters at the time the store was created. Empty if the controller joined a
+    /// running cluster.
     pub fn founders(&self) -> Result<Vec<MemberId>, StoreError> {
         guarded(|| {
             let read = self.database.begin_read().map_err(failed)?;
             let meta = read.open_table(META).map_err(failed)?;
-            let (_, _, members): (String, MemberId, _) = must(get(&meta, IDENTITY)?, IDENTITY)?;
-            Ok(members)
+            let (_, _, controllers): (String, MemberId, _) = must(get(&meta, IDENTITY)?, IDENTITY)?;
+            Ok(controllers)
         })
     }
 

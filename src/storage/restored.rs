@@ -1,5 +1,5 @@
-//! Creates the store of a restored member. It starts with a snapshot, and its birth token records
-//! its lineage (the generation of the restore).
+//! Creates the store of a restored controller. It starts with a snapshot, and its birth token
+//! records its lineage (the generation of the restore).
 
 use std::path::Path;
 
@@ -47,7 +47,7 @@ impl RedbStore {
 pub fn restore_dir(dir: &Path, identity: &Identity, ledger: &Ledger) -> Result<(), StoreError> {
     let index = ledger.index();
     let term = ledger.term();
-    let voters = identity.members.iter().map(|member| member.0).collect();
+    let voters = identity.members.iter().map(|controller| controller.0).collect();
     let membership = Membership { voters, ..Membership::default() };
     open_dir(dir, identity)?.persist(&PersistBatch {
         snapshot: Some(SnapshotRecord { index, term, membership, data: ledger.pack().into() }),

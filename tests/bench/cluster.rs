@@ -212,7 +212,7 @@ impl Cluster {
             for plane in PLANES {
                 let seen = &group["services"][0]["planes"][plane];
                 let reports = seen["reports"].as_object().ok_or("no reports")?;
-                if reports.len() < NODES.len() || reports.values().any(|said| *said != "up") {
+                if reports.len() < NODES.len() || reports.values().any(|output| *output != "up") {
                     return Err(format!("{} on {plane}: {seen}", group["name"]));
                 }
             }

@@ -89,8 +89,8 @@ fn enumerate(needs: &str, kind: &str, dies: &str, step: usize) -> Tally {
         let text = scenario(needs, kind, dies, outputs);
         let scenario = Scenario::parse(&text).unwrap_or_else(|why| panic!("{text}{why:?}"));
         let report = scenario.run(false);
-        let told = |words: &str| report.story.iter().position(|line| line.contains(words));
-        let done = told("the switchover of shop is done");
+        let reported = |words: &str| report.story.iter().position(|line| line.contains(words));
+        let done = reported("the switchover of shop is done");
         let right = report.violation.is_none()
             && ended_on_right_plane(&report.unmet, done.is_some(), needs);
         assert!(right, "{text}{:?}\n{:#?}\n{:#?}", report.violation, report.unmet, report.story);
@@ -105,8 +105,8 @@ fn enumerate(needs: &str, kind: &str, dies: &str, step: usize) -> Tally {
         tally.again += usize::from(again == 1);
         tally.places += 1;
         tally.done += usize::from(done.is_some());
-        tally.undone += usize::from(told("undone").is_some());
-        tally.not_begun += usize::from(told(&format!("{kind} switchover of shop")).is_none());
+        tally.undone += usize::from(reported("undone").is_some());
+        tally.not_begun += usize::from(reported(&format!("{kind} switchover of shop")).is_none());
         if died.is_none_or(|died| done.is_some_and(|done| done < died)) {
             return tally;
         }

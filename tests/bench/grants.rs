@@ -115,9 +115,10 @@ impl LeaseClients {
                 gateway: false,
             };
             let path = format!("/v1/holders/{}/register", holder.name);
-            let said: LeasesBody = block_on(self.client.put_json_for(&path, &body, Duration::MAX))
-                .expect("it is answered");
-            assert_eq!(said.refused, BTreeMap::new());
+            let output: LeasesBody =
+                block_on(self.client.put_json_for(&path, &body, Duration::MAX))
+                    .expect("it is answered");
+            assert_eq!(output.refused, BTreeMap::new());
         }
     }
 

@@ -179,10 +179,10 @@ impl LoadGenerators {
         if self.load == Load::Dns {
             return "dnsperf".to_owned();
         }
-        let said = std::fs::read_to_string(&self.output).unwrap();
-        let last: Vec<&str> = said.lines().last().unwrap_or("").split(' ').collect();
+        let output = std::fs::read_to_string(&self.output).unwrap();
+        let last: Vec<&str> = output.lines().last().unwrap_or("").split(' ').collect();
         let [idle, busy, refused, closed, answers, too_many] = last[..] else {
-            panic!("the crowd says: {said}")
+            panic!("the crowd says: {output}")
         };
         format!(
             "{idle} idle and {busy} busy connections open; {refused} refused, {closed} closed as idle, \

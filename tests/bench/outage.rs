@@ -63,8 +63,8 @@ fn story(profile: &str, fault: &str) -> Story {
     let args = ["--json", "demo", "--once", "--profile", profile, "--fault", fault];
     let ended = Command::new(BIPLANE).args(args).output().expect("the binary was just built");
     assert!(ended.status.success(), "{args:?}: {}", String::from_utf8_lossy(&ended.stderr));
-    let told: Value = serde_json::from_slice(&ended.stdout).expect("--json prints JSON");
-    let number = |path: &str| told.pointer(path).and_then(Value::as_u64).unwrap_or_default();
+    let reported: Value = serde_json::from_slice(&ended.stdout).expect("--json prints JSON");
+    let number = |path: &str| reported.pointer(path).and_then(Value::as_u64).unwrap_or_default();
     let span = |path: &str| Duration::from_millis(number(path));
     Story {
         lost: number("/requests_lost"),

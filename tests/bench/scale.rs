@@ -94,12 +94,12 @@ fn all_moved(cluster: &Cluster, node: usize, groups: usize) {
     for group in 0..groups {
         until(WAIT_LIMIT, || {
             let (server, name) = (cluster.dns(node), Cluster::name(group));
-            let said = block_on(ask_addresses(server, &name, Duration::from_secs(1)))?;
-            if said == west {
+            let output = block_on(ask_addresses(server, &name, Duration::from_secs(1)))?;
+            if output == west {
                 return Ok(());
             }
             std::thread::sleep(Duration::from_millis(50));
-            Err(format!("{name} is at {said:?} on {}", NODES[node]))
+            Err(format!("{name} is at {output:?} on {}", NODES[node]))
         });
     }
 }

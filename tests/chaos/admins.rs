@@ -88,10 +88,10 @@ impl Admin {
     fn ask(&mut self, ask: AdminRequest) -> AdminResponse {
         let node = self.rng.place(self.apis.len());
         let call = self.history.now();
-        let told = self.apis[node].ask(&ask);
+        let reported = self.apis[node].ask(&ask);
         let end = self.history.now();
-        let (client, told_too) = (self.number, told.clone());
-        self.history.note(Operation { client, node, call, end, ask, told });
+        let (client, told_too) = (self.number, reported.clone());
+        self.history.note(Operation { client, node, call, end, ask, told: reported });
         told_too
     }
 

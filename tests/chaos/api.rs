@@ -56,9 +56,9 @@ impl Api {
 
     /// Replaces the configuration if its current version is `over`, and returns the new version.
     pub(crate) fn configure(&self, over: u64, text: String, reason: &str) -> Result<u64, ApiError> {
-        let wish = ConfigWish { text, reason: reason.to_owned(), dry_run: false };
+        let operation = ConfigWish { text, reason: reason.to_owned(), dry_run: false };
         let tag = over.to_string();
-        let sent = self.client.put_json_over::<_, ConfiguredBody>("/v1/config", &wish, &tag);
+        let sent = self.client.put_json_over::<_, ConfiguredBody>("/v1/config", &operation, &tag);
         block_on(sent).map(|answer| answer.body.version)
     }
 

@@ -36,11 +36,11 @@ impl Records {
         truth.planes.insert(*epoch, plane.clone());
         for event in self.of("route").filter(|event| event["group"] == name) {
             let text = event["text"].as_str().unwrap_or_default();
-            let told = text.strip_prefix(&format!("{name} on ")).and_then(|rest| {
+            let reported = text.strip_prefix(&format!("{name} on ")).and_then(|rest| {
                 let (plane, epoch) = rest.split_once(" since epoch ")?;
                 Some((plane, counter(&Value::from(epoch))?))
             });
-            let (plane, epoch) = told.ok_or_else(|| format!("an event that says: {text}"))?;
+            let (plane, epoch) = reported.ok_or_else(|| format!("an event that says: {text}"))?;
             if let Some(other) = truth.planes.insert(epoch, plane.to_owned())
                 && other != plane
             {
@@ -164,9 +164,9 @@ fn group_op(operation: &Operation, group: usize, records: &Records) -> Option<(G
             let (plane, frozen) = (plane.clone(), frozen.clone());
             Some((GroupOp::Read { epoch: *epoch, plane, frozen }, true))
         }
-        (AdminRequest::Switch { group: of, base, to, reason, .. }, told) if *of == group => {
+        (AdminRequest::Switch { group: of, base, to, reason, .. }, reported) if *of == group => {
             let (base, to) = (*base, PLANES[*to].to_owned());
-            match told {
+            match reported {
                 AdminResponse::Accepted(id) => {
                     Some((GroupOp::Switched { base, to, id: id.clone() }, true))
                 }
@@ -182,9 +182,9 @@ fn group_op(operation: &Operation, group: usize, records: &Records) -> Option<(G
                 _ => None,
             }
         }
-        (AdminRequest::Freeze { group: of, on, reason }, told) if *of == group => {
+        (AdminRequest::Freeze { group: of, on, reason }, reported) if *of == group => {
             let op = GroupOp::Freeze { reason: on.then(|| reason.clone()) };
-            set(op, told, reason, records)
+            set(op, reported, reason, records)
         }
         _ => None,
     }
@@ -195,15 +195,15 @@ fn drain_op(operation: &Operation, plane: usize, records: &Records) -> Option<(D
         (AdminRequest::Planes, AdminResponse::Planes(drained)) => {
             Some((DrainOp::Read(drained[plane].clone()), true))
         }
-        (AdminRequest::Drain { plane: of, on, reason }, told) if *of == plane => {
-            set(DrainOp::Set(on.then(|| reason.clone())), told, reason, records)
+        (AdminRequest::Drain { plane: of, on, reason }, reported) if *of == plane => {
+            set(DrainOp::Set(on.then(|| reason.clone())), reported, reason, records)
         }
         _ => None,
     }
 }
 
-fn set<O>(op: O, told: &AdminResponse, reason: &str, records: &Records) -> Option<(O, bool)> {
-    match told {
+fn set<O>(op: O, reported: &AdminResponse, reason: &str, records: &Records) -> Option<(O, bool)> {
+    match reported {
         AdminResponse::Done => Some((op, true)),
         AdminResponse::Unknown(_) if records.carried_out(reason) => Some((op, false)),
         _ => None,
@@ -219,12 +219,12 @@ pub(crate) fn shown(all: &[ReportedRoute], records: &Records) -> Vec<String> {
         let known = truths.get(*group).and_then(|truth| truth.planes.get(epoch));
         known.is_some_and(|known| known != plane) || known.is_none()
     });
-    let told: BTreeSet<String> = wrong
+    let reported: BTreeSet<String> = wrong
         .map(|(who, group, epoch, plane)| {
             format!("{} showed {} on {plane} at epoch {epoch}", source_name(*who), GROUPS[*group].0)
         })
         .collect();
-    told.into_iter().collect()
+    reported.into_iter().collect()
 }
 
 /// Counts the operations by outcome: `ok`, `refused`, `unreached` or `unknown`.

@@ -47,24 +47,24 @@ struct Sums {
 }
 
 /// Runs the campaign, and returns whether it passed.
-pub(crate) fn run(wish: &CampaignOptions) -> bool {
+pub(crate) fn run(operation: &CampaignOptions) -> bool {
     sweep();
     let began = Instant::now();
     let mut sums = Sums::default();
     println!(
         "{} runs of {} s, seeds {} to {}",
-        wish.rounds,
-        wish.seconds,
-        wish.seed,
-        wish.seed + wish.rounds - 1
+        operation.rounds,
+        operation.seconds,
+        operation.seed,
+        operation.seed + operation.rounds - 1
     );
-    for seed in wish.seed..wish.seed + wish.rounds {
+    for seed in operation.seed..operation.seed + operation.rounds {
         let dir = std::env::temp_dir().join(format!("{NAME}-{}-{seed}", std::process::id()));
-        let findings = match one(wish, seed, &dir) {
+        let findings = match one(operation, seed, &dir) {
             Ok(result) => sums.add(seed, &result),
             Err(why) => vec![why],
         };
-        if findings.is_empty() && wish.keep {
+        if findings.is_empty() && operation.keep {
             println!("  kept: {}", dir.display());
             let _ = std::fs::write(dir.join(KEPT), "");
             continue;
@@ -79,15 +79,15 @@ pub(crate) fn run(wish: &CampaignOptions) -> bool {
         findings.iter().for_each(|finding| println!("  {finding}"));
         let _ = std::fs::write(dir.join(KEPT), findings.join("\n") + "\n");
         println!("  kept: {}", dir.display());
-        println!("  again: tests/campaign chaos 1 {} --seed {seed}", wish.seconds);
+        println!("  again: tests/campaign chaos 1 {} --seed {seed}", operation.seconds);
     }
-    sums.tell(wish, began.elapsed().as_secs())
+    sums.tell(operation, began.elapsed().as_secs())
 }
 
 /// Executes one run in a process with its own mounts.
-fn one(wish: &CampaignOptions, seed: u64, dir: &Path) -> Result<Value, String> {
-    let words = [ROUND, &seed.to_string(), &wish.seconds.to_string()];
-    result_of(Isolation::MOUNTS.command(&words, dir)?.arg(&wish.biplane))
+fn one(operation: &CampaignOptions, seed: u64, dir: &Path) -> Result<Value, String> {
+    let words = [ROUND, &seed.to_string(), &operation.seconds.to_string()];
+    result_of(Isolation::MOUNTS.command(&words, dir)?.arg(&operation.biplane))
 }
 
 /// Removes the run directories of campaigns that are not running any more.
@@ -142,7 +142,7 @@ impl Sums {
         findings.map(|finding| finding.as_str().unwrap_or_default().to_owned()).collect()
     }
 
-    fn tell(&self, wish: &CampaignOptions, seconds: u64) -> bool {
+    fn tell(&self, operation: &CampaignOptions, seconds: u64) -> bool {
         println!("\n{:<24} {:>6} {:>6}", "KIND", "BEGUN", "SEEN");
         let mut never = Vec::new();
         for kind in Kind::ALL {
@@ -156,7 +156,7 @@ impl Sums {
             self.operations.iter().map(|(how, count)| format!("{count} {how}")).collect();
         println!(
             "\n{} runs in {} min: operations {}; {} automatic switchovers; longest outage {} ms; converged within {} ms; {} runs with findings",
-            wish.rounds,
+            operation.rounds,
             seconds / 60,
             operations.join(", "),
             self.automatic,
@@ -170,7 +170,7 @@ impl Sums {
             println!("{} journals replayed", self.replayed);
         }
         // A short campaign is meant for debugging, and need not cover every kind of fault.
-        let enough = wish.rounds < ENOUGH || never.is_empty();
+        let enough = operation.rounds < ENOUGH || never.is_empty();
         if !enough {
             println!("never begun, or begun and never seen: {}", never.join(", "));
         }

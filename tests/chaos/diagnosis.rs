@@ -18,30 +18,30 @@ const MAX_OUTPUT_BYTES: usize = 20_000;
 /// directory.
 pub(crate) fn take(world: &World, apis: &[Api]) -> Result<(), String> {
     let mut text = String::new();
-    let mut tell = |title: &str, said: String| {
-        let _ = writeln!(text, "=== {title}\n{said}");
+    let mut report = |title: &str, output: String| {
+        let _ = writeln!(text, "=== {title}\n{output}");
     };
-    tell("filter", command_output(on_hub().args(["nft", "list", "ruleset"])));
-    tell("hub", command_output(on_hub().args(["sh", "-c", "ip neigh; ip -s link; ip route"])));
+    report("filter", command_output(on_hub().args(["nft", "list", "ruleset"])));
+    report("hub", command_output(on_hub().args(["sh", "-c", "ip neigh; ip -s link; ip route"])));
     let hosts = (0..PLANES.len())
         .map(|plane| (PLANES[plane], Host::Plane(plane)))
         .chain((0..NODES.len()).map(|node| (NODES[node], Host::Node(node))))
         .chain([("gateway", Host::Gateway)]);
     for (name, host) in hosts {
         let look = "ip neigh; ss -tanp | head -400";
-        tell(name, command_output(Network::command(host).args(["sh", "-c", look])));
+        report(name, command_output(Network::command(host).args(["sh", "-c", look])));
     }
     for (name, pid) in world.pids() {
         let look = "cat /proc/$1/stat /proc/$1/wchan /proc/$1/stack; ls /proc/$1/fd | wc -l";
         let pid = pid.to_string();
-        tell(name, command_output(Command::new("sh").args(["-c", look, "sh", &pid])));
+        report(name, command_output(Command::new("sh").args(["-c", look, "sh", &pid])));
     }
     for (api, node) in apis.iter().zip(NODES) {
         for (group, ..) in GROUPS {
-            let told = api.get(&format!("/v1/explain/{group}?stale=true"));
-            tell(
+            let reported = api.get(&format!("/v1/explain/{group}?stale=true"));
+            report(
                 &format!("{group}, by {node}"),
-                told.map_or_else(|e| e.to_string(), |v| format!("{v:#}")),
+                reported.map_or_else(|e| e.to_string(), |v| format!("{v:#}")),
             );
         }
     }

@@ -61,11 +61,11 @@ impl Distance {
         }
         let process = Process::start(&mut command, log)?;
         until(Duration::from_secs(30), || {
-            let said = std::fs::read_to_string(log).unwrap_or_default();
-            if said.contains("ready") {
+            let output = std::fs::read_to_string(log).unwrap_or_default();
+            if output.contains("ready") {
                 Ok(())
             } else {
-                Err(format!("the delay line says: {said}"))
+                Err(format!("the delay line says: {output}"))
             }
         })?;
         Ok(process)

@@ -51,8 +51,8 @@ pub(crate) struct Operation {
 impl Operation {
     /// Describes the operation for the report of a violation.
     pub(crate) fn words(&self) -> String {
-        let Self { client, node, ask, told, .. } = self;
-        format!("client {client} at node {node}: {ask:?} -> {told:?}")
+        let Self { client, node, ask, told: reported, .. } = self;
+        format!("client {client} at node {node}: {ask:?} -> {reported:?}")
     }
 }
 

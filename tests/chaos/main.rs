@@ -62,24 +62,24 @@ pub(crate) struct CampaignOptions {
 
 fn parse_options(words: &[String]) -> Option<CampaignOptions> {
     let biplane = PathBuf::from(env!("CARGO_BIN_EXE_biplane"));
-    let mut wish = CampaignOptions { rounds: 300, seconds: 60, seed: 1, biplane, keep: false };
+    let mut operation = CampaignOptions { rounds: 300, seconds: 60, seed: 1, biplane, keep: false };
     let mut numbers = Vec::new();
     let mut words = words.iter();
     while let Some(word) = words.next() {
         match word.as_str() {
-            "--seed" => wish.seed = words.next()?.parse().ok()?,
-            "--keep" => wish.keep = true,
-            "--biplane" => wish.biplane = PathBuf::from(words.next()?),
+            "--seed" => operation.seed = words.next()?.parse().ok()?,
+            "--keep" => operation.keep = true,
+            "--biplane" => operation.biplane = PathBuf::from(words.next()?),
             number => numbers.push(number.parse::<u64>().ok().filter(|number| *number > 0)?),
         }
     }
     match numbers.as_slice() {
         [] => {}
-        [rounds] => wish.rounds = *rounds,
-        [rounds, seconds] => (wish.rounds, wish.seconds) = (*rounds, *seconds),
+        [rounds] => operation.rounds = *rounds,
+        [rounds, seconds] => (operation.rounds, operation.seconds) = (*rounds, *seconds),
         _ => return None,
     }
-    Some(wish)
+    Some(operation)
 }
 
 /// Runs the subcommand `resolver [SECONDS] [BIPLANE]`.
@@ -140,7 +140,7 @@ fn main() -> ExitCode {
     if words.first().is_some_and(|word| word == resolver::RESOLVER) {
         return ask_a_resolver(&words[1..]);
     }
-    let Some(wish) = parse_options(&words) else {
+    let Some(operation) = parse_options(&words) else {
         eprintln!(
             "usage: tests/campaign chaos [ROUNDS] [SECONDS] [--seed N] [--biplane FILE] [--keep]"
         );
@@ -150,5 +150,5 @@ fn main() -> ExitCode {
         eprintln!("NOT RUN: {why}");
         return ExitCode::from(3);
     }
-    if campaign::run(&wish) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if campaign::run(&operation) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

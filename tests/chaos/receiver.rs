@@ -35,55 +35,56 @@ impl Receiver {
     /// reject.
     pub(crate) fn start(seed: u64) -> Result<Self, String> {
         let listener = TcpListener::bind(address()).map_err(|error| format!("webhook: {error}"))?;
-        let heard = Arc::new(Mutex::new(ReceivedIds::default()));
-        let all = Arc::clone(&heard);
+        let received = Arc::new(Mutex::new(ReceivedIds::default()));
+        let all = Arc::clone(&received);
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let heard = Arc::clone(&all);
-                std::thread::spawn(move || answer(stream, &heard, seed % REJECT_AMONG_FIRST));
+                let received = Arc::clone(&all);
+                std::thread::spawn(move || answer(stream, &received, seed % REJECT_AMONG_FIRST));
             }
         });
-        Ok(Self(heard))
+        Ok(Self(received))
     }
 
     /// Checks that every alarm event reached the webhook, except for those that a `site-lost` alarm
     /// suppresses (see `LostSites`). The error lists the missing events.
     pub(crate) fn missing(&self, events: &Value) -> Result<(), String> {
-        let heard = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let told = |id: &str| heard.taken.contains(id) || heard.refused.as_deref() == Some(id);
+        let received = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let reported =
+            |id: &str| received.taken.contains(id) || received.refused.as_deref() == Some(id);
         let alarms = events.as_array().into_iter().flatten();
         let alarms = alarms.filter(|event| event["kind"] == "alarm");
         let mut sites = LostSites::default();
         let missing: Vec<String> = alarms
             .filter(|event| !sites.covers(event["text"].as_str().unwrap_or_default()))
-            .filter(|event| !event["id"].as_str().is_some_and(told))
+            .filter(|event| !event["id"].as_str().is_some_and(reported))
             .map(|event| format!("{}: {}", event["id"], event["text"]))
             .collect();
         if missing.is_empty() {
             return Ok(());
         }
-        let refused = heard.refused.as_deref().unwrap_or("none");
+        let refused = received.refused.as_deref().unwrap_or("none");
         Err(format!("the webhook, which refused {refused}, was not told {}", missing.join("; ")))
     }
 }
 
-fn answer(mut stream: TcpStream, heard: &Mutex<ReceivedIds>, refuses: u64) {
+fn answer(mut stream: TcpStream, received: &Mutex<ReceivedIds>, refuses: u64) {
     let Some(message) = read(&stream) else { return };
-    let mut heard = heard.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut received = received.lock().unwrap_or_else(PoisonError::into_inner);
     let status = match message["id"].as_str() {
-        Some(id) if heard.refused.as_deref() == Some(id) => "400 Bad Request",
-        Some(id) if heard.refused.is_none() && heard.taken.len() as u64 == refuses => {
-            heard.refused = Some(id.to_owned());
+        Some(id) if received.refused.as_deref() == Some(id) => "400 Bad Request",
+        Some(id) if received.refused.is_none() && received.taken.len() as u64 == refuses => {
+            received.refused = Some(id.to_owned());
             "400 Bad Request"
         }
         Some(id) => {
-            heard.taken.insert(id.to_owned());
+            received.taken.insert(id.to_owned());
             "204 No Content"
         }
         // The messages of the heartbeat alert have no id.
         None => "204 No Content",
     };
-    drop(heard);
+    drop(received);
     let _ = write!(stream, "HTTP/1.1 {status}\r\nconnection: close\r\n\r\n");
 }
 

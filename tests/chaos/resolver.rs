@@ -178,9 +178,9 @@ impl Run {
     /// Returns the newest epoch that the nodes `by` show, and the index of its plane.
     fn route(&self, by: &[usize]) -> Result<(u64, usize), String> {
         let (epoch, plane) = until(LIMIT, || {
-            let told =
+            let reported =
                 by.iter().map(|node| self.apis[*node].ask(&AdminRequest::Group { group: 0 }));
-            let shown = told.filter_map(|told| match told {
+            let shown = reported.filter_map(|reported| match reported {
                 AdminResponse::Group { epoch, plane, .. } => Some((epoch, plane)),
                 _ => None,
             });
@@ -205,8 +205,8 @@ impl Run {
                 forced: false,
                 reason: reason.clone(),
             };
-            let told = by.iter().map(|node| self.apis[*node].ask(&ask)).collect::<Vec<_>>();
-            Err(format!("{told:?}"))
+            let reported = by.iter().map(|node| self.apis[*node].ask(&ask)).collect::<Vec<_>>();
+            Err(format!("{reported:?}"))
         })?;
         self.left.push((Instant::now(), from));
         Ok(())
@@ -216,9 +216,9 @@ impl Run {
         let asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
         let mut findings = Vec::new();
         let (mut answers, mut longest) = (0, Duration::ZERO);
-        for (at, answered, told) in asked.iter() {
+        for (at, answered, expected) in asked.iter() {
             let took = answered.duration_since(*at).as_millis();
-            let plane = match told {
+            let plane = match expected {
                 Ok(plane) => *plane,
                 Err(why) => {
                     findings.push(format!("no answer after {took} ms: {why}"));
@@ -255,12 +255,12 @@ fn ask(asked: &Arc<Mutex<Vec<QueryRecord>>>, stop: &AtomicBool) {
     let runtime = runtime.expect("a process has descriptors");
     let one = |asked: Arc<Mutex<Vec<QueryRecord>>>| async move {
         let (at, server) = (Instant::now(), LISTENS.parse().expect("an address"));
-        let told = ask_addresses(server, &name(0), QUERY_TIMEOUT).await;
-        let told = told.map_err(|error| error.to_string()).and_then(|told| {
-            let plane = (0..PLANES.len()).find(|plane| told == [IpAddr::from(address(*plane))]);
-            plane.ok_or_else(|| format!("{told:?}"))
+        let reported = ask_addresses(server, &name(0), QUERY_TIMEOUT).await;
+        let reported = reported.map_err(|error| error.to_string()).and_then(|reported| {
+            let plane = (0..PLANES.len()).find(|plane| reported == [IpAddr::from(address(*plane))]);
+            plane.ok_or_else(|| format!("{reported:?}"))
         });
-        let answered = (at, Instant::now(), told);
+        let answered = (at, Instant::now(), reported);
         asked.lock().unwrap_or_else(PoisonError::into_inner).push(answered);
     };
     runtime.block_on(async {

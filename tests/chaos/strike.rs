@@ -330,13 +330,20 @@ impl FaultInjector {
                 let to = usize::from(plane == PLANES[0]);
                 let ask = AdminRequest::Switch { group, base: epoch, to, forced: false, reason };
                 let call = self.history.now();
-                let told = api.ask(&ask);
-                let accepted = matches!(told, AdminResponse::Accepted(_));
+                let reported = api.ask(&ask);
+                let accepted = matches!(reported, AdminResponse::Accepted(_));
                 if accepted {
                     self.world.kill_node(leader);
                 }
                 let end = self.history.now();
-                self.history.note(Operation { client: 9, node: leader, call, end, ask, told });
+                self.history.note(Operation {
+                    client: 9,
+                    node: leader,
+                    call,
+                    end,
+                    ask,
+                    told: reported,
+                });
                 if accepted {
                     return FaultState::Struck;
                 }

@@ -89,11 +89,11 @@ pub(crate) fn judge(evidence: Evidence<'_>) -> Verdict {
         Ok(kept) => findings.extend(bulk::missing(&strikes.configured, &kept)),
         Err(why) => findings.push(format!("the configuration cannot be read: {why}")),
     }
-    let told = until(LIMIT, || {
+    let reported = until(LIMIT, || {
         let shown = apis[0].get("/v1/events").map_err(|error| error.to_string())?;
         receiver.missing(&shown["events"])
     });
-    findings.extend(told.err());
+    findings.extend(reported.err());
     let (mut automatic, mut verified) = (0, 0);
     match records(&apis, first) {
         Ok(records) => {
@@ -130,11 +130,11 @@ fn released(apis: &[Api]) -> Result<(), String> {
         (0..PLANES.len()).map(|plane| AdminRequest::Drain { plane, on: false, reason: reason() });
     for ask in freezes.chain(drains) {
         until(LIMIT, || {
-            let told = apis
+            let reported = apis
                 .iter()
                 .map(|api| api.ask(&ask))
-                .find(|told| matches!(told, AdminResponse::Done));
-            told.map(|_| ()).ok_or_else(|| format!("{ask:?}"))
+                .find(|reported| matches!(reported, AdminResponse::Done));
+            reported.map(|_| ()).ok_or_else(|| format!("{ask:?}"))
         })?;
     }
     Ok(())
@@ -296,10 +296,10 @@ fn causeless(record: &Value, world: &World, watched: &AllWatched, halted: u64) -
 fn panics(world: &World) -> Vec<String> {
     let names = NODES.iter().chain(&["gateway"]);
     let lines = names.flat_map(|name| {
-        let said = std::fs::read(world.files.log(name)).unwrap_or_default();
-        let said = String::from_utf8_lossy(&said).into_owned();
+        let output = std::fs::read(world.files.log(name)).unwrap_or_default();
+        let output = String::from_utf8_lossy(&output).into_owned();
         let bad = |line: &&str| line.contains("panicked") || line.contains("this is a bug");
-        said.lines().filter(bad).map(|line| format!("{name}: {line}")).collect::<Vec<_>>()
+        output.lines().filter(bad).map(|line| format!("{name}: {line}")).collect::<Vec<_>>()
     });
     lines.collect()
 }
@@ -320,8 +320,8 @@ fn replays(strikes: &mut FaultInjector, biplane: &Path) -> (usize, Vec<String>) 
             Ok(ended) if ended.status.success() => good += 1,
             Ok(ended) => {
                 let words = [ended.stdout, ended.stderr].concat();
-                let said = String::from_utf8_lossy(&words).into_owned();
-                faults.push(format!("the journal of {name} does not replay: {said}"));
+                let output = String::from_utf8_lossy(&words).into_owned();
+                faults.push(format!("the journal of {name} does not replay: {output}"));
             }
             Err(error) => faults.push(format!("replay: {error}")),
         }

@@ -192,13 +192,13 @@ impl World {
     pub(crate) fn ended(&mut self) -> Vec<String> {
         let others = [&mut self.gateway, &mut self.name_server];
         let places = self.nodes.iter_mut().chain(&mut self.planes).chain(others);
-        let mut told = Vec::new();
+        let mut reported = Vec::new();
         for (place, name) in places.zip(PROCESSES) {
             if let Some(how) = place.as_mut().and_then(Process::ended) {
-                told.push(format!("{name} ended by itself: {how}"));
+                reported.push(format!("{name} ended by itself: {how}"));
                 *place = None;
             }
         }
-        told
+        reported
     }
 }

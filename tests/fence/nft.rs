@@ -94,14 +94,14 @@ impl NftWrapper {
     /// `way`.
     pub(crate) fn stop_at(
         &self,
-        told: NftCommand,
+        reported: NftCommand,
         stop: Stop,
         holder: &str,
         way: usize,
     ) -> Result<(), String> {
         let _ = std::fs::remove_file(self.0.join("go"));
         let next = self.0.join("stop-at.next");
-        write(&next, &format!("{told:?} {stop:?} {holder} {way}"))?;
+        write(&next, &format!("{reported:?} {stop:?} {holder} {way}"))?;
         std::fs::rename(next, self.0.join("stop-at")).map_err(|error| error.to_string())
     }
 
@@ -116,10 +116,15 @@ impl NftWrapper {
         let text = std::fs::read_to_string(self.0.join("nft.log")).unwrap_or_default();
         let line = |line: &str| {
             let words: Vec<&str> = line.split(' ').collect();
-            let [at, told, holder, way, slot] = words[..] else { return None };
-            let told = NftCommand::ALL.into_iter().find(|known| known.word() == told)?;
+            let [at, reported, holder, way, slot] = words[..] else { return None };
+            let reported = NftCommand::ALL.into_iter().find(|known| known.word() == reported)?;
             let slot = way.parse().ok().zip(slot.parse().ok());
-            Some(NftLogEntry { told, holder: holder.to_owned(), slot, at: at.parse().ok()? })
+            Some(NftLogEntry {
+                told: reported,
+                holder: holder.to_owned(),
+                slot,
+                at: at.parse().ok()?,
+            })
         };
         text.lines().filter_map(line).collect()
     }
@@ -169,9 +174,9 @@ pub(crate) fn play(dir: &Path, args: &[&str]) -> ExitCode {
     if args.contains(&"-f") {
         std::io::stdin().read_to_string(&mut text).expect("its caller gives a text");
     }
-    let (told, holder) = (NftCommand::of(&text), holder(&text).unwrap_or_default());
+    let (reported, holder) = (NftCommand::of(&text), holder(&text).unwrap_or_default());
     let slots = slots(&text);
-    let stop = requested_stop(dir, told, &holder, &slots);
+    let stop = requested_stop(dir, reported, &holder, &slots);
     let caller = std::os::unix::process::parent_id();
     if matches!(stop, Some(Stop::Before | Stop::Held)) {
         signal_to(caller, Signal::STOP);
@@ -182,8 +187,8 @@ pub(crate) fn play(dir: &Path, args: &[&str]) -> ExitCode {
         }
     }
     let ended = act(args, &text);
-    if let Some(told) = told.filter(|_| ended) {
-        note(dir, told, &holder, &slots);
+    if let Some(reported) = reported.filter(|_| ended) {
+        note(dir, reported, &holder, &slots);
     }
     if stop == Some(Stop::After) {
         signal_to(caller, Signal::STOP);
@@ -195,7 +200,7 @@ pub(crate) fn play(dir: &Path, args: &[&str]) -> ExitCode {
 /// that `Hangs` applies until `let_go`.
 fn requested_stop(
     dir: &Path,
-    told: Option<NftCommand>,
+    reported: Option<NftCommand>,
     holder: &str,
     slots: &[(usize, usize)],
 ) -> Option<Stop> {
@@ -203,9 +208,9 @@ fn requested_stop(
     let asked = std::fs::read_to_string(&file).ok()?;
     let words: Vec<&str> = asked.split(' ').collect();
     let [at, how, of, way] = words[..] else { return None };
-    let is_it = told.is_some_and(|told| told.word() == at) && of == holder;
+    let is_it = reported.is_some_and(|reported| reported.word() == at) && of == holder;
     let way = way.parse::<usize>().ok()?;
-    let is_way = told == Some(NftCommand::Make) || slots.iter().any(|slot| slot.0 == way);
+    let is_way = reported == Some(NftCommand::Make) || slots.iter().any(|slot| slot.0 == way);
     let stop = Stop::ALL.into_iter().find(|stop| format!("{stop:?}") == how)?;
     if !is_it || !is_way {
         return None;
@@ -226,14 +231,14 @@ fn act(args: &[&str], text: &str) -> bool {
     child.wait().is_ok_and(|status| status.success())
 }
 
-fn note(dir: &Path, told: NftCommand, holder: &str, slots: &[(usize, usize)]) {
+fn note(dir: &Path, reported: NftCommand, holder: &str, slots: &[(usize, usize)]) {
     let mut lines = String::new();
     let at = now();
     for (way, slot) in slots {
-        lines.push_str(&format!("{at} {told:?} {holder} {way} {slot}\n"));
+        lines.push_str(&format!("{at} {reported:?} {holder} {way} {slot}\n"));
     }
     if slots.is_empty() {
-        lines.push_str(&format!("{at} {told:?} {holder} - -\n"));
+        lines.push_str(&format!("{at} {reported:?} {holder} - -\n"));
     }
     let file = std::fs::OpenOptions::new().create(true).append(true).open(dir.join("nft.log"));
     let written = file.and_then(|mut file| file.write_all(lines.as_bytes()));

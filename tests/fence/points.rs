@@ -55,14 +55,16 @@ fn points(gateway: bool) -> Vec<Point> {
     // A gateway checks its clock before it forwards each chunk, so retransmission is the case for
     // which it needs the fence.
     let mut all = if gateway { vec![Point::Undelivered] } else { Vec::new() };
-    let mut told = vec![NftCommand::Arm, NftCommand::Grant, NftCommand::Close];
+    let mut reported = vec![NftCommand::Arm, NftCommand::Grant, NftCommand::Close];
     if !gateway {
-        told.push(NftCommand::Make);
+        reported.push(NftCommand::Make);
     }
-    for told in told {
-        all.extend([Stop::Before, Stop::Held, Stop::After].map(|stop| Point::Nft(told, stop)));
+    for reported in reported {
+        all.extend([Stop::Before, Stop::Held, Stop::After].map(|stop| Point::Nft(reported, stop)));
     }
-    all.extend([NftCommand::Arm, NftCommand::Grant].map(|told| Point::Nft(told, Stop::Hangs)));
+    all.extend(
+        [NftCommand::Arm, NftCommand::Grant].map(|reported| Point::Nft(reported, Stop::Hangs)),
+    );
     all.extend(SWEEP_MS.iter().map(|millis| Point::After(*millis)));
     all.extend([Point::Unanswered, Point::LateGrant]);
     all
@@ -214,9 +216,9 @@ impl Trial {
     fn bring_to(&mut self, point: Point, from: usize) -> Result<(), String> {
         let (holder, way) = self.holder(from);
         match point {
-            Point::Nft(told, stop) => {
-                self.nft.stop_at(told, stop, &holder, way)?;
-                match told {
+            Point::Nft(reported, stop) => {
+                self.nft.stop_at(reported, stop, &holder, way)?;
+                match reported {
                     NftCommand::Make => {
                         self.world.agents[from].take().into_iter().for_each(Process::kill);
                         self.world.start_agent(from)?;

@@ -85,9 +85,9 @@ pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
     let mode = if way == Enforcement::StoreRefuses { "refuses" } else { "takes" };
     let mut world = World::start(files, shape, mode)?;
     let mut findings = Vec::new();
-    let says = world.files.status()?["groups"][0]["lease"]["enforcement"].clone();
-    if says != way.enforcement() {
-        findings.push(format!("status says {says}, and not {}", way.enforcement()));
+    let expected = world.files.status()?["groups"][0]["lease"]["enforcement"].clone();
+    if expected != way.enforcement() {
+        findings.push(format!("status says {expected}, and not {}", way.enforcement()));
     }
     let (mut sum, mut held_back, mut troubles) = (Late::default(), 0, Vec::new());
     let mut before = 0;

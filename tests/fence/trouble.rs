@@ -144,9 +144,9 @@ pub(crate) fn strike(world: &mut World, trouble: Trouble) -> Result<(), String> 
     let from = world.active()?;
     world.wait_for_holder_writes(from)?;
     let struck = FaultTargets { from, leader: world.leader()? };
-    let told = |what: &str| format!("{trouble:?} from {}, {what}", PLANES[from]);
+    let reported = |what: &str| format!("{trouble:?} from {}, {what}", PLANES[from]);
     let known = world.taken().len();
-    begin(world, trouble, &struck).map_err(|why| told(&why))?;
+    begin(world, trouble, &struck).map_err(|why| reported(&why))?;
     let begun = Instant::now();
     let ordered = match trouble {
         Trouble::Restore => lifecycle::reopen(world, 1 - from, known),
@@ -155,8 +155,8 @@ pub(crate) fn strike(world: &mut World, trouble: Trouble) -> Result<(), String> 
         }
         _ => world.order(1 - from),
     };
-    ordered.map_err(|why| told(&why))?;
-    world.wait_for_writes(1 - from).map_err(|why| told(&why))?;
+    ordered.map_err(|why| reported(&why))?;
+    world.wait_for_writes(1 - from).map_err(|why| reported(&why))?;
     if trouble.stops() {
         // The other plane may have started long before the lease would end, because a reachable
         // holder reports that it has stopped.
@@ -164,9 +164,9 @@ pub(crate) fn strike(world: &mut World, trouble: Trouble) -> Result<(), String> 
     }
     // Give delayed writes time to arrive.
     sleep(Duration::from_millis(100));
-    end(world, trouble, &struck).map_err(|why| told(&why))?;
+    end(world, trouble, &struck).map_err(|why| reported(&why))?;
     sleep(Duration::from_millis(400));
-    wait_until_stopped(world, from).map_err(|why| told(&why))
+    wait_until_stopped(world, from).map_err(|why| reported(&why))
 }
 
 fn signal_holder(world: &World, struck: &FaultTargets, signal: Signal) {
@@ -275,9 +275,11 @@ fn are_shifted(world: &World, from: usize, leader: usize) -> Result<(), String> 
         let mut command = world.preloads[which].command(host, true);
         let ended = command.arg(own_program()).args(["clock", "300"]).output();
         let ended = ended.map_err(|error| error.to_string())?;
-        let said = String::from_utf8_lossy(&ended.stdout).into_owned();
-        let numbers: Vec<i128> = said.split_whitespace().filter_map(|n| n.parse().ok()).collect();
-        let [went, passed, wall] = numbers[..] else { return Err(format!("a clock said {said}")) };
+        let output = String::from_utf8_lossy(&ended.stdout).into_owned();
+        let numbers: Vec<i128> = output.split_whitespace().filter_map(|n| n.parse().ok()).collect();
+        let [went, passed, wall] = numbers[..] else {
+            return Err(format!("a clock said {output}"));
+        };
         let wrong = (went - passed) * 1_000_000 / passed;
         if (wrong - i128::from(ppm)).abs() > i128::from(DRIFT_PPM) / 10 {
             return Err(format!("a clock runs {wrong} millionths wrong, and not {ppm}"));

@@ -83,11 +83,11 @@ pub fn is_stopped(pid: u32) -> bool {
 /// streams.
 pub fn run(command: &mut Command) -> Result<String, String> {
     let ended = command.output().map_err(|error| format!("{command:?}: {error}"))?;
-    let said = String::from_utf8_lossy(&ended.stdout).into_owned();
+    let output = String::from_utf8_lossy(&ended.stdout).into_owned();
     if ended.status.success() {
-        return Ok(said);
+        return Ok(output);
     }
-    Err(format!("{command:?}: {said}{}", String::from_utf8_lossy(&ended.stderr).trim()))
+    Err(format!("{command:?}: {output}{}", String::from_utf8_lossy(&ended.stderr).trim()))
 }
 
 /// Runs the program `words[0]` with the remaining words as arguments.

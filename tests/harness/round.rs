@@ -58,8 +58,8 @@ impl Isolation {
 pub fn result_of(round: &mut Command) -> Result<Value, String> {
     let ended =
         round.stderr(Stdio::inherit()).output().map_err(|error| format!("setpriv: {error}"))?;
-    let said = String::from_utf8_lossy(&ended.stdout);
-    let result = said.lines().last().and_then(|line| serde_json::from_str(line).ok());
+    let output = String::from_utf8_lossy(&ended.stdout);
+    let result = output.lines().last().and_then(|line| serde_json::from_str(line).ok());
     result.ok_or_else(|| format!("the round gave no result: {}", ended.status))
 }
 

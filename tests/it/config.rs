@@ -44,13 +44,13 @@ fn broken_files_produce_their_golden_output() {
     for file in &files {
         let ended = check(&[file], false);
         assert_eq!(ended.status.code(), Some(1), "{file}: {ended:?}");
-        let said = String::from_utf8(ended.stdout).unwrap();
+        let output = String::from_utf8(ended.stdout).unwrap();
         let beside = root().join(file).with_extension("txt");
         if std::env::var_os("REWRITE").is_some() {
-            std::fs::write(&beside, &said).unwrap();
+            std::fs::write(&beside, &output).unwrap();
         }
-        if std::fs::read_to_string(&beside).ok().as_ref() != Some(&said) {
-            other.push(format!("{file} says now\n{said}"));
+        if std::fs::read_to_string(&beside).ok().as_ref() != Some(&output) {
+            other.push(format!("{file} says now\n{output}"));
         }
     }
     assert!(other.is_empty(), "{}", other.join("\n"));
@@ -59,14 +59,14 @@ fn broken_files_produce_their_golden_output() {
 #[test]
 fn errors_have_positions_and_no_control_characters() {
     for file in broken_files() {
-        let said = String::from_utf8(check(&[&file], false).stdout).unwrap();
-        assert!(said.chars().all(|c| c == '\n' || !steers(c)), "{said:?}");
+        let output = String::from_utf8(check(&[&file], false).stdout).unwrap();
+        assert!(output.chars().all(|c| c == '\n' || !steers(c)), "{output:?}");
         let json = String::from_utf8(check(&[&file], true).stdout).unwrap();
         assert!(json.chars().all(|c| c == '\n' || !steers(c)), "{json:?}");
         let json: serde_json::Value = serde_json::from_str(&json).unwrap();
         for fault in json[0]["faults"].as_array().unwrap() {
             let (line, column) = (&fault["line"], &fault["column"]);
-            assert!(said.contains(&format!("{file}:{line}:{column}: ")), "{file}: {fault}");
+            assert!(output.contains(&format!("{file}:{line}:{column}: ")), "{file}: {fault}");
         }
     }
 }
@@ -77,14 +77,17 @@ fn control_characters_in_file_names_are_escaped() {
     let file = temp.path().join("cluster-\u{202e}\u{1b}[31m\nok.toml");
     for text in ["cluster = 1", include_str!("../../config/cluster.toml")] {
         std::fs::write(&file, text).unwrap();
-        let said = String::from_utf8(check(&[file.to_str().unwrap()], false).stdout).unwrap();
-        assert!(said.contains("cluster-\\u202e\\u001b[31m ok.toml:"), "{said}");
-        assert!(said.chars().all(|c| c == '\n' || !steers(c)), "{said:?}");
+        let output = String::from_utf8(check(&[file.to_str().unwrap()], false).stdout).unwrap();
+        assert!(output.contains("cluster-\\u202e\\u001b[31m ok.toml:"), "{output}");
+        assert!(output.chars().all(|c| c == '\n' || !steers(c)), "{output:?}");
     }
     std::fs::remove_file(&file).unwrap();
     let missing = check(&[file.to_str().unwrap()], false);
-    let said = String::from_utf8([missing.stdout, missing.stderr].concat()).unwrap();
-    assert!(said.contains("\\u202e") && said.chars().all(|c| c == '\n' || !steers(c)), "{said:?}");
+    let output = String::from_utf8([missing.stdout, missing.stderr].concat()).unwrap();
+    assert!(
+        output.contains("\\u202e") && output.chars().all(|c| c == '\n' || !steers(c)),
+        "{output:?}"
+    );
 }
 
 #[test]
@@ -100,11 +103,11 @@ fn examples_are_valid_and_every_bad_file_is_reported() {
     files.push("tests/data/config/cluster-empty.toml");
     let ended = check(&files, false);
     assert_eq!(ended.status.code(), Some(1), "{ended:?}");
-    let said = String::from_utf8(ended.stdout).unwrap();
+    let output = String::from_utf8(ended.stdout).unwrap();
     for words in
         ["config/nowhere.toml: ", "next: ", "config/client.toml: ok", "`cluster`: is missing"]
     {
-        assert!(said.contains(words), "{words} is not in\n{said}");
+        assert!(output.contains(words), "{words} is not in\n{output}");
     }
 }
 
@@ -200,7 +203,7 @@ fn unrunnable_agent_hooks_produce_warnings_with_line_numbers() {
     let agent = "name = \"a\"\nplane = \"east\"\ncontrollers = [\"192.0.2.1:7400\"]\nca = \"ca\"\ntoken = \"t\"\n\
                  data_dir = \"d\"\n[groups.db]\nactivate = [\"DIR/nowhere\"]\nfence = [\"DIR/plain\", \"--now\"]\n\
                  check = [\"/bin/true\"]\n";
-    let (dir, said) = warned(&[("agent.toml", agent), ("plain", "")], "agent.toml");
+    let (dir, output) = warned(&[("agent.toml", agent), ("plain", "")], "agent.toml");
     for words in [
         format!("{dir}/agent.toml:5: `token`: {dir}/t cannot be read on this machine"),
         format!(
@@ -208,9 +211,9 @@ fn unrunnable_agent_hooks_produce_warnings_with_line_numbers() {
         ),
         format!("{dir}/agent.toml:9: `groups.db.fence`: {dir}/plain is not executable: `chmod +x"),
     ] {
-        assert!(said.contains(&words), "{words} is not in\n{said}");
+        assert!(output.contains(&words), "{words} is not in\n{output}");
     }
-    assert_eq!(said.matches("warning:").count(), 3, "{said}");
+    assert_eq!(output.matches("warning:").count(), 3, "{output}");
 }
 
 #[test]
@@ -224,7 +227,7 @@ fn unrunnable_controller_programs_produce_warnings_with_line_numbers() {
     let node = include_str!("../../config/node.toml").to_owned()
         + "\n[devices.ipmi]\nprogram = [\"DIR/nowhere\"]\n[notify.pager]\nprogram = [\"DIR\"]\n";
     let at = node.lines().count();
-    let (dir, said) = warned(&[("cluster.toml", &cluster), ("node.toml", &node)], "node.toml");
+    let (dir, output) = warned(&[("cluster.toml", &cluster), ("node.toml", &node)], "node.toml");
     for words in [
         format!("{dir}/node.toml:{}: `devices.ipmi.program`: {dir}/nowhere does not exist", at - 2),
         format!("{dir}/node.toml:{at}: `notify.pager.program`: {dir} is not a program"),
@@ -233,15 +236,15 @@ fn unrunnable_controller_programs_produce_warnings_with_line_numbers() {
              directory to `exec` in {dir}/node.toml"
         ),
     ] {
-        assert!(said.contains(&words), "{words} is not in\n{said}");
+        assert!(output.contains(&words), "{words} is not in\n{output}");
     }
     let allowed = format!("exec = [\"/bin\"]\n{}", include_str!("../../config/node.toml"));
-    let (_, said) = warned(&[("cluster.toml", &cluster), ("node.toml", &allowed)], "node.toml");
-    assert!(said.ends_with("node.toml: ok\n"), "{said}");
+    let (_, output) = warned(&[("cluster.toml", &cluster), ("node.toml", &allowed)], "node.toml");
+    assert!(output.ends_with("node.toml: ok\n"), "{output}");
     // With only the cluster file, the output says where the program can be checked.
-    let (_, said) = warned(&[("cluster.toml", &cluster)], "cluster.toml");
+    let (_, output) = warned(&[("cluster.toml", &cluster)], "cluster.toml");
     assert!(
-        said.contains("`biplane config check node.toml` on that host says whether it can"),
-        "{said}"
+        output.contains("`biplane config check node.toml` on that host says whether it can"),
+        "{output}"
     );
 }

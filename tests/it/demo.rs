@@ -41,12 +41,12 @@ fn story(args: &[&str]) -> Value {
     let mut demo = Running::start(&mut command);
     demo.wait_for_line("+", Duration::from_secs(2));
     let status = demo.ended(STORY + SOON);
-    let said = demo.said.join("\n");
-    assert!(status.success(), "{status}:\n{said}\n{}", logs(keep.path()));
-    assert!(began.elapsed() < STORY, "it took {:?}:\n{said}", began.elapsed());
+    let output = demo.said.join("\n");
+    assert!(status.success(), "{status}:\n{output}\n{}", logs(keep.path()));
+    assert!(began.elapsed() < STORY, "it took {:?}:\n{output}", began.elapsed());
     assert_eq!(children_of(demo.pid()), Vec::<String>::new());
     let summary: Value = serde_json::from_str(&demo.printed.join("\n"))
-        .unwrap_or_else(|error| panic!("{error}:\n{said}"));
+        .unwrap_or_else(|error| panic!("{error}:\n{output}"));
     let log = std::fs::read_to_string(keep.path().join("client.csv")).unwrap();
     assert_summary_matches_log(&log, &summary);
     replays(keep.path());
@@ -109,9 +109,9 @@ fn assert_summary_matches_log(log: &str, summary: &Value) {
         let stages = [*fault, suspected.min(decided), decided, routed, verified];
         let names = ["detection_ms", "decision_ms", "routing_ms", "verification_ms"];
         for (name, span) in names.iter().zip(stages.windows(2)) {
-            let said = timing[name].as_u64().unwrap_or_else(|| panic!("{name}: {timing}"));
+            let output = timing[name].as_u64().unwrap_or_else(|| panic!("{name}: {timing}"));
             let logged = (span[1] - span[0]) / 1_000;
-            assert!(said.abs_diff(logged) <= 2, "{name}: {said}, and {logged} in the log");
+            assert!(output.abs_diff(logged) <= 2, "{name}: {output}, and {logged} in the log");
         }
         let dns = (1..=3).filter_map(|node| {
             let of_node =
@@ -128,8 +128,8 @@ fn assert_summary_matches_log(log: &str, summary: &Value) {
         });
         assert!(lost.count() as u64 >= timing["requests_lost"].as_u64().unwrap(), "{timing}");
         let slowest = (dns.max().unwrap() - fault) / 1_000;
-        let said = timing["outage_ms"]["dns"].as_u64().unwrap();
-        assert!(said <= slowest + 2, "dns: {said}, and {slowest} in the log");
+        let output = timing["outage_ms"]["dns"].as_u64().unwrap();
+        assert!(output <= slowest + 2, "dns: {output}, and {slowest} in the log");
     }
 }
 
@@ -242,8 +242,8 @@ fn shell(lines: &[String], run: &[&String]) -> String {
     let others = run.iter().copied().filter(|line| !line.starts_with("export "));
     let script: Vec<&str> = exports.chain(others).map(String::as_str).collect();
     let ended = Command::new("sh").args(["-e", "-c", &script.join("\n")]).output().unwrap();
-    let said = String::from_utf8_lossy(&ended.stdout).into_owned();
+    let output = String::from_utf8_lossy(&ended.stdout).into_owned();
     let errors = String::from_utf8_lossy(&ended.stderr);
-    assert!(ended.status.success(), "{script:?}\n{said}\n{errors}");
-    said
+    assert!(ended.status.success(), "{script:?}\n{output}\n{errors}");
+    output
 }

@@ -270,11 +270,11 @@ fn all(manner: DeviceBehaviour) -> [(&'static str, ScriptOutcome); 3] {
 #[test]
 fn scripts_succeed_after_reading_back_that_host_is_off() {
     for (example, came) in all(DeviceBehaviour::Honest) {
-        let said = &came.said;
-        assert!(came.well, "{example}: {said}");
+        let output = &came.said;
+        assert!(came.well, "{example}: {output}");
         assert!(
-            said.contains("off") || said.contains("stopped") || said.contains("down"),
-            "{said}"
+            output.contains("off") || output.contains("stopped") || output.contains("down"),
+            "{output}"
         );
     }
 }
@@ -284,9 +284,9 @@ fn scripts_fail_if_device_acknowledges_but_host_stays_on() {
     for (example, came) in all(DeviceBehaviour::Lies) {
         let ScriptOutcome { well, said: why } = came;
         assert!(!well, "{example}: {why}");
-        let told =
+        let reported =
             why.contains("Power is on") || why.contains("running") || why.contains("not down");
-        assert!(why.contains("exit status 1") && told, "{example}: {why}");
+        assert!(why.contains("exit status 1") && reported, "{example}: {why}");
     }
 }
 

@@ -38,11 +38,11 @@ fn invalid_command_line_is_usage_error() {
 #[test]
 fn error_suggests_next_step_and_honours_json_flag() {
     let ended = biplane(&["status"]);
-    let said = String::from_utf8(ended.stderr).unwrap();
-    assert!(said.starts_with("biplane: ") && said.contains("next: "), "{said}");
+    let output = String::from_utf8(ended.stderr).unwrap();
+    assert!(output.starts_with("biplane: ") && output.contains("next: "), "{output}");
     let ended = biplane(&["status", "--json"]);
-    let said: serde_json::Value = serde_json::from_slice(&ended.stderr).unwrap();
-    assert_eq!(said["exit"], Exit::Usage.code());
+    let output: serde_json::Value = serde_json::from_slice(&ended.stderr).unwrap();
+    assert_eq!(output["exit"], Exit::Usage.code());
 }
 
 #[test]
@@ -67,8 +67,8 @@ fn init_explains_invalid_members_and_writes_nothing() {
     ] {
         let ended = biplane(&["init", dir.to_str().unwrap(), "--members", members]);
         assert_eq!(ended.status.code(), code(Exit::Usage), "{members}: {ended:?}");
-        let said = String::from_utf8(ended.stderr).unwrap();
-        assert!(said.contains(words) && said.contains("next: "), "{members}: {said}");
+        let output = String::from_utf8(ended.stderr).unwrap();
+        assert!(output.contains(words) && output.contains("next: "), "{members}: {output}");
         assert!(!dir.exists(), "{members}");
     }
 }
@@ -103,8 +103,8 @@ fn full_stdout_is_failure_but_closed_pipe_is_not() {
     let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     let ended = into(full.into());
     assert_eq!(ended.status.code(), code(Exit::Failed));
-    let said = String::from_utf8(ended.stderr).unwrap();
-    assert!(said.contains("standard output") && said.contains("next: "), "{said}");
+    let output = String::from_utf8(ended.stderr).unwrap();
+    assert!(output.contains("standard output") && output.contains("next: "), "{output}");
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
     let ended = into(writer.into());
@@ -122,8 +122,8 @@ fn refused_with(change: impl Fn(&Path), args: impl Fn(&str) -> Vec<String>, word
     let args = args(dir_name);
     let ended = biplane(&args.iter().map(String::as_str).collect::<Vec<_>>());
     assert_eq!(ended.status.code(), code(Exit::Failed), "{ended:?}");
-    let said = String::from_utf8(ended.stderr).unwrap();
-    assert!(said.contains(words), "{said}");
+    let output = String::from_utf8(ended.stderr).unwrap();
+    assert!(output.contains(words), "{output}");
 }
 
 #[test]

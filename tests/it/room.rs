@@ -38,9 +38,12 @@ pub(crate) fn in_own_namespaces(body: impl FnOnce()) {
         .envs([(INSIDE, "1"), ("TMPDIR", "/mnt")])
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&ended.stdout) + String::from_utf8_lossy(&ended.stderr);
-    assert!(ended.status.success() && said.contains("1 passed"), "in the room of {name}:\n{said}");
-    retry::pass_on_reports(&said);
+    let output = String::from_utf8_lossy(&ended.stdout) + String::from_utf8_lossy(&ended.stderr);
+    assert!(
+        ended.status.success() && output.contains("1 passed"),
+        "in the room of {name}:\n{output}"
+    );
+    retry::pass_on_reports(&output);
 }
 
 /// Replaces the contents of the file at `path`, inside the namespaces only. A second call rewrites

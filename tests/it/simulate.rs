@@ -16,20 +16,20 @@ fn same_seeds_give_same_digest_in_two_processes() {
     let (first, second) = (run("1"), run("2"));
     assert!(first.status.success(), "{first:?}");
     assert_eq!(first.stdout, second.stdout);
-    let said: serde_json::Value = serde_json::from_slice(&first.stdout).unwrap();
-    assert_eq!(said["seeds"], 3);
-    assert_eq!(said["digest"].as_str().unwrap().len(), 16);
+    let output: serde_json::Value = serde_json::from_slice(&first.stdout).unwrap();
+    assert_eq!(output["seeds"], 3);
+    assert_eq!(output["digest"].as_str().unwrap().len(), 16);
     let other = simulate(&["--seeds", "18..20", "--json"]);
     let other: serde_json::Value = serde_json::from_slice(&other.stdout).unwrap();
-    assert_ne!(said["digest"], other["digest"]);
+    assert_ne!(output["digest"], other["digest"]);
 }
 
 #[test]
 fn scenarios_are_run_from_files() {
     let ended = simulate(&["plane-dies.txt", "one-observer-blind.txt"]);
     assert!(ended.status.success(), "{ended:?}");
-    let said = String::from_utf8(ended.stdout).unwrap();
-    assert_eq!(said.matches("passed").count(), 2, "{said}");
+    let output = String::from_utf8(ended.stdout).unwrap();
+    assert_eq!(output.matches("passed").count(), 2, "{output}");
 }
 
 #[test]
@@ -102,8 +102,8 @@ fn trace_file_requires_one_run_and_known_extension() {
     let refused = |args: &[&str], why: &str, next: &str| {
         let ended = simulate(args);
         assert_eq!(ended.status.code(), Some(2), "{args:?}: {ended:?}");
-        let said = String::from_utf8(ended.stderr).unwrap();
-        assert!(said.contains(why) && said.contains(next), "{args:?}: {said}");
+        let output = String::from_utf8(ended.stderr).unwrap();
+        assert!(output.contains(why) && output.contains(next), "{args:?}: {output}");
     };
     let one = "--seeds 7..7";
     refused(&["--seeds", "3", "--trace", "no.html"], "shows one run, but there are 3", one);
@@ -122,9 +122,9 @@ fn trace_file_requires_one_run_and_known_extension() {
 fn results_are_printed_even_if_trace_cannot_be_written() {
     let ended = simulate(&["--seeds", "7..7", "--trace", "no-such-directory/seed.html"]);
     assert_eq!(ended.status.code(), Some(1), "{ended:?}");
-    let (said, why) =
+    let (output, why) =
         (String::from_utf8(ended.stdout).unwrap(), String::from_utf8(ended.stderr).unwrap());
-    assert!(said.contains("1 seeds of"), "{said}");
+    assert!(output.contains("1 seeds of"), "{output}");
     assert!(why.contains("no-such-directory/seed.html cannot be written"), "{why}");
 }
 
@@ -133,8 +133,8 @@ fn ineffective_flags_and_unwritable_output_are_refused_up_front() {
     let refused = |args: &[&str], code: i32, why: &str| {
         let ended = simulate(args);
         assert_eq!(ended.status.code(), Some(code), "{args:?}: {ended:?}");
-        let said = String::from_utf8(ended.stderr).unwrap();
-        assert!(said.contains(why), "{args:?}: {said}");
+        let output = String::from_utf8(ended.stderr).unwrap();
+        assert!(output.contains(why), "{args:?}: {output}");
     };
     refused(&["plane-dies.txt", "--out", "x.txt"], 2, "so it needs --shrink");
     refused(&["--shrink", "7", "--out", "no-such-directory/x.txt"], 1, "cannot be written");

@@ -107,8 +107,8 @@ fn invalid_cluster_file_is_refused_with_all_errors() {
     std::fs::write(&path, bad).unwrap();
     let ended = simulate(&["--search", "--cluster", path.to_str().unwrap(), "--seeds", "1"]);
     assert_eq!(ended.status.code(), Some(1), "{ended:?}");
-    let told = String::from_utf8(ended.stderr).unwrap();
-    assert!(told.contains("fall") && told.contains("cooldown"), "{told}");
+    let reported = String::from_utf8(ended.stderr).unwrap();
+    assert!(reported.contains("fall") && reported.contains("cooldown"), "{reported}");
     let story = simulate(&["--cluster", "config/cluster.toml", "--story"]);
     assert_eq!(story.status.code(), Some(2), "{story:?}");
 }

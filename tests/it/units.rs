@@ -90,8 +90,8 @@ fn systemd_analyze_accepts_every_unit() {
         std::fs::write(&copy, text).unwrap();
         let ended = Command::new("systemd-analyze").arg("verify").arg(&copy).output();
         let ended = ended.expect("this test needs systemd-analyze");
-        let said = String::from_utf8_lossy(&ended.stderr);
-        assert!(ended.status.success() && !said.contains(unit), "{said}");
+        let output = String::from_utf8_lossy(&ended.stderr);
+        assert!(ended.status.success() && !output.contains(unit), "{output}");
     }
 }
 

@@ -180,12 +180,12 @@ impl LedgerCache {
 
     /// Returns the page after one more entry, or 0 if the entry changes only the index. The model
     /// leaves such entries out.
-    pub(crate) fn after(&self, page: u32, said: ModelEntry) -> u32 {
-        self.known.get((page, said), || {
+    pub(crate) fn after(&self, page: u32, output: ModelEntry) -> u32 {
+        self.known.get((page, output), || {
             let before = self.page(page);
             let mut ledger =
                 self.ledgers.get(page, || unreachable!("every page has its ledger")).clone();
-            log(&mut ledger, commands(&before, said));
+            log(&mut ledger, commands(&before, output));
             let after = Page::of(&ledger);
             if (Page { index: before.index, ..after }) == *before { 0 } else { self.keep(ledger) }
         })
@@ -215,7 +215,7 @@ fn register(who: HolderProcess, counter: u64) -> Command {
     Command::Register { request, holder, host, planes, groups, after, gateway }
 }
 
-fn commands(page: &Page, said: ModelEntry) -> Vec<Command> {
+fn commands(page: &Page, output: ModelEntry) -> Vec<Command> {
     let next = page.index + 1;
     let step = |switchover, event, proof| Command::Advance {
         switchover,
@@ -229,7 +229,7 @@ fn commands(page: &Page, said: ModelEntry) -> Vec<Command> {
     let last = || page.saga.as_ref().map_or(SwitchoverId { index: 0, nth: 0 }, |last| last.0);
     // The offset keeps this key distinct from those of the initial entries.
     let request = key(1_000 + next);
-    match said {
+    match output {
         ModelEntry::Register(who) => vec![register(who, 1_000 + next)],
         ModelEntry::Return(who, fence) => {
             let fences = [(group(), u64::from(fence))].into();

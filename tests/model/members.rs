@@ -19,8 +19,8 @@ impl Leases {
         state.appended == 0 && state.ahead() < self.bounds.behind
     }
 
-    pub(crate) fn log(&self, state: &mut State, said: ModelEntry) -> Option<()> {
-        let page = self.has_room(state).then(|| self.book.after(state.last(), said))?;
+    pub(crate) fn log(&self, state: &mut State, output: ModelEntry) -> Option<()> {
+        let page = self.has_room(state).then(|| self.book.after(state.last(), output))?;
         (page > 0).then(|| state.commit(page))
     }
 

@@ -174,8 +174,9 @@ impl Leases {
             Move::Fenced { plane, nth } => {
                 let fence = state.fences[nth]?;
                 let applied = (0..2).map(|member| self.page(&state, member).index).max()?;
-                let heard = HolderEvent::Fenced(fence.epoch, fence.entry);
-                (applied >= fence.entry.into()).then(|| self.happens(&mut state, plane, heard))?;
+                let received = HolderEvent::Fenced(fence.epoch, fence.entry);
+                (applied >= fence.entry.into())
+                    .then(|| self.happens(&mut state, plane, received))?;
             }
             Move::Stopped { plane } => {
                 let stopping = self.desk.stand(state.holds[plane]).stopping;

@@ -19,8 +19,8 @@ const LOOK: Duration = Duration::from_millis(5);
 /// Checks once whether a plane has the floating address.
 pub(crate) fn held_by(plane: u8) -> Result<(), String> {
     let mut list = Host::Plane(plane).command();
-    let said = run(list.args(["ip", "-o", "addr", "show", "to", &FLOATING_ADDRESS.to_string()]))?;
-    if !said.is_empty() {
+    let output = run(list.args(["ip", "-o", "addr", "show", "to", &FLOATING_ADDRESS.to_string()]))?;
+    if !output.is_empty() {
         return Ok(());
     }
     // Slow down polling, because each check starts a process.
@@ -34,11 +34,12 @@ pub(crate) fn hold(host: impl Fn(&str) -> Command, holds: bool) {
     let (address, verb) = (format!("{FLOATING_ADDRESS}/32"), if holds { "add" } else { "del" });
     let _ = host("ip").args(["addr", verb, &address, "dev", "eth0"]).status();
     if holds {
-        let mut tell = host("arping");
-        tell.args(["-U", "-c", "3", "-I", "eth0", &FLOATING_ADDRESS.to_string()])
+        let mut report = host("arping");
+        report
+            .args(["-U", "-c", "3", "-I", "eth0", &FLOATING_ADDRESS.to_string()])
             .stdout(Stdio::null());
         // Wait in the background, because `arping` takes two seconds.
-        let _ = tell.spawn().map(|mut told| spawn(move || told.wait()));
+        let _ = report.spawn().map(|mut reported| spawn(move || reported.wait()));
     }
 }
 

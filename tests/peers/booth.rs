@@ -76,8 +76,8 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
     try_until(LIMIT, || {
         let mut grant = SITES[0].command();
         grant.args(["timeout", "3", "booth", "grant", "shop", "-F", "-c"]).arg(&file);
-        let said = run(&mut grant);
-        held_by(0).map_err(|_| format!("{said:?}"))
+        let output = run(&mut grant);
+        held_by(0).map_err(|_| format!("{output:?}"))
     })?;
     Ok(Running {
         endpoints: Running::moved_address(),

@@ -89,10 +89,10 @@ pub(crate) fn run(peers: &[Peer], rounds: u32, at_once: u32) -> bool {
 fn measured(peer: Peer, fault: Fault, number: u32) -> Vec<Round> {
     let mut rounds = Vec::new();
     for _ in 0..TRIES {
-        let told = run_isolated(peer, fault, number);
-        let words = told.as_ref().map_or_else(Clone::clone, Value::to_string);
+        let reported = run_isolated(peer, fault, number);
+        let words = reported.as_ref().map_or_else(Clone::clone, Value::to_string);
         println!("{} {} {number}: {words}", peer.name(), fault.name());
-        let Ok(result) = told else { continue };
+        let Ok(result) = reported else { continue };
         let counts = result["idle_ms"].as_u64().is_some_and(|idle| idle <= IDLE_MS);
         rounds.push(Round { peer, fault, result, counts });
         if counts {

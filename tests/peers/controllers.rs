@@ -99,7 +99,7 @@ pub(crate) fn start(fault: Fault, dir: &Path) -> Result<Running, String> {
 
 fn status(files: &Installation) -> Result<Value, String> {
     let mut command = Host::Client(0).command();
-    let said =
+    let output =
         run(command.arg(BIPLANE).args(["status", "--json"]).env("BIPLANE_DIR", files.cluster()))?;
-    serde_json::from_str(&said).map_err(|error| format!("{error}: {said}"))
+    serde_json::from_str(&output).map_err(|error| format!("{error}: {output}"))
 }

@@ -219,8 +219,8 @@ impl ApiClient {
     /// Sets the advice shown for a 401: where the credential is on this machine, and how to fix it.
     /// The controllers cannot know that.
     #[must_use]
-    pub fn with_credential(self, told: String) -> Self {
-        let access = Access { credential: Some(told), ..Access::clone(&self.access.load()) };
+    pub fn with_credential(self, advice: String) -> Self {
+        let access = Access { credential: Some(advice), ..Access::clone(&self.access.load()) };
         self.access.store(Arc::new(access));
         self
     }
@@ -293,14 +293,14 @@ impl ApiClient {
         &self,
         path: &str,
         body: &B,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<T, ApiError>
     where
         B: Serialize + Sync,
         T: DeserializeOwned,
     {
         let order = order(Method::PUT, path, write_json(body)?, None)?;
-        read_json(self.round(&order, patience).await?).map(|answer: ApiResponse<T>| answer.body)
+        read_json(self.round(&order, time_limit).await?).map(|answer: ApiResponse<T>| answer.body)
     }
 
     /// Sends a DELETE request.
@@ -348,7 +348,7 @@ impl ApiClient {
     /// Adds this client's own advice to a 401 problem.
     fn with_advice(&self, problem: Problem) -> Problem {
         match &self.access.load().credential {
-            Some(told) if problem.status == 401 => Problem { next: told.clone(), ..problem },
+            Some(advice) if problem.status == 401 => Problem { next: advice.clone(), ..problem },
             _ => problem,
         }
     }

@@ -42,20 +42,20 @@ impl ApiClient {
     pub(super) async fn round(
         &self,
         order: &PreparedRequest,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Result<ApiResponse<Bytes>, ApiError> {
         let ask = |(index, controller): (usize, Address)| async move {
             let attempt = self.attempt(&controller, order).await;
             (index, controller, attempt)
         };
-        let patience = if order.harmless_to_repeat() { patience } else { Duration::MAX };
+        let time_limit = if order.harmless_to_repeat() { time_limit } else { Duration::MAX };
         let mut turn = self.in_turn();
         let mut asked = FuturesUnordered::new();
         let mut vain = FailedAttempts::default();
         asked.extend(turn.next().map(ask));
         loop {
             let (index, controller, attempt) =
-                match tokio::time::timeout(patience, asked.next()).await {
+                match tokio::time::timeout(time_limit, asked.next()).await {
                     Ok(Some(answered)) => answered,
                     Ok(None) => return Err(vain.into_error(order)),
                     Err(_) => {

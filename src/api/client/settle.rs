@@ -34,7 +34,7 @@ mod tests {
 
     #[test]
     fn write_paths_map_to_resource_that_tells_outcome() {
-        for (asked, told) in [
+        for (asked, expected) in [
             ("/v1/groups/shop/switch", "/v1/groups/shop"),
             ("/v1/groups/shop/freeze", "/v1/status"),
             ("/v1/freeze", "/v1/status"),
@@ -45,7 +45,7 @@ mod tests {
             ("/v1/tokens/night", "/v1/tokens"),
             ("/v1/config", "/v1/config"),
         ] {
-            assert_eq!(settled_by(asked), told);
+            assert_eq!(settled_by(asked), expected);
         }
     }
 }

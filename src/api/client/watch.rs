@@ -234,7 +234,7 @@ mod tests {
 
     /// Starts a fake controller that sends changes as fast as the client reads them, and counts
     /// them in `told`.
-    fn telling(told: Arc<AtomicU64>) -> std::net::SocketAddr {
+    fn telling(reported: Arc<AtomicU64>) -> std::net::SocketAddr {
         let socket = TcpSocket::new_v4().unwrap();
         socket.set_send_buffer_size(64 * 1024).unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -250,7 +250,7 @@ mod tests {
             stream.write_all(head.as_bytes()).await.unwrap();
             for revision in 1..=EVENTS as u64 + BEYOND {
                 stream.write_all(event(revision).as_bytes()).await.unwrap();
-                told.store(revision, Ordering::Relaxed);
+                reported.store(revision, Ordering::Relaxed);
             }
             // Wait until the client disconnects.
             let _ = stream.read(&mut [0]).await;
@@ -260,8 +260,8 @@ mod tests {
 
     #[tokio::test]
     async fn full_queue_applies_backpressure_without_losing_events() {
-        let told = Arc::new(AtomicU64::new(0));
-        let controller = telling(Arc::clone(&told));
+        let reported = Arc::new(AtomicU64::new(0));
+        let controller = telling(Arc::clone(&reported));
         let client = Arc::new(ApiClient::new(vec![controller], None, String::new()));
         let mut watch = client.watch();
         let full = async {
@@ -272,7 +272,7 @@ mod tests {
         tokio::time::timeout(PATIENCE, full).await.expect("the queue fills");
         assert_eq!(watch.events.max_capacity(), EVENTS);
         let all = EVENTS as u64 + BEYOND;
-        assert!(told.load(Ordering::Relaxed) < all, "they were all taken though nobody reads");
+        assert!(reported.load(Ordering::Relaxed) < all, "they were all taken though nobody reads");
         for expected in 1..=all {
             let next = tokio::time::timeout(PATIENCE, watch.next()).await.expect("in time");
             let Some(WatchEvent::Route { revision, .. }) = next else { panic!("{next:?}") };

@@ -77,11 +77,11 @@ const NOT_SET_UP: &str = "single sign-on is not set up on this controller";
 pub(super) fn consoles(state: &ApiState) -> BTreeMap<MemberName, ConsoleUrl> {
     let Some(sso) = &state.sso else { return BTreeMap::new() };
     let cluster = state.backend.view().borrow().as_ref().and_then(|view| view.cluster.clone());
-    let members = cluster.iter().flat_map(|cluster| cluster.members.values());
-    let consoles = members.filter_map(|member| {
-        let api = member.api_address.as_ref()?;
-        let url = sso.settings.consoles.get(&member.name).cloned();
-        Some((member.name.clone(), url.or_else(|| format!("https://{api}").parse().ok())?))
+    let controllers = cluster.iter().flat_map(|cluster| cluster.members.values());
+    let consoles = controllers.filter_map(|controller| {
+        let api = controller.api_address.as_ref()?;
+        let url = sso.settings.consoles.get(&controller.name).cloned();
+        Some((controller.name.clone(), url.or_else(|| format!("https://{api}").parse().ok())?))
     });
     consoles.collect()
 }

@@ -70,12 +70,12 @@ pub(crate) async fn create(
     let view = state.backend.view().borrow().clone();
     let view = view.ok_or_else(|| internal("a ticket was accepted without a state"))?;
     let ticket = Ticket { signer: view.member, signed: state.backend.wall(), ..ticket };
-    let members = view.cluster.iter().flat_map(|cluster| cluster.members.values());
+    let controllers = view.cluster.iter().flat_map(|cluster| cluster.members.values());
     let mut passes = Passes::new();
-    for member in members.filter(|member| member.api_address.is_some()) {
+    for controller in controllers.filter(|controller| controller.api_address.is_some()) {
         let id = getrandom::u64().map_err(|error| internal(&error.to_string()))?;
-        let pass = Pass { ticket: ticket.clone(), to: member.id, id };
-        passes.insert(member.name.clone(), pass.sign(&sso.own.get())?);
+        let pass = Pass { ticket: ticket.clone(), to: controller.id, id };
+        passes.insert(controller.name.clone(), pass.sign(&sso.own.get())?);
     }
     rendered(StatusCode::OK, &passes)
 }

@@ -98,11 +98,13 @@ impl From<Denial> for ProviderError {
     fn from(Denial { error, error_description }: Denial) -> Self {
         let is_about_login = ["invalid_grant", "access_denied", "expired_token"].contains(&&*error);
         let more = error_description.map(|text| format!(" ({text})")).unwrap_or_default();
-        let said = quoted(&format!("{error}{more}"));
+        let explanation = quoted(&format!("{error}{more}"));
         if is_about_login {
-            return Self::Refused(format!("the identity provider refused the login: {said}"));
+            return Self::Refused(format!(
+                "the identity provider refused the login: {explanation}"
+            ));
         }
-        Self::Unusable(format!("the identity provider refused the client in [oidc]: {said}"))
+        Self::Unusable(format!("the identity provider refused the client in [oidc]: {explanation}"))
     }
 }
 

@@ -130,7 +130,7 @@ impl Site {
             };
             (member.id, member)
         };
-        let members = [
+        let controllers = [
             member(1, "a", Role::Controller),
             member(2, "b", Role::Controller),
             member(3, "w", Role::Witness),
@@ -145,7 +145,7 @@ impl Site {
             now: WallTime::of_date("2100-01-01").unwrap(),
         };
         site.log(Command::Raise { ruleset: RULESET });
-        site.log(Command::Configure(Box::new(Cluster { members: members.into(), ..cluster })));
+        site.log(Command::Configure(Box::new(Cluster { members: controllers.into(), ..cluster })));
         site
     }
 

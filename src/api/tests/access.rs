@@ -1,7 +1,7 @@
 //! Tests of authentication and authorization: each route with each role, over real sockets.
 //!
 //! A route here is a method and a path of the API. The role `proposer` may only propose a planned
-//! switchover, for an operator to approve. A view is a snapshot of a controller's state.
+//! switchover, for an operator to approve.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

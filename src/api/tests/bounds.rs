@@ -76,11 +76,11 @@ async fn watcher_is_disconnected_when_backlog_exceeds_limit() {
         // Reading from `eager` proves that this change was sent and not merged with the next one.
         next(&mut eager).await.expect("a change")
     };
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for _ in 0..limits.watch_backlog {
-        told.push(change().await);
+        reported.push(change().await);
     }
-    for expected in told {
+    for expected in reported {
         assert_eq!(next(&mut lazy).await, Some(expected));
     }
     for _ in 0..=limits.watch_backlog {

@@ -1,7 +1,4 @@
 //! Tests of the client against real servers, and against sockets that misbehave.
-//!
-//! A watch is a stream of the route table and its changes. A problem is an error response (RFC
-//! 9457).
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -36,9 +36,12 @@ async fn configuration_reaches_kernel_intact_and_version_is_returned() {
     assert_eq!(answer.header("etag"), Some("\"4\""));
     assert_eq!(answer.json(), serde_json::json!({"version": 4, "changed": true}));
     let (principal, action) = node.asked.lock().unwrap().remove(0);
-    let Action::Configure(wish) = action else { panic!("{action:?}") };
-    assert_eq!((principal.as_str(), wish.text.as_str(), wish.base), ("ann", "good", Some(3)));
-    assert_eq!((wish.dry_run, wish.reason.as_str()), (false, "a new shop"));
+    let Action::Configure(operation) = action else { panic!("{action:?}") };
+    assert_eq!(
+        (principal.as_str(), operation.text.as_str(), operation.base),
+        ("ann", "good", Some(3))
+    );
+    assert_eq!((operation.dry_run, operation.reason.as_str()), (false, "a new shop"));
 }
 
 #[tokio::test]

@@ -144,7 +144,7 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             proxy_protocol: None,
             door_check: None,
         };
-        let told = RouteEntry {
+        let reported = RouteEntry {
             group,
             plane: planes[0].clone(),
             epoch: Epoch { generation: u32::MAX, counter: u64::MAX },
@@ -165,8 +165,8 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             former_groups: Vec::new(),
         };
         let set = serde_json::to_string(&[(name.clone(), set)]).unwrap().len();
-        let told = serde_json::to_string(&[(name, told)]).unwrap().len();
-        assert!(2 * told < 5 * set, "{told} of {set}");
+        let reported = serde_json::to_string(&[(name, reported)]).unwrap().len();
+        assert!(2 * reported < 5 * set, "{reported} of {set}");
     }
 }
 

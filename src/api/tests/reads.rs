@@ -1,6 +1,5 @@
 //! Tests of the read endpoints over real sockets.
 //!
-//! A view is a snapshot of a controller's state, which its kernel publishes when the state changes.
 //! A view is confirmed if it comes from a linearizable read.
 
 use biplane_kernel::controller::{Action, Refusal, RefusalKind, Response};

@@ -39,7 +39,7 @@ fn zone(groups: &[&str]) -> ZoneSettings {
 fn node(named: &[&str]) -> Arc<Node> {
     let mut view = Arc::unwrap_or_clone(view(4, true));
     let mut cluster = Cluster::clone(view.cluster.as_ref().unwrap());
-    let member = Member {
+    let controller = Member {
         id: view.member,
         name: MemberName::new("a").unwrap(),
         site: SiteName::new("east").unwrap(),
@@ -48,7 +48,7 @@ fn node(named: &[&str]) -> Arc<Node> {
         api_address: None,
         dns_address: None,
     };
-    cluster.members.insert(member.id, member);
+    cluster.members.insert(controller.id, controller);
     for name in ["shop", "mail"] {
         let route = GatewayRoute {
             group: GroupName::new(name).unwrap(),

@@ -1,7 +1,6 @@
 //! Tests of route watches over real sockets.
 //!
-//! A watch streams the route table and its changes as server-sent events. A view is a snapshot of a
-//! controller's state, which its kernel publishes when the state changes.
+//! A watch streams the route table and its changes as server-sent events.
 
 use std::time::Duration;
 

@@ -35,10 +35,10 @@ impl RawResponse {
         assert_eq!(self.header("content-type"), Some("application/problem+json"), "{self:?}");
         let json = self.json();
         assert_eq!(json["status"], status, "{self:?}");
-        for member in ["type", "title", "detail", "next"] {
+        for controller in ["type", "title", "detail", "next"] {
             assert!(
-                json[member].as_str().is_some_and(|text| !text.is_empty()),
-                "{member}: {self:?}"
+                json[controller].as_str().is_some_and(|text| !text.is_empty()),
+                "{controller}: {self:?}"
             );
         }
         format!("{}; {}", json["detail"], json["next"])

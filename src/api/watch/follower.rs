@@ -1,6 +1,5 @@
 //! Follows the published views and renders each change of the route table once.
 //!
-//! A view is a snapshot of a controller's state, which its kernel publishes when the state changes.
 //! Watchers are the clients of `/v1/watch`. The name table holds the routes that DNS names follow.
 
 use std::collections::BTreeMap;

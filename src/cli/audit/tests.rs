@@ -63,9 +63,12 @@ fn modified_entry_is_reported_with_its_index() {
     for number in 1..=9 {
         let mut changed = lines.clone();
         changed[number] = changed[number].replacen("ann", "bob", 1);
-        let told = faults(&changed, &[]);
-        assert_eq!(told.len(), 1, "{told:?}");
-        assert!(told[0].starts_with(&format!("entry {number} (line {})", number + 1)), "{told:?}");
+        let reported = faults(&changed, &[]);
+        assert_eq!(reported.len(), 1, "{reported:?}");
+        assert!(
+            reported[0].starts_with(&format!("entry {number} (line {})", number + 1)),
+            "{reported:?}"
+        );
     }
     // Change each byte of one line in turn.
     let line = lines[4].clone();
@@ -88,16 +91,22 @@ fn rehashed_entry_breaks_the_link_to_the_next() {
     line.head = audit.head.to_string();
     assert!(line.is_sound());
     lines[5] = serde_json::to_string(&line).unwrap();
-    let told = faults(&lines, &[]);
-    assert!(told.len() == 1 && told[0].starts_with("between entry 5 and entry 6"), "{told:?}");
+    let reported = faults(&lines, &[]);
+    assert!(
+        reported.len() == 1 && reported[0].starts_with("between entry 5 and entry 6"),
+        "{reported:?}"
+    );
 }
 
 #[test]
 fn removed_or_reordered_entry_is_detected() {
     let mut lines = export(9);
     lines.remove(4);
-    let told = faults(&lines, &[]);
-    assert!(told.len() == 1 && told[0].starts_with("between entry 3 and entry 5"), "{told:?}");
+    let reported = faults(&lines, &[]);
+    assert!(
+        reported.len() == 1 && reported[0].starts_with("between entry 3 and entry 5"),
+        "{reported:?}"
+    );
     let mut lines = export(9);
     lines.swap(4, 5);
     assert!(!faults(&lines, &[]).is_empty());
@@ -107,15 +116,15 @@ fn removed_or_reordered_entry_is_detected() {
 fn truncation_is_detected_by_the_footer_or_a_noted_head() {
     let lines = export(9);
     let noted = head_of(&lines[9]);
-    let told = faults(&lines[..8], &[]);
-    assert_eq!(told, ["the end of the file is missing"]);
+    let reported = faults(&lines[..8], &[]);
+    assert_eq!(reported, ["the end of the file is missing"]);
     // The truncation is detected with the original footer put back. With a rewritten footer, only a
     // noted head reveals it.
     let with_end = [&lines[..8], &lines[10..]].concat();
-    let told = faults(&with_end, &[]);
+    let reported = faults(&with_end, &[]);
     assert!(
-        told.len() == 1 && told[0].starts_with("entries after entry 7 are missing"),
-        "{told:?}"
+        reported.len() == 1 && reported[0].starts_with("entries after entry 7 are missing"),
+        "{reported:?}"
     );
     let mut shorter = lines[..8].to_vec();
     let end = AuditHead { count: 7, index: 7, head: head_of(&lines[7]) };
@@ -123,8 +132,8 @@ fn truncation_is_detected_by_the_footer_or_a_noted_head() {
     shorter.push(serde_json::to_string(&footer).unwrap());
     let shorter = summed(shorter);
     assert_eq!(faults(&shorter, &[]), Vec::<String>::new(), "nothing in it says so");
-    let told = faults(&shorter, &[noted]);
-    assert!(told.len() == 1 && told[0].starts_with("the noted head"), "{told:?}");
+    let reported = faults(&shorter, &[noted]);
+    assert!(reported.len() == 1 && reported[0].starts_with("the noted head"), "{reported:?}");
 }
 
 #[test]
@@ -152,9 +161,12 @@ fn errors_over_the_limit_are_omitted() {
         let mut lines = export(0);
         assert_eq!(faults(&lines, &[]), Vec::<String>::new());
         lines.splice(1..1, std::iter::repeat_n("x".to_owned(), wrong));
-        let told = faults(&lines, &[]);
-        assert_eq!(told.len(), FAULTS, "of {wrong}");
-        assert!(told[FAULTS - 1].starts_with(&format!("line {} is not", FAULTS + 1)), "{told:?}");
+        let reported = faults(&lines, &[]);
+        assert_eq!(reported.len(), FAULTS, "of {wrong}");
+        assert!(
+            reported[FAULTS - 1].starts_with(&format!("line {} is not", FAULTS + 1)),
+            "{reported:?}"
+        );
     }
 }
 
@@ -163,8 +175,8 @@ fn removed_leading_entries_are_detected_even_if_none_remain() {
     for cut in 1..=9 {
         let mut lines = export(9);
         lines.drain(1..=cut);
-        let told = faults(&lines, &[]);
-        assert!(told[0].contains("export began with entry 1"), "{cut}: {told:?}");
+        let reported = faults(&lines, &[]);
+        assert!(reported[0].contains("export began with entry 1"), "{cut}: {reported:?}");
     }
 }
 

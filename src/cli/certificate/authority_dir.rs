@@ -12,8 +12,8 @@ use biplane_net::identity::{Authority, IdentityError};
 use biplane_runtime::clock::Clock;
 
 use crate::client::reach;
+use crate::eprint_line;
 use crate::exit::Failure;
-use crate::say;
 use crate::token::day_of;
 
 /// The file with the CA certificates that every process and client must trust.
@@ -52,7 +52,7 @@ pub(crate) fn open(dir: &Path) -> Result<Authority, Failure> {
 /// earlier. In that case, prints a warning.
 pub(crate) fn granted_until(authority: &Authority, wanted: (i32, u8, u8)) -> String {
     if let Some(warning) = cut_short(authority, wanted) {
-        say(&format!("warning: {warning}"));
+        eprint_line(&format!("warning: {warning}"));
     }
     let (year, month, day) = authority.ends().map_or(wanted, |ends| day_of(ends).min(wanted));
     format!("{year:04}-{month:02}-{day:02}")

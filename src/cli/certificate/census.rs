@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::table::Table;
-use crate::{Context, block_on, print, print_json, say};
+use crate::{Context, block_on, eprint_line, print, print_json};
 
 /// The merged responses of the controllers.
 #[derive(Debug, Default)]
@@ -51,7 +51,7 @@ impl Survey {
     /// Prints a warning for each controller that gave no report.
     pub(super) fn warn(&self) {
         for why in &self.silent {
-            say(&format!(
+            eprint_line(&format!(
                 "warning: a controller gave no report, so clients that use only this one are missing: {why}"
             ));
         }

@@ -91,10 +91,10 @@ pub(super) fn renew(
         if !names.is_empty() && !names.contains(name) {
             continue;
         }
-        let member = cluster.members.get(&id);
-        let (stem, issued) = match member {
-            Some(member) => {
-                let hosts = hosts_of(member.api_address.as_ref(), &member.member_address);
+        let controller = cluster.members.get(&id);
+        let (stem, issued) = match controller {
+            Some(controller) => {
+                let hosts = hosts_of(controller.api_address.as_ref(), &controller.member_address);
                 ("member", authority.issue_member(of, name.as_str(), &hosts, day)?)
             }
             None => ("observer", authority.issue_observer(of, name.as_str(), day)?),
@@ -110,7 +110,7 @@ pub(super) fn renew(
         authority_dir::replace(&place, &files)?;
         renewed.push(Renewed {
             name: name.clone(),
-            host: member.map(|member| member.member_address.endpoint().host),
+            host: controller.map(|controller| controller.member_address.endpoint().host),
             certificate: place.join(certificate),
             key: place.join(key),
             until: until.clone(),

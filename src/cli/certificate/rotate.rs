@@ -1,6 +1,4 @@
 //! `biplane certificate rotate-ca`: replaces the cluster's authority in three steps.
-//!
-//! A party is a process or a client that connects to the controllers.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -16,7 +14,7 @@ use super::renew::{self, OutputArgs};
 use super::rotation::{Rotation, Stage};
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::{Context, block_on, print, print_json, say};
+use crate::{Context, block_on, eprint_line, print, print_json};
 
 /// Interval at which a CA rotation polls the controllers while a process or client is not ready.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -164,7 +162,7 @@ fn warn(gate: &Gate, survey: &Survey) {
     survey.warn();
     let unchecked = survey.census.unchecked();
     if matches!(gate, Gate::Trust(_)) && !unchecked.is_empty() {
-        say(&format!(
+        eprint_line(&format!(
             "warning: these clients do not report their authorities; give them ca.crt before you copy the new certificates: {}",
             unchecked.join(", ")
         ));

@@ -11,7 +11,7 @@ use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::render::{printable, wrapped};
 use crate::output::show::database::transactions;
-use crate::{Context, block_on, output, say, typed};
+use crate::{Context, block_on, eprint_line, output, typed};
 
 /// Arguments of `biplane database rejoin`.
 #[derive(Clone, Debug, clap::Args)]
@@ -42,7 +42,7 @@ pub(super) fn run(args: RejoinArgs, context: &Context) -> Result<Exit, Failure> 
     block_on(async {
         let groups: Vec<GroupStatus> = reach.client.get_json("/v1/groups").await?;
         let forked = find(&groups, &name)?;
-        say(consequences(&forked).trim_end());
+        eprint_line(consequences(&forked).trim_end());
         if !yes {
             confirm(&name).await?;
         }
@@ -105,7 +105,7 @@ async fn confirm(name: &ServiceName) -> Result<(), Failure> {
     if !(stdin().is_terminal() && stderr().is_terminal()) {
         return Err(refused());
     }
-    say("Discard them? Type yes to go on:");
+    eprint_line("Discard them? Type yes to go on:");
     // Read on another thread, so that the runtime keeps serving the connection to the controller.
     let typed = tokio::task::spawn_blocking(|| stdin().lines().next()?.ok()).await;
     match typed.ok().flatten().map(|line| line.trim().to_lowercase()).as_deref() {

@@ -54,8 +54,9 @@ impl Child {
     {
         let wrong = |error: std::io::Error| format!("cannot start {name}: {error}");
         let program = std::env::current_exe().map_err(wrong)?;
-        let said = OpenOptions::new().create(true).append(true).open(log).map_err(wrong)?;
-        let out = if obedient { Stdio::piped() } else { said.try_clone().map_err(wrong)?.into() };
+        let log_file = OpenOptions::new().create(true).append(true).open(log).map_err(wrong)?;
+        let out =
+            if obedient { Stdio::piped() } else { log_file.try_clone().map_err(wrong)?.into() };
         let mut process = Command::new(program)
             .args(args.into_iter().map(Into::into))
             .arg("--parent")
@@ -65,7 +66,7 @@ impl Child {
             .env_remove("BIPLANE_DIR")
             .stdin(if obedient { Stdio::piped() } else { Stdio::null() })
             .stdout(out)
-            .stderr(said)
+            .stderr(log_file)
             .kill_on_drop(true)
             .spawn()
             .map_err(wrong)?;
@@ -82,9 +83,9 @@ impl Child {
             return Err(format!("{} takes no orders", self.name));
         };
         match tokio::time::timeout(CHILD_TIMEOUT, echoes.next_line()).await {
-            Ok(Ok(Some(said))) if said == line => Ok(()),
-            Ok(Ok(Some(said))) => {
-                Err(format!("{} answered `{said}` instead of `{line}`", self.name))
+            Ok(Ok(Some(printed))) if printed == line => Ok(()),
+            Ok(Ok(Some(printed))) => {
+                Err(format!("{} answered `{printed}` instead of `{line}`", self.name))
             }
             Ok(_) => Err(format!("{} ended: see {}", self.name, self.log.display())),
             Err(_) => Err(format!("{} did not answer `{line}` in time", self.name)),

@@ -80,7 +80,7 @@ pub(super) fn write_cluster(
 ) -> Result<(), Failure> {
     let bad =
         |error: String| Failure::failed(format!("cannot create the demo's files: {error}"), "");
-    let member = |node: usize| -> Result<NewMember, String> {
+    let controller = |node: usize| -> Result<NewMember, String> {
         Ok(NewMember {
             name: MemberName::new(NODES[node]).map_err(|error| error.to_string())?,
             id: MemberId(u64::try_from(node).map_err(|error| error.to_string())? + 1),
@@ -95,7 +95,7 @@ pub(super) fn write_cluster(
         certificates_until: day_of(in_days(CERTIFICATE_DAYS)),
         dir: cluster.clone(),
         cluster: MemberName::new("demo").map_err(|error| bad(error.to_string()))?,
-        members: (0..NODES.len()).map(member).collect::<Result<_, _>>().map_err(bad)?,
+        members: (0..NODES.len()).map(controller).collect::<Result<_, _>>().map_err(bad)?,
         cluster_toml: Some(cluster_toml),
         entropy: entropy(entropy_needed(NODES.len())),
     };
@@ -109,7 +109,7 @@ pub(super) fn write_cluster(
 }
 
 /// Returns the beginning of a cluster file, with two planes and three controllers at three sites.
-pub(super) fn planes_and_members(block: &Block) -> String {
+pub(super) fn planes_and_controllers(block: &Block) -> String {
     let mut text = String::from("# The cluster of `biplane demo`.\ncluster = \"demo\"\n\n");
     // Writing to a String cannot fail.
     for (plane, site) in PLANES.iter().zip(SITES) {
@@ -118,11 +118,11 @@ pub(super) fn planes_and_members(block: &Block) -> String {
     for (node, name) in NODES.iter().enumerate() {
         let site = SITES[node];
         let number = node + 1;
-        let (member, api, dns) = (block.member(node), block.api(node), block.dns(node));
+        let (controller, api, dns) = (block.member(node), block.api(node), block.dns(node));
         let _ = write!(
             text,
             "[controllers.{name}]\nid = {number}\nsite = \"{site}\"\n\
-             peer = \"{member}\"\napi = \"{api}\"\ndns = \"{dns}\"\n"
+             peer = \"{controller}\"\napi = \"{api}\"\ndns = \"{dns}\"\n"
         );
     }
     text
@@ -132,7 +132,7 @@ pub(super) fn planes_and_members(block: &Block) -> String {
 /// and a `flap_limit` (the number of recent failures that rules a plane out as a target) that allow
 /// the scenario.
 fn cluster_file(block: &Block, profile: Profile) -> String {
-    let mut text = planes_and_members(block);
+    let mut text = planes_and_controllers(block);
     let both = |service: usize| {
         let [east, west] = [0, 1].map(|plane| block.service(plane, service));
         format!("{{ {} = \"{east}\", {} = \"{west}\" }}", PLANES[0], PLANES[1])

@@ -53,11 +53,11 @@ mod tests {
     #[test]
     fn quoted_words_pass_through_the_shell_unchanged() {
         for word in ["/tmp/a", "/tmp/with blank", "it's", "$HOME", ""] {
-            let said = std::process::Command::new("sh")
+            let output = std::process::Command::new("sh")
                 .args(["-c", &format!("printf %s {}", quoted(word))])
                 .output()
                 .unwrap();
-            assert_eq!(String::from_utf8(said.stdout).unwrap(), word);
+            assert_eq!(String::from_utf8(output.stdout).unwrap(), word);
         }
     }
 

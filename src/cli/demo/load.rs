@@ -63,10 +63,10 @@ where
             ticks.tick().await;
             let (log, sent, answer) = (Arc::clone(&log), log.now(), ask());
             tokio::spawn(async move {
-                let heard = tokio::time::timeout(REQUEST_TIMEOUT, answer).await;
-                let heard =
-                    heard.unwrap_or_else(|_| RequestOutcome::Fault("no answer in time".to_owned()));
-                log.note(asked, sent, heard);
+                let outcome = tokio::time::timeout(REQUEST_TIMEOUT, answer).await;
+                let outcome = outcome
+                    .unwrap_or_else(|_| RequestOutcome::Fault("no answer in time".to_owned()));
+                log.note(asked, sent, outcome);
             });
         }
     }))
@@ -153,9 +153,9 @@ mod tests {
             // The client closes the connection once the body exceeds its limit.
             let _ = stream.write_all(&[head.into_bytes(), vec![b'x'; bytes]].concat()).await;
         });
-        let heard = send(gateway, Method::GET, "/").await;
+        let received = send(gateway, Method::GET, "/").await;
         answering.await.unwrap();
-        heard
+        received
     }
 
     #[tokio::test]

@@ -43,7 +43,7 @@ pub(super) struct Entry {
     pub(super) sent: Duration,
     /// The time until the response or the failure.
     pub(super) took: Duration,
-    pub(super) heard: RequestOutcome,
+    pub(super) outcome: RequestOutcome,
 }
 
 /// A number of requests, and how many of them failed.
@@ -105,9 +105,9 @@ impl ClientLog {
     }
 
     /// Records a request that was sent at `sent` and has just completed.
-    pub(super) fn note(&self, asked: Destination, sent: Duration, heard: RequestOutcome) {
+    pub(super) fn note(&self, asked: Destination, sent: Duration, outcome: RequestOutcome) {
         let took = self.now().saturating_sub(sent);
-        self.push(Entry { asked, sent, took, heard });
+        self.push(Entry { asked, sent, took, outcome });
     }
 
     fn push(&self, entry: Entry) {
@@ -115,7 +115,7 @@ impl ClientLog {
         let mut inner = self.lock();
         if entry.asked == Destination::Gateway && entry.sent >= inner.counted_from {
             inner.requests.sent += 1;
-            inner.requests.failed += u64::from(matches!(entry.heard, RequestOutcome::Fault(_)));
+            inner.requests.failed += u64::from(matches!(entry.outcome, RequestOutcome::Fault(_)));
         }
         inner.write(&row);
         if inner.entries.len() == MAX_ENTRIES {
@@ -160,11 +160,11 @@ impl ClientLog {
             Destination::Gateway => "gateway".to_owned(),
             Destination::Dns(node) => format!("dns {}", node + 1),
         };
-        let heard = match &entry.heard {
+        let outcome = match &entry.outcome {
             RequestOutcome::Plane(plane) => self.planes[*plane].to_owned(),
             RequestOutcome::Fault(why) => quoted(&format!("fault: {why}")),
         };
-        row(entry.sent, entry.took, &asked, &heard)
+        row(entry.sent, entry.took, &asked, &outcome)
     }
 
     /// Flushes the file. Fails with the first write error since the log was created.
@@ -199,7 +199,7 @@ impl ClientLog {
         let inner = self.lock();
         let mut last =
             inner.entries.iter().rev().filter(|e| e.asked == asked && e.sent >= since).take(count);
-        let plane = |entry: &Entry| match entry.heard {
+        let plane = |entry: &Entry| match entry.outcome {
             RequestOutcome::Plane(plane) => Some(plane),
             RequestOutcome::Fault(_) => None,
         };
@@ -217,7 +217,7 @@ impl ClientLog {
     /// Returns the latest result from this destination.
     pub(super) fn last(&self, asked: Destination) -> Option<RequestOutcome> {
         let inner = self.lock();
-        inner.entries.iter().rev().find(|entry| entry.asked == asked).map(|e| e.heard.clone())
+        inner.entries.iter().rev().find(|entry| entry.asked == asked).map(|e| e.outcome.clone())
     }
 
     /// Returns the length of the gateway outage within `from..to`: from the first failed request to
@@ -230,7 +230,7 @@ impl ClientLog {
             inner.entries.iter().filter(of_span).cloned().collect()
         };
         asked.sort_by_key(|entry| entry.sent);
-        let failed = |entry: &Entry| matches!(entry.heard, RequestOutcome::Fault(_));
+        let failed = |entry: &Entry| matches!(entry.outcome, RequestOutcome::Fault(_));
         let Some(first) = asked.iter().position(failed) else { return Duration::ZERO };
         let last = asked.iter().rposition(failed).unwrap_or(first);
         let again = asked.get(last + 1).map_or(to, |entry| entry.sent);
@@ -245,7 +245,7 @@ impl ClientLog {
             entry.asked == Destination::Gateway
                 && entry.sent + entry.took >= from
                 && entry.sent < to
-                && matches!(entry.heard, RequestOutcome::Fault(_))
+                && matches!(entry.outcome, RequestOutcome::Fault(_))
         });
         lost.count() as u64
     }
@@ -253,12 +253,15 @@ impl ClientLog {
     /// Returns how long after `from` this controller's DNS server first answered with `plane`.
     pub(super) fn moved(&self, node: usize, plane: usize, from: Duration) -> Option<Duration> {
         let inner = self.lock();
-        let heard = inner.entries.iter().filter(|entry| {
+        let outcome = inner.entries.iter().filter(|entry| {
             entry.asked == Destination::Dns(node)
                 && entry.sent >= from
-                && entry.heard == RequestOutcome::Plane(plane)
+                && entry.outcome == RequestOutcome::Plane(plane)
         });
-        heard.map(|entry| entry.sent + entry.took).min().map(|heard| heard.saturating_sub(from))
+        outcome
+            .map(|entry| entry.sent + entry.took)
+            .min()
+            .map(|outcome| outcome.saturating_sub(from))
     }
 }
 
@@ -270,10 +273,10 @@ impl Inner {
     }
 }
 
-fn row(sent: Duration, took: Duration, asked: &str, heard: &str) -> String {
+fn row(sent: Duration, took: Duration, asked: &str, outcome: &str) -> String {
     let sent = sent.as_secs_f64() * 1e3;
     let took = took.as_secs_f64() * 1e3;
-    format!("{sent:.3},{took:.3},{asked},{heard}\n")
+    format!("{sent:.3},{took:.3},{asked},{outcome}\n")
 }
 
 /// Quotes a CSV field as in RFC 4180 section 2, doubling inner quotes.
@@ -295,9 +298,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let log = ClientLog::create(&dir.path().join("log.csv"), ["east", "west"]).unwrap();
         for &(sent, asked, plane) in entries {
-            let heard = plane
+            let received = plane
                 .map_or_else(|| RequestOutcome::Fault("say \"no\"".into()), RequestOutcome::Plane);
-            log.push(Entry { asked, sent: ms(sent), took: ms(1), heard });
+            log.push(Entry { asked, sent: ms(sent), took: ms(1), outcome: received });
         }
         (dir, log)
     }
@@ -339,9 +342,14 @@ mod tests {
     fn requests_sent_before_the_reset_are_not_counted() {
         let (_dir, log) = log_of(&[(0, Destination::Gateway, None)]);
         log.count_from_now();
-        let heard = || RequestOutcome::Plane(0);
-        log.push(Entry { asked: Destination::Gateway, sent: ms(0), took: ms(1), heard: heard() });
-        log.note(Destination::Gateway, log.now(), heard());
+        let received = || RequestOutcome::Plane(0);
+        log.push(Entry {
+            asked: Destination::Gateway,
+            sent: ms(0),
+            took: ms(1),
+            outcome: received(),
+        });
+        log.note(Destination::Gateway, log.now(), received());
         assert_eq!(log.requests(), Count { sent: 1, failed: 0 });
     }
 

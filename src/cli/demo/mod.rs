@@ -20,8 +20,8 @@ mod seen;
 mod shoppers;
 mod story;
 mod summary;
-mod tell;
 pub mod tether;
+mod timeline;
 mod world;
 
 use std::io::IsTerminal as _;
@@ -35,7 +35,7 @@ use room::DemoDir;
 use scenario::Scenario;
 use story::Story;
 use summary::succeeded;
-use tell::Timeline;
+use timeline::Timeline;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::exit::{Exit, Failure};

@@ -218,8 +218,8 @@ impl Responder {
         let Self { plane, service, mood } = self;
         let mood = *mood.borrow();
         let broken = mood == Behaviour::Error || (mood == Behaviour::CartError && path == CART);
-        let said = if broken { "is unhealthy" } else { "is healthy" };
-        let body = Bytes::from(format!("{service} at {plane} {said}\n"));
+        let health = if broken { "is unhealthy" } else { "is healthy" };
+        let body = Bytes::from(format!("{service} at {plane} {health}\n"));
         let mut response = Response::new(Full::new(body));
         if broken {
             *response.status_mut() = hyper::StatusCode::INTERNAL_SERVER_ERROR;

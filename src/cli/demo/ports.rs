@@ -154,7 +154,7 @@ mod tests {
     fn first_block_uses_the_documented_ports() {
         let claim = TcpListener::bind("127.0.0.1:0").unwrap();
         let block = Block { base: FIRST, _claim: claim };
-        let said =
+        let output =
             [block.api(0), block.member(1), block.dns(2), block.gateway(), block.service(1, 0)]
                 .map(|address| address.to_string());
         let meant = [
@@ -164,6 +164,6 @@ mod tests {
             "127.0.0.1:7480",
             "127.0.0.12:7490",
         ];
-        assert_eq!(said, meant);
+        assert_eq!(output, meant);
     }
 }

@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use super::seen::ClusterSnapshot;
 use super::summary::Step;
-use super::tell::Timeline;
+use super::timeline::Timeline;
 use crate::client::reach::Reach;
 use crate::exit::Failure;
 use crate::operate::follow;
@@ -67,7 +67,9 @@ pub(super) trait Scenario: Sized {
         let ms = whole_ms(began.elapsed());
         let missing = acted.as_ref().err().cloned();
         match &acted {
-            Ok(told) => self.timeline().event(&format!("ok  {name}: {}", told.words())),
+            Ok(description) => {
+                self.timeline().event(&format!("ok  {name}: {}", description.words()))
+            }
             Err(missing) => self.timeline().event(&format!("NOT {name}: {missing}")),
         }
         self.steps().push(Step { name, ok: missing.is_none(), ms, missing });

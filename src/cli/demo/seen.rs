@@ -50,7 +50,7 @@ impl ClusterSnapshot {
 
     /// Checks that there is a quorum and a leader, and `count` controllers of which none is
     /// unreachable (`lost`) or cut off from the other sites (`isolated`).
-    pub(super) fn all_members_are_there(&self, count: usize) -> Result<(), String> {
+    pub(super) fn all_controllers_are_there(&self, count: usize) -> Result<(), String> {
         if !self.status.quorum || self.status.leader.is_none() {
             return Err("no leader yet".to_owned());
         }
@@ -59,9 +59,9 @@ impl ClusterSnapshot {
         }
         let away =
             self.status.members.iter().find(|m| m.isolated || m.role == ControllerState::Lost);
-        away.map_or(Ok(()), |member| {
-            let what = if member.isolated { "isolated" } else { "lost" };
-            Err(format!("{} is {what}", member.name))
+        away.map_or(Ok(()), |controller| {
+            let what = if controller.isolated { "isolated" } else { "lost" };
+            Err(format!("{} is {what}", controller.name))
         })
     }
 
@@ -73,8 +73,11 @@ impl ClusterSnapshot {
                     .reports
                     .iter()
                     .find(|(_, state)| **state != biplane_model::HealthState::Up);
-                if let Some((member, state)) = odd {
-                    return Err(format!("{member} reports {} as {state} on {plane}", service.name));
+                if let Some((controller, state)) = odd {
+                    return Err(format!(
+                        "{controller} reports {} as {state} on {plane}",
+                        service.name
+                    ));
                 }
                 if seen.verdict != Verdict::Up {
                     return Err(format!("{} is {} on {plane}", service.name, seen.verdict));
@@ -134,7 +137,7 @@ mod tests {
     #[test]
     fn healthy_cluster_passes_all_checks() {
         let look = look();
-        assert_eq!(look.all_members_are_there(1), Ok(()));
+        assert_eq!(look.all_controllers_are_there(1), Ok(()));
         assert_eq!(look.all_verdicts_are_up(), Ok(()));
         assert_eq!(look.nothing_holds(), Ok(()));
         assert_eq!(look.route_is("east"), Ok(()));
@@ -144,9 +147,9 @@ mod tests {
     fn failed_checks_name_their_cause() {
         let mut bad = look();
         bad.status.members[0].role = "lost".to_owned();
-        assert!(bad.all_members_are_there(1).unwrap_err().contains("node-1 is lost"));
+        assert!(bad.all_controllers_are_there(1).unwrap_err().contains("node-1 is lost"));
         bad.status.quorum = false;
-        assert!(bad.all_members_are_there(1).is_err());
+        assert!(bad.all_controllers_are_there(1).is_err());
         bad.group.guards[1].open = false;
         assert!(bad.nothing_holds().unwrap_err().contains("budget"));
         assert!(bad.route_is("west").unwrap_err().contains("east"));

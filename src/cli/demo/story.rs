@@ -19,7 +19,7 @@ use super::scenario::{Scenario, Stopped};
 use super::seen::{ClusterSnapshot, dns_word};
 use super::shoppers::{Orders, Shoppers};
 use super::summary::{GreenOutage, Outage, Step, Summary, Timing};
-use super::tell::Timeline;
+use super::timeline::Timeline;
 use super::world::{Fault, World};
 use super::{DemoArgs, files, hints};
 use crate::client::reach::Reach;
@@ -132,9 +132,9 @@ impl Story {
     async fn break_cart(&mut self) -> Result<(CartFault, String), String> {
         let failed = self.orders_go_to(HOME).await?.failed;
         self.world.set_cart(HOME, false).await?;
-        let told =
+        let description =
             format!("{CART} answers 500 on {}, and all health checks stay green", PLANES[HOME]);
-        Ok((CartFault { at: Instant::now(), failed_before: failed }, told))
+        Ok((CartFault { at: Instant::now(), failed_before: failed }, description))
     }
 
     async fn green_failover(
@@ -222,9 +222,9 @@ impl Story {
         let with = node.map_or_else(String::new, |node| {
             format!(", and the leader {} killed with it", NODES[node])
         });
-        let told = format!("{} is {}{with}", PLANES[HOME], fault.words());
-        log.record_fault(made, &told);
-        Ok(((made, onlooker), told))
+        let description = format!("{} is {}{with}", PLANES[HOME], fault.words());
+        log.record_fault(made, &description);
+        Ok(((made, onlooker), description))
     }
 
     async fn onlooker_saw_the_end(
@@ -265,7 +265,7 @@ impl Story {
     async fn wait_until_healthy(&mut self, plane: usize) -> Result<(), String> {
         self.until("all controllers and services to be healthy", async |story| {
             let look = ClusterSnapshot::at(&story.reach, GROUP).await?;
-            look.all_members_are_there(NODES.len())?;
+            look.all_controllers_are_there(NODES.len())?;
             look.all_verdicts_are_up()?;
             look.nothing_holds()?;
             look.route_is(PLANES[plane])
@@ -285,7 +285,7 @@ impl Story {
     /// Checks that the latest requests since `since` all reached `plane`, through the gateway and
     /// through the DNS server of every running controller.
     fn users_are_on(&self, plane: usize, since: Duration, requests: usize) -> Result<(), String> {
-        let wrong = |who: String, heard: Option<RequestOutcome>| match heard {
+        let wrong = |who: String, outcome: Option<RequestOutcome>| match outcome {
             Some(RequestOutcome::Plane(plane)) => format!("{who} answers {}", PLANES[plane]),
             Some(RequestOutcome::Fault(why)) => format!("{who}: {why}"),
             None => format!("no answer from {who} yet"),

@@ -106,19 +106,19 @@ impl Summary {
 }
 
 fn outage(text: &mut String, what: &str, timing: &Timing) {
-    let said = |ms: Option<u64>| ms.map_or_else(|| "?".to_owned(), |ms| format!("{ms} ms"));
+    let format_ms = |ms: Option<u64>| ms.map_or_else(|| "?".to_owned(), |ms| format!("{ms} ms"));
     let Timing { outage_ms, requests_lost, stages } = timing;
     let Stages { detection_ms, decision_ms, routing_ms, verification_ms } = stages;
     let _ = writeln!(
         text,
         "  {what}: {requests_lost} requests failed; gateway unavailable for {}, all DNS servers updated after {}\n    \
          detection {}, decision {}, routing {}, verification {}",
-        said(outage_ms.gateway),
-        said(outage_ms.dns),
-        said(*detection_ms),
-        said(*decision_ms),
-        said(*routing_ms),
-        said(*verification_ms),
+        format_ms(outage_ms.gateway),
+        format_ms(outage_ms.dns),
+        format_ms(*detection_ms),
+        format_ms(*decision_ms),
+        format_ms(*routing_ms),
+        format_ms(*verification_ms),
     );
 }
 

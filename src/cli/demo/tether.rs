@@ -71,11 +71,11 @@ pub(crate) fn run(args: &TetherArgs) -> Result<Exit, Failure> {
 
 /// Kills the children, then the orphans that they leave, until none is left. During `patience`,
 /// PostgreSQL is asked for its immediate shutdown instead.
-fn end_children(patience: Duration) {
+fn end_children(time_limit: Duration) {
     let began = Instant::now();
     loop {
         for (pid, name) in children() {
-            let asks = name == "postgres" && began.elapsed() < patience;
+            let asks = name == "postgres" && began.elapsed() < time_limit;
             // This fails only for a child that has just exited.
             let _ = kill_process(pid, if asks { Signal::QUIT } else { Signal::KILL });
         }
@@ -129,7 +129,7 @@ impl Tethered {
         log: &Path,
     ) -> Result<Self, String> {
         let wrong = |error: std::io::Error| format!("cannot start {name}: {error}");
-        let said = OpenOptions::new().create(true).append(true).open(log).map_err(wrong)?;
+        let log_file = OpenOptions::new().create(true).append(true).open(log).map_err(wrong)?;
         let mut command = tokio::process::Command::new(std::env::current_exe().map_err(wrong)?);
         command.arg("demo-tether");
         if let Some(Account { uid, gid }) = account {
@@ -149,8 +149,8 @@ impl Tethered {
             // A separate process group keeps Ctrl-C from the tether.
             .process_group(0)
             .stdin(Stdio::piped())
-            .stdout(said.try_clone().map_err(wrong)?)
-            .stderr(said)
+            .stdout(log_file.try_clone().map_err(wrong)?)
+            .stderr(log_file)
             .spawn()
             .map_err(wrong)?;
         // `wait` would close an input that is left in `process`.

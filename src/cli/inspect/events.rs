@@ -11,7 +11,7 @@ use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::render::printable;
 use crate::output::terminal::Terminal;
-use crate::{Context, block_on, say, try_print};
+use crate::{Context, block_on, eprint_line, try_print};
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]
@@ -67,7 +67,7 @@ fn line(event: &LoggedEvent, json: bool) -> Result<String, Failure> {
 }
 
 fn gap() {
-    say("biplane: some events are missing here, because they are no longer stored");
+    eprint_line("biplane: some events are missing here, because they are no longer stored");
 }
 
 async fn follow(reach: Reach, newest: EventId, json: bool) -> Result<(), Failure> {
@@ -82,7 +82,7 @@ async fn follow(reach: Reach, newest: EventId, json: bool) -> Result<(), Failure
             }
             EventUpdate::Gap => gap(),
             EventUpdate::Lost { controller, why, turned_away } => {
-                say(&format!(
+                eprint_line(&format!(
                     "biplane: lost the connection to {controller}: {}; trying the next controller",
                     printable(&why)
                 ));
@@ -121,12 +121,12 @@ mod tests {
             text: "all groups frozen, by\nann".into(),
             reasons: Default::default(),
         };
-        let told = line(&event, false).unwrap();
+        let reported = line(&event, false).unwrap();
         assert_eq!(
-            told,
+            reported,
             "2000-02-29T12:34:56.789Z  e12-1     freeze      all groups frozen, by ann\n"
         );
-        let told = line(&event, true).unwrap();
-        assert!(told.ends_with("}\n") && told.contains(r#""id":"e12-1""#), "{told}");
+        let reported = line(&event, true).unwrap();
+        assert!(reported.ends_with("}\n") && reported.contains(r#""id":"e12-1""#), "{reported}");
     }
 }

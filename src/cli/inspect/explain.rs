@@ -175,8 +175,8 @@ fn hint_for_id(word: &str) -> Option<String> {
     Some(format!("{word} looks like the id of {what}: `biplane {command}` shows it"))
 }
 
-fn without(mut explanation: Explanation, told: &str) -> Explanation {
-    explanation.last = explanation.last.filter(|last| last.id != told);
+fn without(mut explanation: Explanation, shown: &str) -> Explanation {
+    explanation.last = explanation.last.filter(|last| last.id != shown);
     explanation
 }
 
@@ -204,12 +204,12 @@ mod tests {
 
     #[test]
     fn other_ids_get_a_hint_to_the_right_command() {
-        let told = |word| hint_for_id(word).unwrap_or_default();
-        assert!(told("d12-0").contains("`biplane drill report d12-0`"));
-        assert!(told("g12-0").contains("`biplane shift status g12-0`"));
-        assert!(told("p12-0").contains("`biplane pending --all`"));
-        assert!(told("a12-0").contains("`biplane alarms`"));
-        assert!(told("v12-0").contains("`biplane events`"));
+        let reported = |word| hint_for_id(word).unwrap_or_default();
+        assert!(reported("d12-0").contains("`biplane drill report d12-0`"));
+        assert!(reported("g12-0").contains("`biplane shift status g12-0`"));
+        assert!(reported("p12-0").contains("`biplane pending --all`"));
+        assert!(reported("a12-0").contains("`biplane alarms`"));
+        assert!(reported("v12-0").contains("`biplane events`"));
         assert_eq!(hint_for_id("shop"), None);
     }
 

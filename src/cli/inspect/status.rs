@@ -67,7 +67,7 @@ pub(crate) fn run(args: &StatusArgs, context: &Context) -> Result<Exit, Failure>
         }
         // An error does not end `--watch`: it may be temporary.
         if let Err(failure) = once(args, context) {
-            crate::say(&format!("{failure}\n"));
+            crate::eprint_line(&format!("{failure}\n"));
         }
         std::thread::sleep(Duration::from_secs(seconds));
     }
@@ -83,7 +83,7 @@ fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
     let text = if args.group.is_some() { show::status_of_groups } else { show::status };
     output(context.shared.json, &status, || text(&status))?;
     if let Some(advice) = block_on(reach.outdated_addresses())? {
-        crate::say(&format!("warning: {advice}"));
+        crate::eprint_line(&format!("warning: {advice}"));
     }
     refused.map_or(Ok(Exit::Done), Err)
 }

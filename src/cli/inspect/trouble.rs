@@ -244,13 +244,13 @@ mod tests {
     #[test]
     fn blocked_failover_is_shown_with_cause_time_and_next_step() {
         let trouble = Trouble::of(&group("hold", "down", "down"), &[held("")]).unwrap();
-        let said = text(&[trouble]);
+        let output = text(&[trouble]);
         for part in [
             "shop is unhealthy now: web is down on east, web is down on west (reported at 2026-12-21T",
             "Why there is no failover: both planes are bad",
             "Next step: repair one of the planes.",
         ] {
-            assert!(said.contains(part), "{part}: {said}");
+            assert!(output.contains(part), "{part}: {output}");
         }
     }
 

@@ -24,12 +24,12 @@ use tokio::io::{DuplexStream, duplex};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::{Context, GlobalOptions, block_on, say};
+use crate::{Context, GlobalOptions, block_on, eprint_line};
 
 /// Serves one client until it closes standard input.
 pub(super) fn run(context: &Context) -> Result<Exit, Failure> {
     if std::io::stdin().is_terminal() {
-        say("biplane: waiting for an MCP client on standard input; Ctrl-D ends this");
+        eprint_line("biplane: waiting for an MCP client on standard input; Ctrl-D ends this");
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -78,7 +78,7 @@ fn warn_of_credential(shared: &GlobalOptions) {
     if let Ok(Ok(Whoami { name, role, .. })) = block_on(reach.client.get_json("/v1/whoami"))
         && matches!(role, AccessRole::Operator | AccessRole::Admin)
     {
-        say(&format!(
+        eprint_line(&format!(
             "warning: `{name}` has the role {role}: an assistant that can read this\n  token can move traffic\n  \
              next: give it its own: biplane token create NAME --role proposer"
         ));

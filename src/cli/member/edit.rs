@@ -12,22 +12,22 @@ use toml::de::DeTable;
 ///
 /// The caller must validate the result: if dotted keys repeat the controller's name, only one
 /// occurrence is changed.
-pub(crate) fn replace_member(text: &str, old: &Member, new: &Member) -> Option<String> {
+pub(crate) fn replace_controller(text: &str, old: &Member, new: &Member) -> Option<String> {
     let top = DeTable::parse(text).ok()?.into_inner();
-    let members =
+    let controllers =
         top.get(key_in_use(&["controllers"], |key| top.contains_key(key)))?.get_ref().as_table()?;
-    let (name, table) = members.iter().find(|(name, _)| name.get_ref() == old.name.as_str())?;
+    let (name, table) = controllers.iter().find(|(name, _)| name.get_ref() == old.name.as_str())?;
     let table = table.get_ref().as_table()?;
     let peer =
         key_in_use(&["controllers", old.name.as_str(), "peer"], |key| table.contains_key(key));
-    let values = |member: &Member| {
+    let values = |controller: &Member| {
         let quoted = |address: Option<&Address>| address.map(|address| format!("\"{address}\""));
         [
-            ("id", Some(member.id.to_string())),
-            ("site", Some(format!("\"{}\"", member.site))),
-            (peer, quoted(Some(&member.member_address))),
-            ("api", quoted(member.api_address.as_ref())),
-            ("dns", quoted(member.dns_address.as_ref())),
+            ("id", Some(controller.id.to_string())),
+            ("site", Some(format!("\"{}\"", controller.site))),
+            (peer, quoted(Some(&controller.member_address))),
+            ("api", quoted(controller.api_address.as_ref())),
+            ("dns", quoted(controller.dns_address.as_ref())),
         ]
     };
     let mut edits: Vec<(Range<usize>, String)> = Vec::new();
@@ -66,7 +66,7 @@ mod tests {
                 member_address: Address::try_from("new.example.com:7410".to_owned()).unwrap(),
                 ..old.clone()
             };
-            let changed = replace_member(&text, &old, &new).unwrap();
+            let changed = replace_controller(&text, &old, &new).unwrap();
             cluster.members.insert(new.id, new);
             assert_eq!(parse_cluster("f", &changed).unwrap().cluster, cluster);
             let differing = text.lines().zip(changed.lines()).filter(|(was, is)| was != is);

@@ -21,9 +21,9 @@ use crate::setup::new_cluster::entropy;
 use crate::token::{day_of, in_days};
 
 /// The controller's certificate, in the directory of its files.
-pub(super) const MEMBER_CERTIFICATE: &str = "member.crt";
+pub(super) const CONTROLLER_CERTIFICATE: &str = "member.crt";
 /// The controller's key, in the same directory.
-pub(super) const MEMBER_KEY: &str = "member.key";
+pub(super) const CONTROLLER_KEY: &str = "member.key";
 
 /// Where the files go, and who signs the certificate.
 #[derive(Debug, clap::Args)]
@@ -64,12 +64,12 @@ impl FileArgs {
     pub(super) fn write_request(
         &self,
         cluster: &Cluster,
-        member: &Member,
+        controller: &Member,
         context: &Context,
     ) -> Result<bool, Failure> {
         if self.outside.request {
             self.check_empty()?;
-            outside::write_request(&self.out, cluster, member, context)?;
+            outside::write_request(&self.out, cluster, controller, context)?;
         }
         Ok(self.outside.request)
     }
@@ -79,23 +79,23 @@ impl FileArgs {
         &self,
         authority: &Path,
         cluster: &Cluster,
-        member: &Member,
+        controller: &Member,
         text: &str,
     ) -> Result<(), Failure> {
         self.check_empty()?;
         let (bundle, issued) = match self.outside.files(&self.out, authority) {
             Some(files) => {
-                outside::check(&files, cluster, member)?;
+                outside::check(&files, cluster, controller)?;
                 let certificate = reach::read(&files.certificate)?;
                 (reach::read(&files.ca)?, Issued { certificate, key: reach::read(&files.key)? })
             }
-            None => self.issue(authority, cluster, member)?,
+            None => self.issue(authority, cluster, controller)?,
         };
         let files = [
             ("cluster.toml", text, PUBLIC),
             (BUNDLE, bundle.as_str(), PUBLIC),
-            (MEMBER_KEY, issued.key.as_str(), SECRET),
-            (MEMBER_CERTIFICATE, issued.certificate.as_str(), PUBLIC),
+            (CONTROLLER_KEY, issued.key.as_str(), SECRET),
+            (CONTROLLER_CERTIFICATE, issued.certificate.as_str(), PUBLIC),
         ];
         authority_dir::replace(&self.out, &files)
     }
@@ -105,13 +105,17 @@ impl FileArgs {
         &self,
         authority: &Path,
         cluster: &Cluster,
-        member: &Member,
+        controller: &Member,
     ) -> Result<(String, Issued), Failure> {
         let authority = authority_dir::open(authority)?;
-        let hosts = hosts_of(member.api_address.as_ref(), &member.member_address);
+        let hosts = hosts_of(controller.api_address.as_ref(), &controller.member_address);
         let until = day_of(in_days(self.days));
-        let issued =
-            authority.issue_member(cluster.name.as_str(), member.name.as_str(), &hosts, until)?;
+        let issued = authority.issue_member(
+            cluster.name.as_str(),
+            controller.name.as_str(),
+            &hosts,
+            until,
+        )?;
         authority_dir::granted_until(&authority, until);
         Ok((authority.issued.certificate, issued))
     }
@@ -134,7 +138,7 @@ impl FileArgs {
         old: &MemberName,
     ) -> Result<(), Failure> {
         let [ca, certificate, key] =
-            [BUNDLE, MEMBER_CERTIFICATE, MEMBER_KEY].map(|name| self.out.join(name));
+            [BUNDLE, CONTROLLER_CERTIFICATE, CONTROLLER_KEY].map(|name| self.out.join(name));
         let own = OwnCertificate::read(&TlsFiles { ca, certificate, key })?;
         let mut strangers = incompatible_controllers(reach, &own).await;
         strangers.retain(|name| name != old.as_str());
@@ -165,17 +169,17 @@ impl FileArgs {
     /// that permits its first start.
     pub(super) fn write_new(
         &self,
-        member: &Member,
+        controller: &Member,
         cluster_text: &str,
         tokens: &str,
         lineage: Lineage,
     ) -> Result<(), Failure> {
-        let node = node_toml(&member.name, "cluster.toml", cluster_text);
+        let node = node_toml(&controller.name, "cluster.toml", cluster_text);
         authority_dir::replace(
             &self.out,
             &[("node.toml", &node, PUBLIC), ("tokens", tokens, SECRET)],
         )?;
-        let token = with_lineage(&join_token(&entropy(16)[..16], member.id), lineage) + "\n";
+        let token = with_lineage(&join_token(&entropy(16)[..16], controller.id), lineage) + "\n";
         authority_dir::replace(&self.out.join("data"), &[(BIRTH_TOKEN_FILE, &token, SECRET)])
     }
 
@@ -183,7 +187,8 @@ impl FileArgs {
     /// the key and the signed certificate, stay, because this command cannot create them again.
     pub(super) fn remove(&self) {
         let data = self.out.join("data");
-        let names = ["cluster.toml", BUNDLE, MEMBER_KEY, MEMBER_CERTIFICATE, "node.toml", "tokens"];
+        let names =
+            ["cluster.toml", BUNDLE, CONTROLLER_KEY, CONTROLLER_CERTIFICATE, "node.toml", "tokens"];
         for file in
             names.map(|name| self.out.join(name)).into_iter().chain([data.join(BIRTH_TOKEN_FILE)])
         {
@@ -207,7 +212,8 @@ pub(super) fn tokens(
     if new.api_address.is_none() {
         return Ok(NO_TOKENS.to_owned());
     }
-    let known = cluster.serving().map(|member| authority.join(member.name.as_str()).join("tokens"));
+    let known =
+        cluster.serving().map(|controller| authority.join(controller.name.as_str()).join("tokens"));
     let file = named.map(Path::to_owned).or_else(|| known.into_iter().find(|file| file.is_file()));
     reach::read(&file.ok_or_else(|| {
         Failure::failed(

@@ -61,7 +61,7 @@ pub(super) async fn until(
     aim: ReplacementGoal,
     context: &Context,
 ) -> Result<Exit, Failure> {
-    let mut told = String::new();
+    let mut last_printed = String::new();
     let mut failed = 0;
     let (state, text) = loop {
         match changes(reach).await {
@@ -82,10 +82,10 @@ pub(super) async fn until(
                     );
                 }
                 let line = format!("{}: {}", it.step.as_str(), it.waits_for);
-                if line != told && aim != ReplacementGoal::Gone && !context.shared.json {
+                if line != last_printed && aim != ReplacementGoal::Gone && !context.shared.json {
                     print(&render::wrapped(&render::printable(&line), "  "));
                 }
-                told = line;
+                last_printed = line;
             }
             Ok(changes) if !changes.retired.contains_key(&id) => {
                 break (

@@ -10,18 +10,18 @@ use crate::output::table::Table;
 use crate::{Context, block_on, output};
 
 pub(super) fn run(reach: Reach, context: &Context) -> Result<Exit, Failure> {
-    let (members, changes): (Vec<MemberStatus>, MemberChanges) = block_on(async {
+    let (controllers, changes): (Vec<MemberStatus>, MemberChanges) = block_on(async {
         Ok::<_, Failure>((reach.show("/v1/members").await?, reach.show(CHANGES).await?))
     })??;
-    let value = serde_json::json!({ "members": members, "changes": changes });
-    output(context.shared.json, &value, || listed(&members, &changes))?;
+    let value = serde_json::json!({ "members": controllers, "changes": changes });
+    output(context.shared.json, &value, || listed(&controllers, &changes))?;
     reach.shown()
 }
 
-fn listed(members: &[MemberStatus], changes: &MemberChanges) -> String {
+fn listed(controllers: &[MemberStatus], changes: &MemberChanges) -> String {
     let mut table = Table::new(&["NAME", "ID", "SITE", "ADDRESS", "STATE", "BEHIND"]);
     let behind = |lag: Option<u64>| lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string());
-    for MemberStatus { id, name, site, role, lag, .. } in members {
+    for MemberStatus { id, name, site, role, lag, .. } in controllers {
         // Standalone observers have no address.
         let Some(address) = changes.addresses.get(id) else { continue };
         let lag = behind(lag.filter(|_| *role != ControllerState::Lost));

@@ -6,7 +6,7 @@ use biplane_kernel::ledger::{Cluster, Member};
 use biplane_net::identity::{OwnCertificate, SigningRequest, TlsFiles, member_server_name};
 use biplane_runtime::clock::Clock;
 
-use super::files::MEMBER_KEY;
+use super::files::CONTROLLER_KEY;
 use crate::certificate::authority_dir::{self, BUNDLE, PUBLIC, SECRET};
 use crate::exit::Failure;
 use crate::setup::init::hosts_of;
@@ -42,7 +42,7 @@ impl OutsideArgs {
     pub(super) fn files(&self, out: &Path, authority: &Path) -> Option<TlsFiles> {
         Some(TlsFiles {
             certificate: self.certificate.clone()?,
-            key: self.key.clone().unwrap_or_else(|| out.join(MEMBER_KEY)),
+            key: self.key.clone().unwrap_or_else(|| out.join(CONTROLLER_KEY)),
             ca: self.ca.clone().unwrap_or_else(|| authority.join(BUNDLE)),
         })
     }
@@ -52,7 +52,7 @@ impl OutsideArgs {
         let (Some(certificate), Ok(file)) = (&self.certificate, file.canonicalize()) else {
             return false;
         };
-        let key = self.key.clone().unwrap_or_else(|| out.join(MEMBER_KEY));
+        let key = self.key.clone().unwrap_or_else(|| out.join(CONTROLLER_KEY));
         let inputs = [certificate.clone(), key, out.join(REQUEST)];
         inputs.iter().chain(&self.ca).any(|input| input.canonicalize().is_ok_and(|it| it == file))
     }
@@ -62,40 +62,46 @@ impl OutsideArgs {
 pub(super) fn write_request(
     out: &Path,
     cluster: &Cluster,
-    member: &Member,
+    controller: &Member,
     context: &Context,
 ) -> Result<(), Failure> {
-    let hosts = hosts_of(member.api_address.as_ref(), &member.member_address);
-    let made = SigningRequest::for_member(cluster.name.as_str(), member.name.as_str(), &hosts)?;
+    let hosts = hosts_of(controller.api_address.as_ref(), &controller.member_address);
+    let made = SigningRequest::for_member(cluster.name.as_str(), controller.name.as_str(), &hosts)?;
     authority_dir::replace(
         out,
-        &[(MEMBER_KEY, &made.key, SECRET), (REQUEST, &made.request, PUBLIC)],
+        &[(CONTROLLER_KEY, &made.key, SECRET), (REQUEST, &made.request, PUBLIC)],
     )?;
     let request = out.join(REQUEST);
     if context.shared.json {
-        return print_json(&serde_json::json!({ "request": request, "key": out.join(MEMBER_KEY) }));
+        return print_json(
+            &serde_json::json!({ "request": request, "key": out.join(CONTROLLER_KEY) }),
+        );
     }
     print(&format!(
         "wrote {} and its key. The cluster has not changed.\n\
          Have it signed for server and client authentication, with these names: {}\n\
          Then repeat this command with --certificate FILE instead of --request.\n",
         request.display(),
-        needed_names(cluster, member).join(", "),
+        needed_names(cluster, controller).join(", "),
     ));
     Ok(())
 }
 
 /// Returns the names by which controllers and clients know a controller.
-fn needed_names(cluster: &Cluster, member: &Member) -> Vec<String> {
-    let own = member_server_name(member.name.as_str(), cluster.name.as_str());
-    let api = member.api_address.as_ref().map(|address| address.endpoint().host);
+fn needed_names(cluster: &Cluster, controller: &Member) -> Vec<String> {
+    let own = member_server_name(controller.name.as_str(), cluster.name.as_str());
+    let api = controller.api_address.as_ref().map(|address| address.endpoint().host);
     [own].into_iter().chain(api).collect()
 }
 
 /// Checks that the key fits the certificate, that the certificate has the names of `member`, and
 /// that a peer with the same CA bundle would accept it now.
-pub(super) fn check(files: &TlsFiles, cluster: &Cluster, member: &Member) -> Result<(), Failure> {
-    let names = needed_names(cluster, member);
+pub(super) fn check(
+    files: &TlsFiles,
+    cluster: &Cluster,
+    controller: &Member,
+) -> Result<(), Failure> {
+    let names = needed_names(cluster, controller);
     let next = format!(
         "the certificate needs the names {}, server and client authentication, and its intermediates after it. \
          --key names its key, and --ca its root",

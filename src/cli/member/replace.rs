@@ -8,7 +8,7 @@ use biplane_config::parse_cluster;
 use biplane_kernel::ledger::{Cluster, Member};
 use biplane_model::{Address, MemberName, SiteName};
 
-use super::edit::replace_member;
+use super::edit::replace_controller;
 use super::files::{FileArgs, tokens};
 use super::follow::{self, CHANGES, ReplacementGoal};
 use crate::client::reach::Reach;
@@ -164,7 +164,7 @@ impl ActiveConfig {
                 "choose another one",
             ));
         }
-        let text = replace_member(&self.text, &self.member, new).ok_or_else(|| {
+        let text = replace_controller(&self.text, &self.member, new).ok_or_else(|| {
             Failure::failed(
                 format!("cannot change controller {name} in the text of the configuration"),
                 format!("write it as a table [controllers.{name}], and apply that with `biplane config apply`"),
@@ -179,9 +179,9 @@ impl ActiveConfig {
     /// Describes the changed lines, and the other files that still name the old addresses.
     fn described(&self, text: &str, new: &Member) -> String {
         let old = &self.member;
-        let mut told = format!("changes to configuration {}:\n", self.version);
+        let mut description = format!("changes to configuration {}:\n", self.version);
         for (was, is) in self.text.lines().zip(text.lines()).filter(|(was, is)| was != is) {
-            told.push_str(&format!("  - {}\n  + {}\n", was.trim(), is.trim()));
+            description.push_str(&format!("  - {}\n  + {}\n", was.trim(), is.trim()));
         }
         if let Some((was, is)) =
             old.api_address.as_ref().zip(new.api_address.as_ref()).filter(|(was, is)| was != is)
@@ -189,9 +189,10 @@ impl ActiveConfig {
             let line = format!(
                 "note: replace {was} by {is} under `controllers` in every client.toml, gateway.toml, driver.toml and agent.toml"
             );
-            told.push_str(&wrapped(&line, "  "));
+            description.push_str(&wrapped(&line, "  "));
         }
-        let host = |member: &Member| member.dns_address.as_ref().map(|at| at.endpoint().host);
+        let host =
+            |controller: &Member| controller.dns_address.as_ref().map(|at| at.endpoint().host);
         if let Some(was) =
             host(old).filter(|_| host(old) != host(new) && !self.cluster.zones.is_empty())
         {
@@ -199,15 +200,15 @@ impl ActiveConfig {
                 "note: resolvers ask {was} for as long as `name_servers` of a zone, or the parent zone's delegation, names it: \
                  change both"
             );
-            told.push_str(&wrapped(&line, "  "));
+            description.push_str(&wrapped(&line, "  "));
         }
         let moves = old.member_address != new.member_address || old.api_address != new.api_address;
         if moves || old.name != new.name {
             let line = "note: when this is done, put the output of `biplane config show` in cluster.toml of the authority's \
                         directory. `certificate renew` takes the names and addresses from there";
-            told.push_str(&wrapped(line, "  "));
+            description.push_str(&wrapped(line, "  "));
         }
-        told
+        description
     }
 }
 

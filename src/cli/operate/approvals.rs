@@ -204,14 +204,14 @@ pub(crate) async fn until_switched(
     let Some(switchover) = ask.switchover.map(|id| id.to_string()) else {
         return Err(not_approved(ask, "see what prevents the switchover"));
     };
-    let mut told = 0;
-    let tell = |record: &_| {
+    let mut printed_steps = 0;
+    let print_progress = |record: &_| {
         if !json {
-            print(&switch::news(record, &mut told));
+            print(&switch::news(record, &mut printed_steps));
         }
     };
     let left = limit.saturating_sub(began.elapsed());
-    match follow::until_ended(&reach.client, &switchover, left, tell).await? {
+    match follow::until_ended(&reach.client, &switchover, left, print_progress).await? {
         WaitOutcome::Yes(record) => switch::ended_of(reach, &record, json).await,
         WaitOutcome::NotYet => Err(not_yet(&switchover, limit)),
     }

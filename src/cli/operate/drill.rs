@@ -251,7 +251,7 @@ async fn until_ended(reach: &Reach, id: DrillId, json: bool) -> Result<Drill, Fa
     let path = format!("/v1/drills/{id}");
     let what = format!("drill {id}");
     let followed = PollTarget { path, what, shown_by: &shown_by, every: POLL_INTERVAL };
-    let mut told = None;
+    let mut last_printed = None;
     let mut waited = None;
     let mut warned = json;
     let ended = |DrillReport { drill, waits_for, capacity_warning, .. }: &DrillReport| {
@@ -265,8 +265,8 @@ async fn until_ended(reach: &Reach, id: DrillId, json: bool) -> Result<Drill, Fa
             }
             waited.clone_from(waits_for);
         }
-        if told != Some(drill.state) && !json {
-            told = Some(drill.state);
+        if last_printed != Some(drill.state) && !json {
+            last_printed = Some(drill.state);
             print(&news(drill));
         }
         drill.state == State::Ended

@@ -79,7 +79,7 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
     let last = until_over(reach, evacuation, json).await?;
     let stay = last.left.len();
     output(json, &last, || words(&last))?;
-    let broken = tell_unverified(reach, evacuation, json).await;
+    let broken = print_unverified(reach, evacuation, json).await;
     if stay == 0 && broken > 0 {
         let what = format!("{broken} groups have left {plane}, but not all of their users arrive");
         return Err(Failure::failed(what, "`biplane ready` says what to repair"));
@@ -97,7 +97,7 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
 
 /// Prints the evacuation's finished switchovers that were not verified. Returns the number whose
 /// verification found a broken path.
-async fn tell_unverified(reach: &Reach, id: EvacuationId, json: bool) -> usize {
+async fn print_unverified(reach: &Reach, id: EvacuationId, json: bool) -> usize {
     // The evacuation has already ended, so failing to read the records is not an error.
     let records: Vec<SwitchoverRecord> =
         reach.client.get_json("/v1/switchovers").await.unwrap_or_default();
@@ -122,11 +122,11 @@ async fn until_over(reach: &Reach, id: EvacuationId, json: bool) -> Result<Evacu
     let path = format!("/v1/evacuations/{id}");
     let what = id.to_string();
     let followed = PollTarget { path, what, shown_by: "biplane evacuate", every: POLL_INTERVAL };
-    let mut told = usize::MAX;
+    let mut last_printed = usize::MAX;
     let over = |it: &Evacuation| {
         let settled = it.moved.len() + it.left.len();
-        if it.ended.is_none() && told != settled && !json {
-            told = settled;
+        if it.ended.is_none() && last_printed != settled && !json {
+            last_printed = settled;
             let all = settled + it.moving.len() + it.waiting.len();
             print(&format!("{id}: {} of {all} groups have left {}\n", it.moved.len(), it.plane));
         }

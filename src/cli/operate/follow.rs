@@ -6,8 +6,8 @@ use biplane_api::client::{ApiClient, ApiError};
 use biplane_kernel::controller::SwitchoverRecord;
 use serde::de::DeserializeOwned;
 
+use crate::eprint_line;
 use crate::exit::{Exit, Failure};
-use crate::say;
 
 /// Interval at which the command line polls a running switchover. It feels immediate, and puts
 /// little load on a controller.
@@ -33,22 +33,22 @@ pub(crate) async fn until_ended(
     client: &ApiClient,
     id: &str,
     limit: Duration,
-    mut tell: impl FnMut(&SwitchoverRecord),
+    mut on_progress: impl FnMut(&SwitchoverRecord),
 ) -> Result<WaitOutcome, Failure> {
     let path = format!("/v1/switchovers/{id}");
     let began = Instant::now();
-    let mut told = false;
+    let mut has_printed = false;
     loop {
         match client.get_json::<SwitchoverRecord>(&path).await {
             Ok(record) => {
-                tell(&record);
+                on_progress(&record);
                 if is_final(&record.state) {
                     return Ok(WaitOutcome::Yes(Box::new(record)));
                 }
             }
             Err(error) if is_transient(&error) => {
-                if !std::mem::replace(&mut told, true) {
-                    say(&format!(
+                if !std::mem::replace(&mut has_printed, true) {
+                    eprint_line(&format!(
                         "biplane: cannot follow {id} now ({error}); it continues as soon as a majority of the controllers is \
                          available"
                     ));

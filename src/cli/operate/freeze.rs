@@ -112,12 +112,12 @@ fn until(span: Option<Duration>, end: &str) -> String {
 pub(crate) fn freeze(args: FreezeArgs, context: &Context) -> Result<Exit, Failure> {
     let FreezeArgs { whose, span, abort } = args;
     let until = until(span, &format!("biplane thaw {}", whose.argument()));
-    let told = format!("{} frozen: no automatic switchovers {until}\n", whose.words());
+    let confirmation = format!("{} frozen: no automatic switchovers {until}\n", whose.words());
     let body = FreezeBody { on: true, reason: whose.reason.clone(), for_ms: in_ms(span), abort };
     set(&whose.path(), &body, "", context)?;
     if !context.shared.json {
         let longer = span.and_then(|span| longer_freezes(&whose, span, context));
-        print(&longer.unwrap_or(told));
+        print(&longer.unwrap_or(confirmation));
     }
     Ok(Exit::Done)
 }
@@ -158,16 +158,16 @@ fn lasts_longer(by: &RestrictionAuthor, span: Duration, now: WallTime) -> bool {
 }
 
 pub(crate) fn thaw(args: ThawArgs, context: &Context) -> Result<Exit, Failure> {
-    let told = format!("{} thawed\n", args.whose.words());
+    let confirmation = format!("{} thawed\n", args.whose.words());
     let path = args.whose.path();
     let body = FreezeBody { on: false, reason: args.whose.reason, for_ms: None, abort: false };
-    set(&path, &body, &told, context)
+    set(&path, &body, &confirmation, context)
 }
 
 pub(crate) fn drain(args: DrainArgs, context: &Context) -> Result<Exit, Failure> {
     let DrainArgs { plane, reason, span } = args;
     let until = until(span, &format!("biplane include {plane}"));
-    let told = format!(
+    let confirmation = format!(
         "{plane} is excluded as a switchover target {until}; only --forced overrides this\n"
     );
     if let Some(span) = span
@@ -188,7 +188,7 @@ pub(crate) fn drain(args: DrainArgs, context: &Context) -> Result<Exit, Failure>
         return Ok(Exit::Done);
     }
     let body = DrainBody { on: true, reason, for_ms: in_ms(span) };
-    set(&format!("/v1/planes/{plane}/drain"), &body, &told, context)
+    set(&format!("/v1/planes/{plane}/drain"), &body, &confirmation, context)
 }
 
 /// Returns the existing exclusion of `plane` if it outlasts the new one.
@@ -199,22 +199,22 @@ fn longer_drain(
 ) -> Result<Option<RestrictionAuthor>, Failure> {
     let reach = Reach::open(&context.shared)?;
     let status: Status = block_on(reach.client.get_json("/v1/status"))??;
-    let drained = status.planes.into_iter().find(|each| each.name == *plane);
-    let Some(by) = drained.and_then(|plane| plane.drained_by) else { return Ok(None) };
+    let excluded = status.planes.into_iter().find(|each| each.name == *plane);
+    let Some(by) = excluded.and_then(|plane| plane.drained_by) else { return Ok(None) };
     Ok(lasts_longer(&by, span, cluster_time(&reach)?).then_some(by))
 }
 
 pub(crate) fn undrain(args: UndrainArgs, context: &Context) -> Result<Exit, Failure> {
     let UndrainArgs { plane, reason } = args;
     let body = DrainBody { on: false, reason, for_ms: None };
-    let told = format!("{plane} can be a switchover target again\n");
-    set(&format!("/v1/planes/{plane}/drain"), &body, &told, context)
+    let confirmation = format!("{plane} can be a switchover target again\n");
+    set(&format!("/v1/planes/{plane}/drain"), &body, &confirmation, context)
 }
 
 fn set<B: Serialize + Sync>(
     path: &str,
     body: &B,
-    told: &str,
+    confirmation: &str,
     context: &Context,
 ) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
@@ -222,7 +222,7 @@ fn set<B: Serialize + Sync>(
     let next =
         "`biplane status` shows freezes and excluded planes; it is safe to repeat the command";
     sent.map_err(|error| Failure::unsettled(error, next))?;
-    output(context.shared.json, body, || told.to_owned())?;
+    output(context.shared.json, body, || confirmation.to_owned())?;
     Ok(Exit::Done)
 }
 

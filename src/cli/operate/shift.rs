@@ -256,11 +256,11 @@ async fn follow_shift(reach: &Reach, id: ShiftId, json: bool) -> Result<Shift, F
     let path = format!("/v1/shifts/{id}");
     let what = format!("shift {id}");
     let followed = PollTarget { path, what, shown_by: &shown_by, every: POLL_INTERVAL };
-    let mut told = None;
+    let mut last_printed = None;
     let rests = |shift: &Shift| {
         let now = Some((shift.state, shift.share()));
-        if told != now && !json {
-            told = now;
+        if last_printed != now && !json {
+            last_printed = now;
             print(&news(shift));
         }
         matches!(shift.state, State::Ended | State::Paused)
@@ -327,9 +327,9 @@ async fn only_running_shift(reach: &Reach, what: &str) -> Result<ShiftId, Failur
         _ => {
             let each: Vec<String> =
                 live.iter().map(|shift| format!("{} ({})", shift.id, shift.group)).collect();
-            let said = format!("{} shifts are running: {}", live.len(), each.join(", "));
+            let message = format!("{} shifts are running: {}", live.len(), each.join(", "));
             let command = if what == "skip" { "resume --next" } else { what };
-            Err(Failure::usage(said, format!("name one: biplane shift {command} ID")))
+            Err(Failure::usage(message, format!("name one: biplane shift {command} ID")))
         }
     }
 }

@@ -183,21 +183,22 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
         }
         return Ok(Exit::Done);
     }
-    let mut told = 0;
+    let mut printed_steps = 0;
     let waking = Cell::new(false);
-    let mut tell = |record: &SwitchoverRecord| {
+    let mut print_progress = |record: &SwitchoverRecord| {
         waking.set(waking.get() || is_waking(record));
         if !json {
-            if told == 0 {
+            if printed_steps == 0 {
                 warn(json, &record.passed_over);
             }
-            print(&news(record, &mut told));
+            print(&news(record, &mut printed_steps));
         }
     };
     let wait = args.wait.unwrap_or(WAIT);
     let limit = Duration::from_secs(wait);
     let outcome = loop {
-        let outcome = follow::until_ended(&reach.client, &switchover, limit, &mut tell).await?;
+        let outcome =
+            follow::until_ended(&reach.client, &switchover, limit, &mut print_progress).await?;
         // The cluster limits a waking, which may take longer than the default wait.
         if !(waking.take() && args.wait.is_none() && matches!(outcome, WaitOutcome::NotYet)) {
             break outcome;
@@ -370,7 +371,7 @@ fn stale_route_warnings(record: &SwitchoverRecord) -> Vec<String> {
 
 fn warn(json: bool, warnings: &[String]) {
     for warning in warnings.iter().filter(|_| !json) {
-        crate::say(&format!("warning: {}\n", render::printable(warning)));
+        crate::eprint_line(&format!("warning: {}\n", render::printable(warning)));
     }
 }
 
@@ -394,18 +395,18 @@ fn unsettled(error: ApiError, reach: &Reach, key: &str) -> Failure {
 }
 
 /// Formats the steps that have not been printed yet. `told` counts the printed ones and is updated.
-pub(crate) fn news(record: &SwitchoverRecord, told: &mut usize) -> String {
+pub(crate) fn news(record: &SwitchoverRecord, printed_steps: &mut usize) -> String {
     let mut text = String::new();
-    if *told == 0 {
+    if *printed_steps == 0 {
         let SwitchoverRecord { id, group, from, to, kind, .. } = record;
         text = format!("switchover {id}: {group} from {from} to {to}, {kind}\n");
     }
     let started = record.steps.first().map(|step| step.at).unwrap_or_default();
-    for step in record.steps.iter().skip(*told) {
+    for step in record.steps.iter().skip(*printed_steps) {
         let after = render::duration(step.at.since(started));
         text.push_str(&format!("  {:<12} +{after}\n", render::printable(&step.step)));
     }
-    *told = record.steps.len();
+    *printed_steps = record.steps.len();
     text
 }
 
@@ -505,14 +506,14 @@ mod tests {
 
     #[test]
     fn each_step_is_printed_once() {
-        let mut told = 0;
-        let first = news(&record("routing", 1), &mut told);
+        let mut reported = 0;
+        let first = news(&record("routing", 1), &mut reported);
         assert_eq!(
             first,
             "switchover s9-0: shop from east to west, planned\n  planned      +0 ms\n"
         );
-        assert_eq!(news(&record("routing", 1), &mut told), "");
-        let rest = news(&record("done", 3), &mut told);
+        assert_eq!(news(&record("routing", 1), &mut reported), "");
+        let rest = news(&record("done", 3), &mut reported);
         assert_eq!(rest, "  routed       +15 ms\n  verified     +30 ms\n");
     }
 

@@ -157,7 +157,7 @@ fn services(groups: &[GroupStatus]) -> Table {
 
 fn reports(seen: &ServiceOnPlane) -> String {
     let each: Vec<String> =
-        seen.reports.iter().map(|(member, state)| format!("{member} {state}")).collect();
+        seen.reports.iter().map(|(controller, state)| format!("{controller} {state}")).collect();
     each.join(", ")
 }
 
@@ -165,17 +165,17 @@ fn planes(status: &Status) -> Table {
     let mut table = Table::new(&["PLANE", "SITE", "EXCLUDED"]);
     for plane in &status.planes {
         let by = plane.drained_by.as_ref().map(placed).unwrap_or_default();
-        let drained = match plane.drained.as_deref() {
+        let excluded = match plane.drained.as_deref() {
             None => "no".to_owned(),
             Some("") => format!("yes{by}"),
             Some(why) => format!("{why}{by}"),
         };
-        table.row([plane.name.to_string(), plane.site.to_string(), drained]);
+        table.row([plane.name.to_string(), plane.site.to_string(), excluded]);
     }
     table
 }
 
-fn members(members: &[MemberStatus]) -> Table {
+fn members(controllers: &[MemberStatus]) -> Table {
     let mut table = Table::new(&[
         "CONTROLLER",
         "ID",
@@ -186,16 +186,16 @@ fn members(members: &[MemberStatus]) -> Table {
         "CLOCK",
         "CERTIFICATE",
     ]);
-    for member in members {
+    for controller in controllers {
         table.row([
-            member.name.to_string(),
-            member.id.to_string(),
-            member.site.to_string(),
-            member.kind.clone(),
-            member.role.clone(),
-            yes_no(member.isolated).to_owned(),
-            member.clock_ms.map_or_else(String::new, crate::output::render::offset),
-            member.certificate_days.map_or_else(String::new, |days| format!("{days} days")),
+            controller.name.to_string(),
+            controller.id.to_string(),
+            controller.site.to_string(),
+            controller.kind.clone(),
+            controller.role.clone(),
+            yes_no(controller.isolated).to_owned(),
+            controller.clock_ms.map_or_else(String::new, crate::output::render::offset),
+            controller.certificate_days.map_or_else(String::new, |days| format!("{days} days")),
         ]);
     }
     table
@@ -258,16 +258,16 @@ fn lag_words(lag: &LagStatus) -> String {
     format!("{} was {behind} behind at {at}", lag.plane)
 }
 
-fn guards<'a>(guards: impl IntoIterator<Item = &'a GuardStatus>) -> Table {
+fn guards<'a>(conditions: impl IntoIterator<Item = &'a GuardStatus>) -> Table {
     let mut table = Table::new(&["CONDITION", "MET", "VALUE"]);
-    for guard in guards {
+    for condition in conditions {
         // The API keeps the old names.
-        let name = match guard.guard.as_str() {
+        let name = match condition.guard.as_str() {
             "dwell" => "cooldown",
             "drain" => "exclusion",
             name => name,
         };
-        table.row([name, yes_no(guard.open), &guard.value]);
+        table.row([name, yes_no(condition.open), &condition.value]);
     }
     table
 }

@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn invalid_setting_is_named_in_the_error() {
-        for (setting, said) in [
+        for (setting, expected) in [
             ("mode", "write KEY=VALUE"),
             ("groups..mode=ask", "write KEY=VALUE"),
             ("groups.shpo.mode=ask", "no `shpo` in [groups]"),
@@ -199,7 +199,7 @@ mod tests {
             ("fall=30", "timing.question_window: is too short"),
         ] {
             let error = changes_of(EXAMPLE, &[setting]).unwrap_err();
-            assert!(error.contains(said), "{setting}: {error}");
+            assert!(error.contains(expected), "{setting}: {error}");
         }
     }
 

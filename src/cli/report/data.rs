@@ -11,35 +11,35 @@ use crate::output::show::database::loss;
 /// that an operator accepted.
 pub(super) fn sentences(record: &SwitchoverRecord) -> Vec<String> {
     let SwitchoverRecord { from, to, handover, .. } = record;
-    let mut said = Vec::new();
+    let mut sentences = Vec::new();
     if let Some(data) = &handover.data {
-        said.push(format!("Data lost: {}.", loss(data)));
+        sentences.push(format!("Data lost: {}.", loss(data)));
         if data.transactions.is_none() && data.bound != Some(MaxLoss::None) {
-            said.push(format!(
+            sentences.push(format!(
                 "The exact number of transactions is not known; the agent on {from} counts them when it returns, if it can."
             ));
         }
     }
-    said.extend(handover.known_lag.as_ref().map(|known| {
+    sentences.extend(handover.known_lag.as_ref().map(|known| {
         let lag = lag_in_words(known.lag_ms.into());
         format!("Before {from} was stopped, {} was last measured {lag} behind.", known.plane)
     }));
     let measured = handover.hooks.iter().find(|it| it.hook == Hook::Replication);
-    said.extend(measured.map(|hook| match hook.lag_ms {
+    sentences.extend(measured.map(|hook| match hook.lag_ms {
         Some(lag) => format!(
             "The `replication` program last reported {to} as {} behind.",
             lag_in_words(lag.into())
         ),
         None => format!("The `replication` program could not measure how far {to} was behind."),
     }));
-    said.extend(handover.accepted_loss.as_deref().map(|accepted| {
+    sentences.extend(handover.accepted_loss.as_deref().map(|accepted| {
         let by = handover.accepted_by.as_deref().unwrap_or("an operator");
         match accepted {
             "any" => format!("Any loss of data was accepted by {by}."),
             most => format!("A loss of the writes of up to {most} was accepted by {by}."),
         }
     }));
-    said
+    sentences
 }
 
 /// Returns what the switchover skipped, except the wait for data, which has its own sentence.
@@ -82,20 +82,20 @@ mod tests {
             "accepted_loss": "any", "accepted_by": "ann", "skipped": ["catch-up: a loss of any is accepted"],
             "hooks": [{ "hook": "replication", "passed": true, "text": "", "lag_ms": 46_566, "at": 1, "wall": 1 }],
         }));
-        let said = sentences(&record).join(" ");
+        let output = sentences(&record).join(" ");
         assert!(
-            said.contains("west as 46566ms behind") && said.contains("accepted by ann"),
-            "{said}"
+            output.contains("west as 46566ms behind") && output.contains("accepted by ann"),
+            "{output}"
         );
         assert!(other_skips(&record).is_empty());
     }
 
     #[test]
     fn exact_count_is_awaited_only_if_something_may_be_lost() {
-        let said = |data: Value| sentences(&record(&json!({ "data": data }))).join(" ");
-        assert_eq!(said(json!({ "bound": "none" })), "Data lost: no acknowledged write.");
-        assert!(said(json!({ "bound": { "at_most_ms": 5_000 } })).contains("is not known"));
-        assert!(!said(json!({ "transactions": 3 })).contains("is not known"));
+        let output = |data: Value| sentences(&record(&json!({ "data": data }))).join(" ");
+        assert_eq!(output(json!({ "bound": "none" })), "Data lost: no acknowledged write.");
+        assert!(output(json!({ "bound": { "at_most_ms": 5_000 } })).contains("is not known"));
+        assert!(!output(json!({ "transactions": 3 })).contains("is not known"));
     }
 
     #[test]

@@ -105,14 +105,14 @@ impl Incident {
         let began = record.steps.first().map_or_else(String::new, |step| format_utc(step.wall));
         let reason = if cause.is_empty() { String::new() } else { format!(" ({cause})") };
         let by_force = record.kind == Kind::Forced;
-        let mut said = Vec::new();
+        let mut sentences = Vec::new();
         if let Some(drill) = record.drill {
-            said.push(format!("This was a drill, {drill}: no plane had failed."));
+            sentences.push(format!("This was a drill, {drill}: no plane had failed."));
         }
         if self.outage {
             let what: BTreeSet<&str> = self.located.iter().map(|it| it.service.as_str()).collect();
             let what: Vec<&str> = what.into_iter().collect();
-            said.push(if what.is_empty() {
+            sentences.push(if what.is_empty() {
                 // Without votes against it, the source may be a plane that never ran the group.
                 format!("From {began}, {group} had an outage.")
             } else {
@@ -121,13 +121,13 @@ impl Incident {
                     what.join(", ")
                 )
             });
-            said.extend(super::outage::failed_check_sentences(&self.failed_checks));
+            sentences.extend(super::outage::failed_check_sentences(&self.failed_checks));
         } else {
-            said.push(format!(
+            sentences.push(format!(
                 "At {began}, a switchover of {group} from {from} to {to} was started by {by}{reason}."
             ));
         }
-        said.extend(
+        sentences.extend(
             record
                 .impact
                 .advice
@@ -150,34 +150,33 @@ impl Incident {
                         format!(" within {after}")
                     }
                 });
-                said.push(format!("{who}."));
-                said.extend(arrival(record, &after));
+                sentences.push(format!("{who}."));
+                sentences.extend(arrival(record, &after));
             }
-            Some(State::Undone) => said.push(rolled_back(record)),
+            Some(State::Undone) => sentences.push(rolled_back(record)),
             Some(State::Overtaken) => {
-                said.push(format!("Another switchover replaced this one: {outcome}."))
+                sentences.push(format!("Another switchover replaced this one: {outcome}."))
             }
-            Some(State::Stuck) => {
-                said.push(format!("The switchover is stuck, and an operator must act: {outcome}."))
-            }
-            _ => said.push(format!("The switchover is not over yet ({state}).")),
+            Some(State::Stuck) => sentences
+                .push(format!("The switchover is stuck, and an operator must act: {outcome}.")),
+            _ => sentences.push(format!("The switchover is not over yet ({state}).")),
         }
         if let Some(delay) = &record.impact.delayed {
             let why = &delay.why;
             let ms = millis(delay.ms);
-            said.push(format!("Before that, the switchover was blocked for {ms}: {why}."));
+            sentences.push(format!("Before that, the switchover was blocked for {ms}: {why}."));
         }
         let skipped = data::other_skips(record);
         if !skipped.is_empty() {
             // Without force, the switchover's author has skipped nothing. A lease may have expired,
             // or another operator may have intervened.
             let by = if by_force { format!(" by {by}") } else { String::new() };
-            said.push(format!("Skipped{by}: {}.", skipped.join(", ")));
+            sentences.push(format!("Skipped{by}: {}.", skipped.join(", ")));
         }
-        said.extend(data::sentences(record));
-        said.extend(record.impact.connections_lost.map(connections_lost));
-        said.extend((*state == State::Done).then(|| next_step(record)));
-        said
+        sentences.extend(data::sentences(record));
+        sentences.extend(record.impact.connections_lost.map(connections_lost));
+        sentences.extend((*state == State::Done).then(|| next_step(record)));
+        sentences
     }
 }
 

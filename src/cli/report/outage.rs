@@ -43,19 +43,19 @@ impl Incident {
 fn summary(outage: &Outage) -> Vec<String> {
     let Outage { group, plane, .. } = outage;
     let began = format_utc(outage.detected.wall);
-    let mut said = vec![format!("From {began}, {group} failed on its active plane, {plane}.")];
-    said.extend(failed_check_sentences(&outage.failed_checks));
+    let mut sentences = vec![format!("From {began}, {group} failed on its active plane, {plane}.")];
+    sentences.extend(failed_check_sentences(&outage.failed_checks));
     for delay in &outage.held {
-        said.push(format!("It was not moved for {}: {}.", millis(delay.ms), delay.why));
+        sentences.push(format!("It was not moved for {}: {}.", millis(delay.ms), delay.why));
     }
-    said.push(match outage.switchover {
+    sentences.push(match outage.switchover {
         Some(id) => {
             format!("Switchover {id} began during the outage: `biplane report {id}` shows it.")
         }
         None if outage.end.is_some() => "There was no switchover.".to_owned(),
         None => "There has been no switchover.".to_owned(),
     });
-    said.push(outage.end.map_or_else(
+    sentences.push(outage.end.map_or_else(
         || format!("The outage is not over: `biplane explain {group}` says what to do."),
         |end| {
             let after =
@@ -69,7 +69,7 @@ fn summary(outage: &Outage) -> Vec<String> {
             }
         },
     ));
-    said
+    sentences
 }
 
 fn located(outage: &Outage) -> Vec<FailedService> {

@@ -187,45 +187,45 @@ mod tests {
     #[test]
     fn expired_lease_in_a_failover_is_not_blamed_on_an_operator() {
         let skipped = serde_json::json!({ "skipped": ["confirmation that a on b has stopped"] });
-        let said = Incident::of(&record(4, &skipped), &GOALS).summary.join(" ");
-        assert!(said.contains(" Skipped: confirmation that"), "{said}");
+        let output = Incident::of(&record(4, &skipped), &GOALS).summary.join(" ");
+        assert!(output.contains(" Skipped: confirmation that"), "{output}");
     }
 
     #[test]
     fn forced_switchover_report_claims_no_evidence_about_users() {
         let forced = serde_json::json!({ "kind": "forced", "by": "ann", "skipped": ["target"] });
-        let said = Incident::of(&record(4, &forced), &GOALS).summary.join(" ");
+        let output = Incident::of(&record(4, &forced), &GOALS).summary.join(" ");
         assert!(
-            said.contains("by force, without prechecks")
-                && said.contains("no evidence about users"),
-            "{said}"
+            output.contains("by force, without prechecks")
+                && output.contains("no evidence about users"),
+            "{output}"
         );
-        assert!(said.contains(" Skipped by ann: target."), "{said}");
-        assert!(!said.contains("No action is needed"), "{said}");
+        assert!(output.contains(" Skipped by ann: target."), "{output}");
+        assert!(!output.contains("No action is needed"), "{output}");
     }
 
     #[test]
     fn rollback_is_reported_only_if_the_route_had_changed() {
         let mut undone = record(4, &serde_json::json!({ "state": "undone" }));
-        let said = |record: &_| Incident::of(record, &GOALS).summary.join(" ");
-        assert!(said(&undone).contains("the route was switched back to east"));
+        let output = |record: &_| Incident::of(record, &GOALS).summary.join(" ");
+        assert!(output(&undone).contains("the route was switched back to east"));
         undone.steps.retain(|step| step.step != "routed");
-        assert!(said(&undone).contains("the route stayed on east"));
+        assert!(output(&undone).contains("the route stayed on east"));
     }
 
     #[test]
     fn report_claims_only_what_verification_showed() {
-        let said = |verification: serde_json::Value| {
+        let output = |verification: serde_json::Value| {
             let record = record(4, &serde_json::json!({ "verification": verification }));
             Incident::of(&record, &GOALS).summary.join(" ")
         };
-        let checked = said(serde_json::json!({ "result": "verified", "proven": 1 }));
+        let checked = output(serde_json::json!({ "result": "verified", "proven": 1 }));
         assert!(
             checked.contains("Every path to west was verified")
                 && !checked.contains("counted users"),
             "{checked}"
         );
-        let broken = said(
+        let broken = output(
             serde_json::json!({ "result": "broken", "proven": 1, "broken": ["gateway edge cannot reach west"] }),
         );
         assert!(
@@ -238,10 +238,13 @@ mod tests {
     #[test]
     fn report_names_dns_servers_and_gateways_that_lagged() {
         let late = serde_json::json!({ "converging": ["member a", "gateway edge"] });
-        let said = Incident::of(&record(4, &late), &GOALS).summary.join(" ");
+        let output = Incident::of(&record(4, &late), &GOALS).summary.join(" ");
         let named = "had not followed yet: the DNS server of controller a; gateway edge.";
-        assert!(said.contains(named), "{said}");
-        assert!(!said.contains("All users") && !said.contains("No action is needed"), "{said}");
+        assert!(output.contains(named), "{output}");
+        assert!(
+            !output.contains("All users") && !output.contains("No action is needed"),
+            "{output}"
+        );
     }
 
     #[test]
@@ -255,11 +258,11 @@ mod tests {
             Some(5_200),
             "the fault may have been there before the first check"
         );
-        let said = text(&incident);
+        let output = text(&incident);
         for part in
             [". Unhealthy on east: web.", "5.2 s after the fault", "7 connections", "seen by a, b"]
         {
-            assert!(said.contains(part), "{part}: {said}");
+            assert!(output.contains(part), "{part}: {output}");
         }
         let late = Incident::of(&record(700, &serde_json::json!({})), &GOALS);
         let stage = late.stages.last().unwrap();

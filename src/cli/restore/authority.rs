@@ -19,8 +19,8 @@ pub(super) fn of_another_cluster(dir: &Path, backup: &Ledger) -> Option<String> 
     let file = dir.join("cluster.toml");
     let found = parse_cluster("cluster.toml", &reach::read(&file).ok()?).ok()?.cluster;
     let own = backup.config()?;
-    let shared = own.members.values().any(|member| {
-        found.members.values().any(|other| other.member_address == member.member_address)
+    let shared = own.members.values().any(|controller| {
+        found.members.values().any(|other| other.member_address == controller.member_address)
     });
     (found.name != own.name || !shared).then(|| {
         format!(

@@ -12,7 +12,7 @@ use biplane_model::Address;
 use crate::backup::config_text;
 use crate::client::reach;
 use crate::exit::Failure;
-use crate::setup::member_text::{set_member_value, set_value};
+use crate::setup::member_text::{set_controller_value, set_value};
 
 /// Connect timeout with which a restore checks that the old controllers are stopped.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -62,8 +62,9 @@ impl NewFile {
             Failure::failed(format!("{name} cannot be edited"), "write [controllers.NAME] tables")
         };
         let ids = first_member_id(&backup.ledger, generation).0..;
-        for (id, member) in ids.zip(read.members.values()) {
-            let changed = set_member_value(&text, member.name.as_str(), "id", &id.to_string());
+        for (id, controller) in ids.zip(read.members.values()) {
+            let changed =
+                set_controller_value(&text, controller.name.as_str(), "id", &id.to_string());
             text = changed.ok_or_else(unchanged)?;
         }
         if isolated {
@@ -77,17 +78,20 @@ impl NewFile {
     /// Fails if anything listens at the Raft address of an old or a new controller.
     pub(super) fn check_controllers_stopped(&self, backup: &Backup) -> Result<(), Failure> {
         let old = old_configs(backup);
-        let members = old.iter().take(1).chain([&self.cluster]).flat_map(|it| it.members.values());
+        let controllers =
+            old.iter().take(1).chain([&self.cluster]).flat_map(|it| it.members.values());
         let running = std::thread::scope(|scope| {
-            let ask = |member| {
-                scope.spawn(move || Some(member).filter(|it: &&Member| answers(&it.member_address)))
+            let ask = |controller| {
+                scope.spawn(move || {
+                    Some(controller).filter(|it: &&Member| answers(&it.member_address))
+                })
             };
-            let asked: Vec<_> = members.map(ask).collect();
+            let asked: Vec<_> = controllers.map(ask).collect();
             asked.into_iter().find_map(|asked| asked.join().ok()?)
         });
-        running.map_or(Ok(()), |member| {
+        running.map_or(Ok(()), |controller| {
             Err(Failure::failed(
-                format!("controller {} answers at {}", member.name, member.member_address),
+                format!("controller {} answers at {}", controller.name, controller.member_address),
                 "stop every old controller first: two clusters must never run at once. To rehearse, use `biplane restore \
                  --isolated`",
             ))

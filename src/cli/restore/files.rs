@@ -13,7 +13,7 @@ use super::Plan;
 use crate::client::reach;
 use crate::exit::Failure;
 use crate::setup::init::{
-    InitError, InitOptions, NO_TOKENS, NewMember, Writer, write_clients, write_member,
+    InitError, InitOptions, NO_TOKENS, NewMember, Writer, write_clients, write_controller,
     write_observer, write_token,
 };
 use crate::setup::new_cluster::entropy;
@@ -110,17 +110,21 @@ fn write_all(
     write_clients(writer, &options, cluster)?;
     let tokens = shared_tokens(plan, writer)?;
     let ids: Vec<_> = cluster.members.keys().copied().collect();
-    for member in &options.members {
-        let own =
-            token_file(plan, member.name.as_str()).map(|file| reach::read(&file)).transpose()?;
+    for controller in &options.members {
+        let own = token_file(plan, controller.name.as_str())
+            .map(|file| reach::read(&file))
+            .transpose()?;
         let tokens =
-            if member.api.is_some() { own.as_deref().unwrap_or(&tokens) } else { NO_TOKENS };
+            if controller.api.is_some() { own.as_deref().unwrap_or(&tokens) } else { NO_TOKENS };
         let birth =
             with_lineage(&birth_token(&entropy(16)[..16], ids.clone()), plan.ledger.lineage());
-        write_member(writer, &plan.authority, &options, member, tokens, &birth)?;
-        let data = writer.dir.join(member.name.as_str()).join("data");
-        let identity =
-            Identity { cluster: cluster.name.to_string(), member: member.id, members: ids.clone() };
+        write_controller(writer, &plan.authority, &options, controller, tokens, &birth)?;
+        let data = writer.dir.join(controller.name.as_str()).join("data");
+        let identity = Identity {
+            cluster: cluster.name.to_string(),
+            member: controller.id,
+            members: ids.clone(),
+        };
         restore_dir(&data, &identity, &plan.ledger).map_err(|error| unwritten(&data, &error))?;
         write_audit(&data, history, &plan.record).map_err(|error| unwritten(&data, &error))?;
     }
@@ -132,8 +136,8 @@ fn write_all(
 
 /// Returns the path of a controller's `tokens` file in the authority's directory, if it holds any
 /// token.
-fn token_file(plan: &Plan<'_>, member: &str) -> Option<PathBuf> {
-    let file = plan.new.authority.join(member).join("tokens");
+fn token_file(plan: &Plan<'_>, controller: &str) -> Option<PathBuf> {
+    let file = plan.new.authority.join(controller).join("tokens");
     let has_token =
         |text: String| text.lines().any(|line| !line.starts_with('#') && !line.is_empty());
     (!plan.isolated && reach::read(&file).is_ok_and(has_token)).then_some(file)
@@ -144,7 +148,7 @@ fn token_file(plan: &Plan<'_>, member: &str) -> Option<PathBuf> {
 fn shared_tokens(plan: &Plan<'_>, writer: &Writer<'_>) -> Result<String, Failure> {
     let mut old =
         plan.backup.ledger.config().into_iter().flat_map(|config| config.members.values());
-    let Some(file) = old.find_map(|member| token_file(plan, member.name.as_str())) else {
+    let Some(file) = old.find_map(|controller| token_file(plan, controller.name.as_str())) else {
         let admin = write_token(writer, "token", &entropy(32)[..32])?;
         let gateway = write_token(writer, "gateway.token", &entropy(32)[..32])?;
         // Use new names, because the old ones may have been revoked.

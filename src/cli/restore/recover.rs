@@ -113,8 +113,8 @@ fn check_members(
     for (dir, store) in survivors {
         let ours =
             (&store.identity.cluster, store.lineage) == (&best.identity.cluster, best.lineage);
-        let member = config.members.get(&store.identity.member).filter(|_| ours);
-        if !member.is_some_and(|member| named.insert(&member.name)) {
+        let controller = config.members.get(&store.identity.member).filter(|_| ours);
+        if !controller.is_some_and(|controller| named.insert(&controller.name)) {
             let what =
                 format!("{} is a copy, or belongs to another cluster or generation", dir.display());
             return Err(Failure::failed(
@@ -133,7 +133,7 @@ fn check_members(
             "start them. Nothing is lost, and the cluster needs no recovery",
         ));
     }
-    let all = config.members.values().map(|member| &member.name);
+    let all = config.members.values().map(|controller| &controller.name);
     let missing: Vec<&str> =
         all.filter(|name| !named.contains(name)).map(MemberName::as_str).collect();
     let declared: BTreeSet<&str> = lost.iter().map(MemberName::as_str).collect();

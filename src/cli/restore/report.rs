@@ -17,11 +17,11 @@ pub(super) fn print_done(plan: &Plan<'_>, context: &Context) -> Result<Exit, Fai
     let notes = notes(plan);
     let next = next_steps(plan);
     if context.shared.json {
-        let members =
+        let controllers =
             plan.file.cluster.members.values().map(|it| (it.name.to_string(), it.id.0.into()));
         print_json(&serde_json::json!({
             "dir": out, "generation": generation, "backup": plan.backup.header,
-            "members": members.collect::<serde_json::Map<_, _>>(), "routes": plan.ledger.routes(),
+            "members": controllers.collect::<serde_json::Map<_, _>>(), "routes": plan.ledger.routes(),
             "tokens": valid_tokens(&plan.ledger).iter().map(|(_, name, _)| name).collect::<Vec<_>>(),
             "warnings": notes, "next": next,
         }))?;
@@ -102,9 +102,9 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
         next.push(format!("give each observer {out}/cluster.toml, and restart it"));
     }
     next.push(format!("check the routes: biplane --dir {out} status"));
-    for (group, tenure) in plan.ledger.tenures() {
-        match (tenure.fence_standing(), plan.ledger.routes().get(group)) {
-            (Some(fence), Some(route)) if tenure.awaits_certificate() => next.push(format!(
+    for (group, lease) in plan.ledger.tenures() {
+        match (lease.fence_standing(), plan.ledger.routes().get(group)) {
+            (Some(fence), Some(route)) if lease.awaits_certificate() => next.push(format!(
                 "{group} is stopped until two people confirm that the old controllers are off:\n     \
                  {biplane} switch {group} --certify-fenced {}\n     \
                  Then it starts on {}: make sure that this plane has the last writes.\n     \

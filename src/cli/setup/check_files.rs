@@ -62,7 +62,7 @@ pub(crate) fn missing(
     cluster: &Cluster,
     secrets: &[PathBuf],
 ) -> Vec<String> {
-    let told = |named: ReferencedFile| {
+    let describe = |named: ReferencedFile| {
         let why = obstacle(&named, secrets)?;
         let keys: Vec<&str> = named.keys.iter().map(String::as_str).collect();
         let line = line_of(text, &keys).map(|line| format!(":{line}")).unwrap_or_default();
@@ -72,7 +72,7 @@ pub(crate) fn missing(
             keys.join(".")
         ))
     };
-    named_by(cluster).into_iter().filter_map(told).collect()
+    named_by(cluster).into_iter().filter_map(describe).collect()
 }
 
 fn obstacle(

@@ -17,7 +17,7 @@ use crate::output::render::{self};
 use crate::output::table::Table;
 use crate::setup::config_endpoints::{self, Doubts};
 use crate::setup::{config_check, toml_values};
-use crate::{Context, block_on, output, print, print_exactly, print_json, say};
+use crate::{Context, block_on, eprint_line, output, print, print_exactly, print_json};
 
 /// Commands on configurations.
 #[derive(Debug, Subcommand)]
@@ -112,7 +112,7 @@ fn show(version: Option<u64>, list: bool, context: &Context) -> Result<Exit, Fai
         // Give the hint only for the active version. With an earlier one, the suggested command
         // would always fail.
         if version.is_none() {
-            say(&format!(
+            eprint_line(&format!(
                 "biplane: configuration {number}; apply your changes with `config apply --version {number}`"
             ));
         }
@@ -176,7 +176,7 @@ fn read_checked(file: &Path) -> Result<String, Failure> {
     let checked = parse_cluster(&name, &text)?;
     let idle = config_check::idle_warnings(&name, checked.idle.as_ref());
     for warning in checked.warnings.into_iter().chain(idle) {
-        say(&format!("warning: {}", render::printable(&warning)));
+        eprint_line(&format!("warning: {}", render::printable(&warning)));
     }
     Ok(text)
 }
@@ -193,10 +193,10 @@ async fn apply_to(
     };
     let active = kept(reach, None).await?;
     let base = args.version.unwrap_or(active.version);
-    let mut wish = ConfigWish { text, reason: args.reason, dry_run: true };
+    let mut request = ConfigWish { text, reason: args.reason, dry_run: true };
     let condition = base.to_string();
     let plan: ApiResponse<ConfigPlan> =
-        reach.client.put_json_over("/v1/config", &wish, &condition).await?;
+        reach.client.put_json_over("/v1/config", &request, &condition).await?;
     let plan = plan.body;
     let json = context.shared.json;
     // If the configuration is already active, the final line is enough.
@@ -204,9 +204,9 @@ async fn apply_to(
     if shown {
         output(json, &plan, || planned(&plan))?;
     }
-    let doubts = address_doubts(active.text.as_deref(), &wish.text).await;
+    let doubts = address_doubts(active.text.as_deref(), &request.text).await;
     for doubt in doubts.faults.iter().chain(&doubts.dns_changes).chain(&doubts.untried) {
-        say(paragraph(&format!("warning: {doubt}")).trim_end());
+        eprint_line(paragraph(&format!("warning: {doubt}")).trim_end());
     }
     let removals = removals(&plan);
     if args.no_removals && !removals.is_empty() {
@@ -226,13 +226,13 @@ async fn apply_to(
     // Ask even if the plan names an obstacle, because that may pass before the real request.
     if risky && attended && !args.yes {
         if json || !stdout().is_terminal() {
-            say(planned(&plan).trim_end());
+            eprint_line(planned(&plan).trim_end());
         }
         confirm().await?;
     }
-    wish.dry_run = false;
+    request.dry_run = false;
     let answer: ApiResponse<ConfiguredBody> =
-        reach.client.put_json_over("/v1/config", &wish, &condition).await.map_err(unsettled)?;
+        reach.client.put_json_over("/v1/config", &request, &condition).await.map_err(unsettled)?;
     output(json, &answer.body, || done(&answer.body, plan.in_force))?;
     crate::notify::warn_of_unusable_receivers(reach).await;
     Ok(Exit::Done)
@@ -265,7 +265,7 @@ async fn address_doubts(active: Option<&str>, new: &str) -> Doubts {
 
 /// Asks the person at the terminal, and fails unless the answer is yes.
 async fn confirm() -> Result<(), Failure> {
-    say("Apply this configuration? Type yes to go on (--yes skips this question):");
+    eprint_line("Apply this configuration? Type yes to go on (--yes skips this question):");
     // Read on another thread, so that the runtime keeps serving the connection to the controller.
     let typed = tokio::task::spawn_blocking(|| stdin().lines().next()?.ok()).await;
     match typed.ok().flatten().map(|line| line.trim().to_lowercase()).as_deref() {
@@ -457,7 +457,7 @@ mod tests {
             )
         };
         let blog = json!({ "home": "west", "budget": { "switches": 3, "window": "1h" } });
-        let told = ConfigPlan {
+        let reported = ConfigPlan {
             all: 11,
             obstacle: Some("not now".to_owned()),
             ..plan(vec![
@@ -489,7 +489,7 @@ mod tests {
             "the cluster would refuse this now: not now",
             "",
         ];
-        assert_eq!(planned(&told), expected.join("\n"));
+        assert_eq!(planned(&reported), expected.join("\n"));
         assert_eq!(planned(&plan(Vec::new())), "no setting of configuration 3 changes\n");
     }
 
@@ -500,10 +500,10 @@ mod tests {
         let words = |changed, before| done(&ConfiguredBody { version: 3, changed }, before);
         assert!(words(true, false).starts_with("configuration 3 is active. Each controller"));
         for (changed, before) in [(false, true), (true, true), (false, false)] {
-            let said = words(changed, before);
+            let output = words(changed, before);
             assert!(
-                said.starts_with("configuration 3 is already active: nothing has changed"),
-                "{said}"
+                output.starts_with("configuration 3 is already active: nothing has changed"),
+                "{output}"
             );
         }
     }

@@ -16,7 +16,7 @@ use crate::serve::driver;
 use crate::setup::programs::{self, Source};
 use crate::setup::start_check::{self, Findings};
 use crate::setup::{check_files, tls_files};
-use crate::{Context, print, say};
+use crate::{Context, eprint_line, print};
 
 /// The finding for a file whose credentials are all missing.
 const NO_CREDENTIALS: &str = "its credentials were not checked, because none of them exists on this machine: check the file \
@@ -63,7 +63,7 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
         print(&words);
         // Use standard error, because scripts that check files for other hosts compare the output.
         for report in reports.iter().filter(|it| it.notes.iter().any(|it| it == NO_CREDENTIALS)) {
-            say(&format!("note: {}: {NO_CREDENTIALS}", printable(&report.file)));
+            eprint_line(&format!("note: {}: {NO_CREDENTIALS}", printable(&report.file)));
         }
     }
     Ok(if reports.iter().all(|report| report.ok) { Exit::Done } else { Exit::Failed })
@@ -106,7 +106,7 @@ pub(crate) fn tls_fault_of(file: &Path) -> Option<String> {
 
 fn check(file: &Path, strict: bool) -> (FileReport, String) {
     let name = file.display().to_string();
-    let told = printable(&name);
+    let shown_name = printable(&name);
     match reach::read_or(file).map(|read| read.and_then(|text| findings_of(file, &name, &text))) {
         Ok(Ok(Findings { mut warnings, mut notes, lacks_credentials, idle: None })) => {
             if lacks_credentials && strict {
@@ -115,7 +115,7 @@ fn check(file: &Path, strict: bool) -> (FileReport, String) {
             let to_correct: Vec<_> = warnings.iter().filter(|it| !notes.contains(it)).collect();
             let ok = !strict || to_correct.is_empty();
             let verdict = if ok { "ok" } else { "failed, because --strict allows no warnings" };
-            let mut words = format!("{told}: {verdict}\n");
+            let mut words = format!("{shown_name}: {verdict}\n");
             for warning in to_correct {
                 words.push_str(&format!("  warning: {}\n", printable(warning)));
             }

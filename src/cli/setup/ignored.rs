@@ -36,8 +36,8 @@ pub(crate) fn of_node(
     let lacks = |kind: &str| {
         format!("{file} has no such {kind}: correct the name, unless that file is out of date")
     };
-    let member = cluster.members.values().find(|member| member.name == settings.member);
-    if settings.console.is_some() && member.is_some_and(|it| it.api_address.is_none()) {
+    let controller = cluster.members.values().find(|controller| controller.name == settings.member);
+    if settings.console.is_some() && controller.is_some_and(|it| it.api_address.is_none()) {
         warn(&["console"], "has no effect, because a witness serves no console: remove it");
     }
     for name in settings.notify.keys().filter(|name| !cluster.notify.contains_key(*name)) {

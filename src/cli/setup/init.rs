@@ -36,14 +36,14 @@ pub struct NewMember {
 }
 
 impl From<&Member> for NewMember {
-    fn from(member: &Member) -> Self {
+    fn from(controller: &Member) -> Self {
         Self {
-            name: member.name.clone(),
-            id: member.id,
-            site: member.site.clone(),
-            member: member.member_address.clone(),
-            api: member.api_address.clone(),
-            dns: member.dns_address.clone(),
+            name: controller.name.clone(),
+            id: controller.id,
+            site: controller.site.clone(),
+            member: controller.member_address.clone(),
+            api: controller.api_address.clone(),
+            dns: controller.dns_address.clone(),
         }
     }
 }
@@ -105,8 +105,8 @@ pub(crate) const GATEWAY_ADMIN: &str = "127.0.0.1:7460";
 pub(crate) const NO_TOKENS: &str = "# A witness serves no API, so it needs no tokens.\n";
 
 /// Returns the number of random bytes that `init` needs for this many controllers.
-pub const fn entropy_needed(members: usize) -> usize {
-    64 + 16 * members
+pub const fn entropy_needed(controllers: usize) -> usize {
+    64 + 16 * controllers
 }
 
 /// Creates the directory. Checks the cluster file first, so that an invalid one leaves no files
@@ -137,10 +137,10 @@ pub(super) fn init_with_tokens(
          admin admin {admin}\ngateway gateway {gateway}\n{more_tokens}"
     );
     let births = options.entropy[64..].chunks_exact(16);
-    for (member, birth) in options.members.iter().zip(births) {
+    for (controller, birth) in options.members.iter().zip(births) {
         let birth = birth_token(birth, checked.cluster.members.keys().copied());
-        let tokens = if member.api.is_some() { &tokens } else { NO_TOKENS };
-        write_member(&writer, &authority, options, member, tokens, &birth)?;
+        let tokens = if controller.api.is_some() { &tokens } else { NO_TOKENS };
+        write_controller(&writer, &authority, options, controller, tokens, &birth)?;
     }
     for observer in checked.cluster.observers.values() {
         write_observer(&writer, &authority, options, observer)?;
@@ -167,24 +167,24 @@ pub(crate) fn write_token(
 }
 
 /// Returns the hosts to name in the certificate of a controller with these addresses.
-pub(crate) fn hosts_of(api: Option<&Address>, member: &Address) -> Vec<String> {
+pub(crate) fn hosts_of(api: Option<&Address>, controller: &Address) -> Vec<String> {
     let mut hosts: Vec<String> =
-        api.into_iter().chain([member]).map(|at| at.endpoint().host).collect();
+        api.into_iter().chain([controller]).map(|at| at.endpoint().host).collect();
     hosts.dedup();
     hosts
 }
 
-pub(crate) fn write_member(
+pub(crate) fn write_controller(
     writer: &Writer<'_>,
     authority: &Authority,
     options: &InitOptions,
-    member: &NewMember,
+    controller: &NewMember,
     tokens: &str,
     birth: &str,
 ) -> Result<(), InitError> {
-    let name = &member.name;
+    let name = &controller.name;
     let cluster = options.cluster.as_str();
-    let hosts = hosts_of(member.api.as_ref(), &member.member);
+    let hosts = hosts_of(controller.api.as_ref(), &controller.member);
     let issued =
         authority.issue_member(cluster, name.as_str(), &hosts, options.certificates_until)?;
     writer.dir(name.as_str())?;
@@ -241,7 +241,7 @@ pub(crate) fn write_clients(
     let controllers: Vec<String> = options
         .members
         .iter()
-        .filter_map(|member| Some(format!("\"{}\"", member.api.as_ref()?)))
+        .filter_map(|controller| Some(format!("\"{}\"", controller.api.as_ref()?)))
         .collect();
     let controllers = format!("controllers = [{}]", controllers.join(", "));
     let client = format!("{controllers}\nca = \"ca.crt\"\ntoken = \"token\"\n");
@@ -256,7 +256,8 @@ pub(crate) fn write_clients(
     let doors = cluster.routes.values().filter_map(|route| route.front_door.as_ref());
     let taken: BTreeSet<String> = doors.map(ToString::to_string).collect();
     // With controllers on several hosts, users connect from other hosts.
-    let local = |member: &NewMember| member.member.socket().is_some_and(|at| at.ip().is_loopback());
+    let local =
+        |controller: &NewMember| controller.member.socket().is_some_and(|at| at.ip().is_loopback());
     let host = if options.members.iter().all(local) { "127.0.0.1" } else { "0.0.0.0" };
     let free = (7480_u16..).map(|port| format!("{host}:{port}"));
     let mut free = free.filter(|address| !taken.contains(address));
@@ -281,7 +282,7 @@ pub(crate) fn write_clients(
 
 fn next_commands(options: &InitOptions, cluster: &Cluster) -> Vec<String> {
     let dir = options.dir.display();
-    let mut names = options.members.iter().map(|member| member.name.as_str());
+    let mut names = options.members.iter().map(|controller| controller.name.as_str());
     let first = names.next().unwrap_or("a");
     let others: Vec<&str> = names.collect();
     let mut next = vec![
@@ -321,8 +322,9 @@ const SLEEPING_STANDBY: &str = "\
 
 /// Returns the `mode` line of the template's group, with its comment. With fewer than three sites
 /// the mode is `ask`, because `auto` would neither fail over nor request an approval.
-fn mode(members: &[NewMember]) -> &'static str {
-    let sites: BTreeSet<&SiteName> = members.iter().map(|member| &member.site).collect();
+fn mode(controllers: &[NewMember]) -> &'static str {
+    let sites: BTreeSet<&SiteName> =
+        controllers.iter().map(|controller| &controller.site).collect();
     if sites.len() >= 3 {
         "# auto: if the active plane fails and the other one is healthy, fail over at once. ask: wait for approval.\n\
          mode = \"auto\"\n"
@@ -334,8 +336,9 @@ fn mode(members: &[NewMember]) -> &'static str {
 
 /// Returns the entries of `name_servers` in the example zone: one for each host on which a
 /// controller serves DNS.
-fn name_servers(members: &[NewMember]) -> String {
-    let hosts = members.iter().filter_map(|member| Some(member.dns.as_ref()?.endpoint().host));
+fn name_servers(controllers: &[NewMember]) -> String {
+    let hosts =
+        controllers.iter().filter_map(|controller| Some(controller.dns.as_ref()?.endpoint().host));
     let hosts: BTreeSet<String> = hosts.collect();
     let entry = |(host, number): (&String, u32)| match host.parse::<IpAddr>() {
         Ok(address) => format!("\"ns{number}.gslb.example.test\" = [\"{address}\"]"),
@@ -453,7 +456,7 @@ mod tests {
     use super::*;
 
     fn options(dir: &Path) -> InitOptions {
-        let member = |id: u16, name: &str, site: &str| NewMember {
+        let controller = |id: u16, name: &str, site: &str| NewMember {
             name: MemberName::new(name).unwrap(),
             id: MemberId(u64::from(id)),
             site: SiteName::new(site).unwrap(),
@@ -464,7 +467,11 @@ mod tests {
         InitOptions {
             dir: dir.to_owned(),
             cluster: MemberName::new("shop").unwrap(),
-            members: vec![member(1, "a", "east"), member(2, "b", "west"), member(3, "c", "third")],
+            members: vec![
+                controller(1, "a", "east"),
+                controller(2, "b", "west"),
+                controller(3, "c", "third"),
+            ],
             cluster_toml: None,
             entropy: (0..=255).collect(),
             certificates_until: (2099, 1, 1),
@@ -515,8 +522,8 @@ mod tests {
     fn template_lists_addresses_once_and_controllers_as_name_servers() {
         let mut options = options(Path::new("/nowhere"));
         let hosts = ["192.0.2.10", "[2001:db8::10]", "c.example"];
-        for (member, host) in options.members.iter_mut().zip(hosts) {
-            member.dns = Some(Address::try_from(format!("{host}:53")).unwrap());
+        for (controller, host) in options.members.iter_mut().zip(hosts) {
+            controller.dns = Some(Address::try_from(format!("{host}:53")).unwrap());
         }
         let text = template(&options);
         assert_eq!(text.matches("127.0.0.12").count(), 1);

@@ -59,8 +59,8 @@ impl Kubernetes {
     }
 
     /// Returns whether all controllers are in one Kubernetes cluster.
-    pub(super) fn is_trial(&self, members: &[NewMember]) -> bool {
-        members.iter().all(|it| it.member.endpoint().host == self.service(it.name.as_str()))
+    pub(super) fn is_trial(&self, controllers: &[NewMember]) -> bool {
+        controllers.iter().all(|it| it.member.endpoint().host == self.service(it.name.as_str()))
     }
 
     /// Creates the directory like `init`, with the files of each release.
@@ -150,9 +150,10 @@ impl Kubernetes {
         if !release.controllers.is_empty() {
             text.push_str("controllers:\n");
         }
-        for member in &release.controllers {
-            let own = if release.site.is_some() { services(member) } else { " {}\n".to_owned() };
-            let _ = write!(text, "  {}:{own}", quoted(member.name.as_str()));
+        for controller in &release.controllers {
+            let own =
+                if release.site.is_some() { services(controller) } else { " {}\n".to_owned() };
+            let _ = write!(text, "  {}:{own}", quoted(controller.name.as_str()));
         }
         if !release.observers.is_empty() {
             text.push_str("observers:\n");
@@ -208,7 +209,7 @@ impl Kubernetes {
 }
 
 /// Returns the values that give a controller's Services the addresses of the cluster file.
-fn services(member: &NewMember) -> String {
+fn services(controller: &NewMember) -> String {
     let service = |key: &str, host: &str| {
         let address = match host.parse::<IpAddr>() {
             Ok(_) => format!("loadBalancerIP: {}", quoted(host)),
@@ -216,8 +217,8 @@ fn services(member: &NewMember) -> String {
         };
         format!("    {key}:\n      type: LoadBalancer\n      {address}\n")
     };
-    let host = member.member.endpoint().host;
-    let dns = member.dns.as_ref().map(|at| at.endpoint().host).filter(|dns| *dns != host);
+    let host = controller.member.endpoint().host;
+    let dns = controller.dns.as_ref().map(|at| at.endpoint().host).filter(|dns| *dns != host);
     let dns = dns.map(|dns| service("dnsService", &dns)).unwrap_or_default();
     format!("\n{}{dns}", service("service", &host))
 }
@@ -249,8 +250,12 @@ fn secrets(
         add("admin-token", "Opaque", &[("token", &tokens.admin)]);
     }
     // The controllers of a trial share one token file, and that of a witness is empty.
-    if let Some(member) = release.controllers.iter().max_by_key(|it| it.api.is_some()) {
-        add("tokens", "Opaque", &[("tokens", &read(writer, &format!("{}/tokens", member.name))?)]);
+    if let Some(controller) = release.controllers.iter().max_by_key(|it| it.api.is_some()) {
+        add(
+            "tokens",
+            "Opaque",
+            &[("tokens", &read(writer, &format!("{}/tokens", controller.name))?)],
+        );
     }
     let controllers = release.controllers.iter().map(|it| (it.name.as_str(), "member"));
     for (name, file) in controllers.chain(release.observers.iter().map(|name| (*name, "observer")))

@@ -3,15 +3,20 @@
 use biplane_config::key_in_use;
 use toml::de::DeTable;
 
-/// Sets `key = value` in the table of a member, in any TOML table syntax. `value` is TOML, such as
-/// `7` or `"east"`. A missing key is added after `id`.
+/// Sets `key = value` in the table of a controller, in any TOML table syntax. `value` is TOML, such
+/// as `7` or `"east"`. A missing key is added after `id`.
 ///
-/// Returns `None` if there is no such member, or if the result would not be valid TOML.
-pub(crate) fn set_member_value(text: &str, member: &str, key: &str, value: &str) -> Option<String> {
-    set_value(text, &["controllers", member], key, value)
+/// Returns `None` if there is no such controller, or if the result would not be valid TOML.
+pub(crate) fn set_controller_value(
+    text: &str,
+    controller: &str,
+    key: &str,
+    value: &str,
+) -> Option<String> {
+    set_value(text, &["controllers", controller], key, value)
 }
 
-/// Like `set_member_value`, for the table at the path `tables`.
+/// Like `set_controller_value`, for the table at the path `tables`.
 pub(crate) fn set_value(text: &str, tables: &[&str], key: &str, value: &str) -> Option<String> {
     let top = DeTable::parse(text).ok()?;
     let mut table = top.get_ref();
@@ -61,10 +66,10 @@ mod tests {
             ("members.a.id = 1", "members.a.id = 2001\nmembers.a.x = true"),
             ("members = { a.id = 1 }", "members = { a.id = 2001, a.x = true }"),
         ] {
-            let changed = set_member_value(text, "a", "id", "2001").unwrap();
-            assert_eq!(set_member_value(&changed, "a", "x", "true").as_deref(), Some(wanted));
-            assert_eq!(set_member_value(text, "c", "id", "1"), None);
-            assert_eq!(set_member_value(text, "a", "id", "not toml"), None);
+            let changed = set_controller_value(text, "a", "id", "2001").unwrap();
+            assert_eq!(set_controller_value(&changed, "a", "x", "true").as_deref(), Some(wanted));
+            assert_eq!(set_controller_value(text, "c", "id", "1"), None);
+            assert_eq!(set_controller_value(text, "a", "id", "not toml"), None);
         }
     }
 }

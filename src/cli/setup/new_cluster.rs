@@ -83,16 +83,16 @@ struct Advice {
 }
 
 /// Refuses an address at which controllers in other pods or at other sites could not connect.
-fn check_reachable(kubernetes: &Kubernetes, members: &[NewMember]) -> Result<(), Failure> {
-    let is_local = |member: &&NewMember| {
-        let host = member.member.endpoint().host;
+fn check_reachable(kubernetes: &Kubernetes, controllers: &[NewMember]) -> Result<(), Failure> {
+    let is_local = |controller: &&NewMember| {
+        let host = controller.member.endpoint().host;
         host == "localhost"
-            || host == kubernetes.service(member.name.as_str())
-            || member.member.socket().is_some_and(|at| at.ip().is_loopback())
+            || host == kubernetes.service(controller.name.as_str())
+            || controller.member.socket().is_some_and(|at| at.ip().is_loopback())
     };
-    match members.iter().find(is_local) {
-        Some(member) if !kubernetes.is_trial(members) => Err(Failure::usage(
-            format!("controller `{}` has no address that other sites can reach", member.name),
+    match controllers.iter().find(is_local) {
+        Some(controller) if !kubernetes.is_trial(controllers) => Err(Failure::usage(
+            format!("controller `{}` has no address that other sites can reach", controller.name),
             "give each controller the address of its load balancer; for a trial, leave out all hosts in --controllers",
         )),
         _ => Ok(()),
@@ -115,10 +115,10 @@ fn of_arguments(args: InitArgs, kubernetes: Option<&Kubernetes>) -> Result<InitO
     let InitArgs { dir, members, sites, cluster, certificate_days, .. } = args;
     let bad = |what: String| Failure::usage(what, "see `biplane init --help`");
     let cluster = MemberName::new(&cluster).map_err(|error| bad(error.to_string()))?;
-    for (at, member) in members.iter().enumerate() {
-        let name = |member: &str| member.split('=').next().unwrap_or_default().to_owned();
-        if members[..at].iter().any(|other| name(other) == name(member)) {
-            return Err(bad(format!("controller `{}` is listed twice", name(member))));
+    for (at, controller) in members.iter().enumerate() {
+        let name = |controller: &str| controller.split('=').next().unwrap_or_default().to_owned();
+        if members[..at].iter().any(|other| name(other) == name(controller)) {
+            return Err(bad(format!("controller `{}` is listed twice", name(controller))));
         }
     }
     if members.len().is_multiple_of(2) {
@@ -135,7 +135,9 @@ fn of_arguments(args: InitArgs, kubernetes: Option<&Kubernetes>) -> Result<InitO
         .iter()
         .zip(&sites)
         .zip(1_u16..)
-        .map(|((member, site), number)| new_member(member, site, number, kubernetes).map_err(bad))
+        .map(|((controller, site), number)| {
+            new_controller(controller, site, number, kubernetes).map_err(bad)
+        })
         .collect::<Result<Vec<_>, _>>()?;
     let entropy = entropy(entropy_needed(members.len()));
     let certificates_until = day_of(in_days(certificate_days));
@@ -157,7 +159,7 @@ fn refused(error: &InitError) -> Failure {
 
 /// Parses `NAME=HOST`, which has the default ports, or `NAME`. That is at its Service in
 /// Kubernetes, or else on localhost, with ports offset by `number`.
-fn new_member(
+fn new_controller(
     text: &str,
     site: &str,
     number: u16,
@@ -165,16 +167,16 @@ fn new_member(
 ) -> Result<NewMember, String> {
     let (name, host) = text.split_once('=').map_or((text, None), |(n, h)| (n, Some(h.to_owned())));
     let name = MemberName::new(name).map_err(|error| error.to_string())?;
-    let (host, [member, api, dns]) = match host.or_else(|| Some(kubernetes?.service(name.as_str())))
-    {
-        Some(host) => (host, [7410, 7400, 53]),
-        None => ("127.0.0.1".to_owned(), [7410, 7400, 7420].map(|port| port + number)),
-    };
+    let (host, [controller, api, dns]) =
+        match host.or_else(|| Some(kubernetes?.service(name.as_str()))) {
+            Some(host) => (host, [7410, 7400, 53]),
+            None => ("127.0.0.1".to_owned(), [7410, 7400, 7420].map(|port| port + number)),
+        };
     Ok(NewMember {
         name,
         id: MemberId(u64::from(number)),
         site: SiteName::new(site).map_err(|error| error.to_string())?,
-        member: address(&host, member)?,
+        member: address(&host, controller)?,
         api: Some(address(&host, api)?),
         dns: Some(address(&host, dns)?),
     })

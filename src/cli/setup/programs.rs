@@ -74,7 +74,7 @@ fn secret(file: &Path) -> Option<String> {
 /// Returns warnings about an agent's token file and about hooks that cannot run here.
 pub(crate) fn of_agent(file: &Path, text: &str, settings: &AgentSettings) -> Vec<String> {
     let source = Source { file, text };
-    let mut told: Vec<String> =
+    let mut warnings: Vec<String> =
         secret(&settings.token).iter().map(|why| source.warning_at(&["token"], why)).collect();
     for (group, hooks) in &settings.groups {
         for (hook, program) in [
@@ -83,10 +83,10 @@ pub(crate) fn of_agent(file: &Path, text: &str, settings: &AgentSettings) -> Vec
             ("fence", &hooks.fence),
             ("check", &hooks.check),
         ] {
-            told.extend(source.check_program(&["groups", group.as_str(), hook], program));
+            warnings.extend(source.check_program(&["groups", group.as_str(), hook], program));
         }
     }
-    told
+    warnings
 }
 
 /// Returns warnings about the programs and files named in `node.toml` and in its cluster file.
@@ -97,13 +97,13 @@ pub(crate) fn of_node(file: &Path, text: &str, settings: &NodeSettings) -> Vec<S
     let notify = settings.notify.iter();
     let notify = notify.map(|(name, local)| ("notify", name.as_str(), &local.program));
     let own = devices.chain(notify);
-    let mut told: Vec<String> = own
+    let mut warnings: Vec<String> = own
         .filter_map(|(table, name, program)| {
             source.check_program(&[table, name, "program"], program)
         })
         .collect();
-    told.extend(of_cluster(file, settings));
-    told
+    warnings.extend(of_cluster(file, settings));
+    warnings
 }
 
 fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
@@ -119,7 +119,7 @@ fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
         )];
     };
     let source = Source { file, text: &text };
-    let mut told = Vec::new();
+    let mut warnings = Vec::new();
     for (keys, program) in named_by(&checked.cluster) {
         let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
         let outside = (!may_run(&settings.exec, &program)).then(|| {
@@ -127,10 +127,10 @@ fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
             format!("this controller may not run {program}: add its directory to `exec` in {node}")
         });
         let found = [obstacle(Path::new(&program)), outside];
-        told.extend(found.iter().flatten().map(|why| source.warning_at(&keys, why)));
+        warnings.extend(found.iter().flatten().map(|why| source.warning_at(&keys, why)));
     }
-    told.extend(check_files::missing((file, &text), &checked.cluster, &settings.secrets));
-    told
+    warnings.extend(check_files::missing((file, &text), &checked.cluster, &settings.secrets));
+    warnings
 }
 
 /// Returns whether `exec` allows `program`, by the controller's own rule. For a missing program,

@@ -129,8 +129,8 @@ fn tls_files(ca: &Path, certificate: &Path, key: &Path) -> TlsFiles {
 pub(crate) fn of_node(source: &Source<'_>, settings: &NodeSettings) -> Findings {
     let NodeSettings { ca, certificate, key, tokens, .. } = settings;
     let cluster = tls_files::cluster_of(&settings.cluster).map(Arc::new);
-    let mut members = cluster.iter().flat_map(|cluster| cluster.members.values());
-    let is_witness = members.any(|it| it.name == settings.member && it.api_address.is_none());
+    let mut controllers = cluster.iter().flat_map(|cluster| cluster.members.values());
+    let is_witness = controllers.any(|it| it.name == settings.member && it.api_address.is_none());
     let mut named: Vec<Named<'_>> = vec![("ca", ca), ("certificate", certificate), ("key", key)];
     named.extend((!is_witness).then_some(("tokens", tokens.as_path())));
     let files = tls_files(ca, certificate, key);
@@ -183,7 +183,7 @@ fn of_oidc(source: &Source<'_>, settings: &NodeSettings, cluster: Option<&Cluste
     let Some(cluster) = cluster else { return warnings };
     let mut warn = |keys: &[&str], why: &str| warnings.push(source.warning_at(keys, why));
     let file = settings.cluster.display();
-    let serves = |name: &MemberName| cluster.serving().any(|member| member.name == *name);
+    let serves = |name: &MemberName| cluster.serving().any(|controller| controller.name == *name);
     if cluster.members.values().any(|it| it.name == settings.member) && !serves(&settings.member) {
         warn(&["oidc"], "has no effect, because a witness serves no API: remove it");
     }

@@ -9,8 +9,8 @@ use biplane_sim::scenario::Report;
 use biplane_sim::world::Violation;
 
 use super::SimulateArgs;
+use crate::eprint_line;
 use crate::exit::Failure;
-use crate::say;
 
 /// The resolved `--trace` option, together with the scenarios to run.
 #[derive(Debug)]
@@ -103,7 +103,7 @@ impl TraceOptions {
         std::fs::write(path, text).map_err(|error| {
             Failure::failed(format!("{shown} cannot be written: {error}"), "check the path")
         })?;
-        say(&format!(
+        eprint_line(&format!(
             "{shown}: {} events and {} messages",
             picture.events.len(),
             picture.messages.len()

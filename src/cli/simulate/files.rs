@@ -14,7 +14,7 @@ use super::drawn::{self, TraceOptions};
 use super::{SimulateArgs, StorageArg, build, shell_word};
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
-use crate::{print, print_json, say};
+use crate::{eprint_line, print, print_json};
 
 /// The JSON output for one scenario.
 #[derive(Serialize)]
@@ -101,10 +101,15 @@ pub(super) fn run(args: &SimulateArgs, traced: &TraceOptions, json: bool) -> Res
         let head = drawn::head_of_scenario(name.clone(), &report);
         failure = traced.write(head, report.picture.as_ref()).err().or(failure);
         if traced.print {
-            say(&format!("{} {}\n{}", path.display(), run.name, report.events.join("\n")));
+            eprint_line(&format!("{} {}\n{}", path.display(), run.name, report.events.join("\n")));
         } else if report.violation.is_some() {
             let next = "the last events (--trace prints all):";
-            say(&format!("{} {}: {next}\n{}", path.display(), run.name, report.events.join("\n")));
+            eprint_line(&format!(
+                "{} {}: {next}\n{}",
+                path.display(),
+                run.name,
+                report.events.join("\n")
+            ));
         }
         // An unmet expectation is easier to understand next to the actual events.
         let story = if args.story || !report.passed() { report.story.clone() } else { Vec::new() };

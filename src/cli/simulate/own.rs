@@ -2,7 +2,7 @@
 //! guarantees. Then runs trials, which test its timers and policies under everyday conditions such
 //! as a flapping plane.
 
-mod told;
+mod findings;
 
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -17,7 +17,7 @@ use super::search::{self, SEEDS};
 use super::{SimulateArgs, TrialArg};
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
-use crate::{print, print_json, say};
+use crate::{eprint_line, print, print_json};
 
 /// Maximum number of seeds per trial of a cluster file. Problems with settings appear within a few.
 const MAX_TRIAL_SEEDS: u64 = 20;
@@ -35,9 +35,9 @@ pub(super) fn run(
         return story(args, trial.into(), &adopted);
     }
     if !json {
-        print(&told::head(file, &adopted, &warnings));
+        print(&findings::head(file, &adopted, &warnings));
     }
-    let mut report = told::Report::new(file, &adopted, &warnings);
+    let mut report = findings::Report::new(file, &adopted, &warnings);
     let mut unwritten = Ok(Exit::Done);
     if args.trial.is_none() {
         let options = Options { cluster: Some(adopted.cluster.clone()), ..args.options() };
@@ -53,9 +53,9 @@ pub(super) fn run(
         let one = args.trial.map(|trial| [Trial::from(trial)]);
         let trials = one.as_ref().map_or(&Trial::ALL[..], |one| &one[..]);
         let examiner = Examiner { trials, seeds: trial_seeds(args), jobs: args.threads() };
-        let exam = examiner.examine(&adopted.cluster, |what| say(&what));
+        let exam = examiner.examine(&adopted.cluster, |what| eprint_line(&what));
         if !json {
-            print(&told::exam(file, &examiner, &exam));
+            print(&findings::exam(file, &examiner, &exam));
         }
         report.tried(file, &examiner, &exam);
     }
@@ -85,7 +85,7 @@ fn story(args: &SimulateArgs, trial: Trial, adopted: &Adopted) -> Result<Exit, F
     let mut passed = true;
     for (seed, ran) in spread(trial_seeds(args), args.threads(), || true, run) {
         passed &= ran.complaints.is_empty();
-        print(&told::story(trial, seed, &ran));
+        print(&findings::story(trial, seed, &ran));
     }
     Ok(if passed { Exit::Done } else { Exit::Failed })
 }

@@ -54,12 +54,12 @@ impl Progress {
     }
 
     /// Prints the progress, unless the last update was too recent.
-    pub(super) fn tell(&self, done: SearchCounts) {
-        self.say(|| line(self.goal, done, self.elapsed()));
+    pub(super) fn show(&self, done: SearchCounts) {
+        self.show_text(|| line(self.goal, done, self.elapsed()));
     }
 
     /// Like `tell`, with custom text.
-    pub(super) fn say(&self, words: impl FnOnce() -> String) {
+    pub(super) fn show_text(&self, words: impl FnOnce() -> String) {
         let Ok(mut last) = self.last.try_lock() else { return };
         if last.elapsed() < if self.terminal { FRAME } else { LINE } {
             return;

@@ -13,7 +13,7 @@ use super::progress::{Goal, Progress, SearchCounts};
 use super::users::{self, UsersJson};
 use super::{SEEDS_MAX, SimulateArgs, build};
 use crate::exit::{Exit, Failure};
-use crate::{print, print_json, say};
+use crate::{eprint_line, print, print_json};
 
 /// Default number of seeds in a search that gives neither seeds nor a time.
 pub(super) const SEEDS: u64 = 2_000;
@@ -136,10 +136,13 @@ pub(super) fn search(
         if let Some(violation) = &outcome.violation {
             broken.fetch_add(1, Ordering::Relaxed);
             progress.clear();
-            say(&format!("seed {}: {}: {}", outcome.seed, violation.oracle, violation.what));
+            eprint_line(&format!(
+                "seed {}: {}: {}",
+                outcome.seed, violation.oracle, violation.what
+            ));
         }
         let simulated = simulated.fetch_add(outcome.simulated, Ordering::Relaxed);
-        progress.tell(SearchCounts {
+        progress.show(SearchCounts {
             seeds: count.fetch_add(1, Ordering::Relaxed) + 1,
             violations: broken.load(Ordering::Relaxed),
             simulated_seconds: (simulated + outcome.simulated) / SECOND,
@@ -153,12 +156,12 @@ pub(super) fn search(
     let unwritten = outcomes.iter().find_map(write);
     if traced.print {
         for outcome in &outcomes {
-            say(&format!("seed {}\n{}", outcome.seed, outcome.events.join("\n")));
+            eprint_line(&format!("seed {}\n{}", outcome.seed, outcome.events.join("\n")));
         }
     }
     let summary = campaign::summary(&outcomes, &options);
     let seconds = progress.elapsed().as_secs_f64();
-    say(&format!(
+    eprint_line(&format!(
         "{seconds:.1} s of wall time: {:.0} simulated seconds a second",
         summary.simulated_seconds as f64 / seconds.max(0.001)
     ));

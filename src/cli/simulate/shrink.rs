@@ -38,7 +38,7 @@ pub(super) fn run(args: &SimulateArgs, seed: u64, json: bool) -> Result<Exit, Fa
     let events_before = scenario.actions.len();
     let progress = Progress::new(Goal::Seeds(events_before as u64));
     let mut go_on = |left: usize, tried: u64| {
-        progress.say(|| format!("{left} of {events_before} events left after {tried} runs"));
+        progress.show_text(|| format!("{left} of {events_before} events left after {tried} runs"));
         args.time.is_none_or(|time| progress.elapsed() < time)
     };
     let shrunk = shrink(&scenario, &mut go_on).map_err(|error| {
@@ -62,7 +62,7 @@ pub(super) fn run(args: &SimulateArgs, seed: u64, json: bool) -> Result<Exit, Fa
     std::fs::File::create_new(&file)
         .and_then(|mut new| new.write_all(text.as_bytes()))
         .map_err(refused)?;
-    let told = ShrunkJson {
+    let document = ShrunkJson {
         seed,
         oracle: shrunk.oracle.to_owned(),
         what: shrunk.what,
@@ -73,14 +73,14 @@ pub(super) fn run(args: &SimulateArgs, seed: u64, json: bool) -> Result<Exit, Fa
         file,
     };
     if json {
-        print_json(&told)?;
+        print_json(&document)?;
     } else {
         print(&format!(
             "{}: {}\n{events} of {events_before} events are left after {} runs: {}\n",
-            told.oracle,
-            told.what,
-            told.tried,
-            told.file.display()
+            document.oracle,
+            document.what,
+            document.tried,
+            document.file.display()
         ));
     }
     Ok(Exit::Done)

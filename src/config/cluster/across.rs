@@ -65,9 +65,10 @@ pub(super) fn check_text(top: &Section<'_>, text: &str) {
 /// those to the controllers and to the endpoints in `references`.
 fn probes_a_second(cluster: &Cluster) -> u64 {
     let [one, two] = &cluster.planes;
-    let members = cluster.members.values().map(|member| member.member_address.endpoint());
+    let controllers =
+        cluster.members.values().map(|controller| controller.member_address.endpoint());
     let references = cluster.references.values().flatten().cloned();
-    let references: Vec<Endpoint> = members.chain(references).collect();
+    let references: Vec<Endpoint> = controllers.chain(references).collect();
     let planes = [one.name.clone(), two.name.clone()];
     probe_rate(&planes, &cluster.services, &references, cluster.timing.reference_interval)
 }
@@ -313,7 +314,7 @@ mod tests {
     #[test]
     fn settings_at_the_limit_fit_a_log_entry() {
         let most = PROPOSAL_BYTES - ENVELOPE_BYTES;
-        let told = |cluster: &Cluster| {
+        let reported = |cluster: &Cluster| {
             let checked = |top: &Section<'_>| {
                 check(top, cluster);
                 Some(())
@@ -321,8 +322,8 @@ mod tests {
             Reader::read("cluster.toml", "", checked).map_err(|faults| faults.to_string())
         };
         let largest = example_of_size(most);
-        assert_eq!(told(&largest), Ok(()));
-        let shown = told(&example_of_size(most + 1)).expect_err("one byte too many");
+        assert_eq!(reported(&largest), Ok(()));
+        let shown = reported(&example_of_size(most + 1)).expect_err("one byte too many");
         assert!(shown.contains("as one log entry; the limit is 24512 KiB"), "{shown}");
         // The entry that the first leader would propose must also fit the Raft proposal limit.
         let envelope = Envelope {

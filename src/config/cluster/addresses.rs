@@ -41,11 +41,11 @@ impl Defaults<'_> {
     ) -> Option<&Endpoints> {
         let named = section.text_or_none("service", "the name of a service of the group");
         let group = group?;
-        let members = &self.groups.sound.get(group)?.value.services;
-        let list = || members.iter().map(ServiceName::as_str).collect::<Vec<_>>().join(", ");
+        let controllers = &self.groups.sound.get(group)?.value.services;
+        let list = || controllers.iter().map(ServiceName::as_str).collect::<Vec<_>>().join(", ");
         if section.has("service") {
             let named = named?;
-            let found = members.iter().find(|service| service.as_str() == named.value);
+            let found = controllers.iter().find(|service| service.as_str() == named.value);
             if found.is_none() && !self.services.faulty.contains(&named.value) {
                 let what = format!("group `{group}` has no service `{}`", named.value);
                 section.fault(&named.place, "service", what, &format!("write one of: {}", list()));
@@ -53,11 +53,11 @@ impl Defaults<'_> {
             return self.endpoints.get(found?);
         }
         if let AddressOwner::Route(route) = user
-            && (members.contains(route) || self.services.faulty.contains(route.as_str()))
+            && (controllers.contains(route) || self.services.faulty.contains(route.as_str()))
         {
             return self.endpoints.get(route);
         }
-        let all: Option<Vec<_>> = members.iter().map(|name| self.endpoints.get(name)).collect();
+        let all: Option<Vec<_>> = controllers.iter().map(|name| self.endpoints.get(name)).collect();
         let all = all?;
         let (first, others) = all.split_first()?;
         let same = |(one, other): (&Endpoint, &Endpoint)| {

@@ -52,8 +52,8 @@ pub(super) fn read<'a>(
             section.fault(&name.place, "", what, "choose another name");
         }
         let database = databases.get(&name.value);
-        let members = read_members(section, services, &name.value, database, &mut owner);
-        let group = read_group(section, planes, services, members, database, timing);
+        let controllers = read_controllers(section, services, &name.value, database, &mut owner);
+        let group = read_group(section, planes, services, controllers, database, timing);
         group.iter().for_each(|group| users::check(section, group));
         group.iter().for_each(|group| hooks::check_wake(section, group));
         let renamed_from = read_renamed_from(section, &mut names);
@@ -72,11 +72,11 @@ fn read_group(
     section: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
     services: &Services,
-    members: GroupServices,
+    controllers: GroupServices,
     database: Option<&DatabaseTable<'_>>,
     timing: Option<&Timing>,
 ) -> Option<Group> {
-    let out_when = read_out_when(section, services, &members);
+    let out_when = read_out_when(section, services, &controllers);
     let home_key = section.key(PREFERRED_PLANE);
     let home = section.parsed_or_none(home_key, "the name of a plane from [planes]", |text| {
         let plane = PlaneName::new(text).map_err(|error| error.to_string())?;
@@ -102,12 +102,12 @@ fn read_group(
     let hooks = hooks::read(section, exclusive.is_some());
     let drill = drills::read(section);
     let abort = drills::read_abort(section);
-    let shared = read_shared(section, services, &members);
+    let shared = read_shared(section, services, &controllers);
     let split = split::read(section, planes);
     let affinity = split::read_affinity(section, planes);
     let two_persons = section.boolean("two_persons", false);
     Some(Group {
-        services: members.sound,
+        services: controllers.sound,
         out_when,
         home: home?,
         policy,
@@ -149,18 +149,22 @@ fn read_renamed_from(section: &Section<'_>, names: &mut BTreeSet<GroupName>) -> 
     })
 }
 
-fn read_out_when(section: &Section<'_>, services: &Services, members: &GroupServices) -> OutWhen {
+fn read_out_when(
+    section: &Section<'_>,
+    services: &Services,
+    controllers: &GroupServices,
+) -> OutWhen {
     let words = [("any_critical", OutWhen::AnyCritical)];
     let out_when =
         section.word_or_at_least("out_when", &words, &limits::AT_LEAST, OutWhen::AtLeast);
     // Skip the checks below: it is unknown whether an invalid service is critical.
-    if members.faulty {
+    if controllers.faulty {
         return out_when;
     }
     let is_critical =
         |service: &&ServiceName| services.sound.get(*service).is_some_and(|s| s.value.critical);
-    let critical = members.sound.iter().filter(is_critical).count();
-    if critical == 0 && !members.sound.is_empty() {
+    let critical = controllers.sound.iter().filter(is_critical).count();
+    if critical == 0 && !controllers.sound.is_empty() {
         let what = "has no critical service, so it could never fail over".to_owned();
         section.fault(
             &section.place_of("services"),
@@ -187,7 +191,7 @@ struct GroupServices {
     faulty: bool,
 }
 
-fn read_members(
+fn read_controllers(
     section: &Section<'_>,
     services: &Services,
     name: &GroupName,
@@ -204,19 +208,19 @@ fn read_members(
             "write at least one, for example services = [\"web\"]",
         );
     }
-    let mut members = GroupServices::default();
+    let mut controllers = GroupServices::default();
     let implied = database.map(|database| &database.name);
     match implied {
         Some(service) if services.sound.contains_key(service) => {
-            members.sound.push(service.clone())
+            controllers.sound.push(service.clone())
         }
-        Some(_) => members.faulty = true,
+        Some(_) => controllers.faulty = true,
         None => {}
     }
     for item in list.into_iter().filter(|it| implied.is_none_or(|own| own.as_str() != it.value)) {
         let named = ServiceName::new(&item.value).ok();
         let Some(service) = named.filter(|name| services.sound.contains_key(name)) else {
-            members.faulty = true;
+            controllers.faulty = true;
             if !services.faulty.contains(&item.value) {
                 let what = format!("there is no service `{}`", item.value);
                 let write = services.instead(&item.value, "services");
@@ -229,9 +233,9 @@ fn read_members(
             section.fault(&item.place, "services", what, "remove it from one of the two groups");
             continue;
         }
-        members.sound.push(service);
+        controllers.sound.push(service);
     }
-    members
+    controllers
 }
 
 /// Reads the services that both planes use. They do not move with any group, so several groups may
@@ -239,7 +243,7 @@ fn read_members(
 fn read_shared(
     section: &Section<'_>,
     services: &Services,
-    members: &GroupServices,
+    controllers: &GroupServices,
 ) -> Vec<ServiceName> {
     let mut shared = Vec::new();
     for item in
@@ -247,7 +251,7 @@ fn read_shared(
     {
         let named = ServiceName::new(&item.value).ok();
         match named.filter(|name| services.sound.contains_key(name)) {
-            Some(service) if members.sound.contains(&service) => {
+            Some(service) if controllers.sound.contains(&service) => {
                 let what = format!("`{service}` is one of `services`, so each plane has its own");
                 section.fault(
                     &item.place,

@@ -10,12 +10,12 @@ mod devices;
 mod drills;
 mod follows;
 mod freezes;
-mod front_door;
 mod groups;
 mod hooks;
 mod leases;
 mod notify;
 mod observers;
+mod public_endpoint;
 mod record_text;
 mod records;
 mod requests;
@@ -120,7 +120,7 @@ fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
     let name = top.parsed("cluster", "a name, for example \"shop-prod\"", MemberName::new);
     let planes = read_planes(top);
     let mut ids = Ids::default();
-    let members = read_members(top, &mut ids);
+    let members = read_controllers(top, &mut ids);
     let observers = observers::read(top, &members, &mut ids);
     let plane_names = planes.as_ref().map(|[one, two]| [one.name.clone(), two.name.clone()]);
     let known = plane_names.as_ref();
@@ -214,7 +214,7 @@ fn read_planes(top: &Section<'_>) -> Option<[Plane; 2]> {
     planes.try_into().ok()
 }
 
-/// The member ids seen so far, each with a description of its owner and its line.
+/// The controller ids seen so far, each with a description of its owner and its line.
 #[derive(Default)]
 struct Ids(BTreeMap<MemberId, (String, usize)>);
 
@@ -233,21 +233,23 @@ impl Ids {
     }
 }
 
-fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> {
-    let mut members: BTreeMap<MemberId, Member> = BTreeMap::new();
+fn read_controllers(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> {
+    let mut controllers: BTreeMap<MemberId, Member> = BTreeMap::new();
     let key = top.key(CONTROLLERS);
     let sections = named_sections(top, key, MemberName::new);
     let count = u64::try_from(sections.len()).unwrap_or(u64::MAX);
     let mut taken = ListenAddresses::default();
     for (name, section) in sections {
-        if let Some(member) = read_member(&section, name.value) {
-            ids.take(&section, member.id, format!("controller `{}`", member.name));
-            register_addresses(&section, &member, &mut taken);
-            members.insert(member.id, member);
+        if let Some(controller) = read_controller(&section, name.value) {
+            ids.take(&section, controller.id, format!("controller `{}`", controller.name));
+            register_addresses(&section, &controller, &mut taken);
+            controllers.insert(controller.id, controller);
         }
         section.finish();
     }
-    if !members.is_empty() && members.values().all(|member| member.role == Role::Witness) {
+    if !controllers.is_empty()
+        && controllers.values().all(|controller| controller.role == Role::Witness)
+    {
         let what =
             "all controllers are witnesses: none of them would answer DNS or the API".to_owned();
         let place = top.place_of(key);
@@ -264,10 +266,10 @@ fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> 
         let place = top.place_of(key);
         top.fault(&place, key, what, write);
     }
-    members
+    controllers
 }
 
-fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
+fn read_controller(section: &Section<'_>, name: MemberName) -> Option<Member> {
     let address = |key| {
         section.parsed(key, "HOST:PORT, for example \"192.0.2.1:7410\"", |text| {
             Address::try_from(text.to_owned())
@@ -277,7 +279,7 @@ fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
     let site = section.parsed("site", "the name of its site", SiteName::new);
     let roles = [Role::Controller, Role::Witness].map(|role| (role.as_str(), role));
     let role = section.choice("role", &roles);
-    let member = address(section.key(PEER));
+    let controller = address(section.key(PEER));
     let serves = |key| match role {
         Role::Controller => address(key).map(Some),
         Role::Witness => {
@@ -296,7 +298,7 @@ fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
         name,
         site: site?,
         role,
-        member_address: member?,
+        member_address: controller?,
         api_address: api?,
         dns_address: dns?,
     })
@@ -304,12 +306,12 @@ fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
 
 /// Registers the listen addresses of a controller. Raft, the API and DNS (which also uses TCP) each
 /// need their own.
-fn register_addresses(section: &Section<'_>, member: &Member, taken: &mut ListenAddresses) {
-    let of = format!(" of controller `{}`", member.name);
+fn register_addresses(section: &Section<'_>, controller: &Member, taken: &mut ListenAddresses) {
+    let of = format!(" of controller `{}`", controller.name);
     let own = [
-        (section.key(PEER), Some(&member.member_address)),
-        ("api", member.api_address.as_ref()),
-        ("dns", member.dns_address.as_ref()),
+        (section.key(PEER), Some(&controller.member_address)),
+        ("api", controller.api_address.as_ref()),
+        ("dns", controller.dns_address.as_ref()),
     ];
     for (key, address) in own {
         if let Some(address) = address {
@@ -412,7 +414,7 @@ fn read_routes(
             let first = defaults.of(&section, group.as_ref(), AddressOwner::Route(&name.value));
             first.map(|first| Servers { first: first.clone(), more: BTreeMap::new() })
         };
-        let (front_door, door_check) = front_door::read(&section, in_time);
+        let (front_door, door_check) = public_endpoint::read(&section, in_time);
         let proxy_protocol = section.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);
         section.finish();
         if let (Some(group), Some(Servers { first, more })) = (group, servers) {

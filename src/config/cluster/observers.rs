@@ -11,14 +11,14 @@ use super::{Ids, named_sections};
 
 pub(super) fn read(
     top: &Section<'_>,
-    members: &BTreeMap<MemberId, Member>,
+    controllers: &BTreeMap<MemberId, Member>,
     ids: &mut Ids,
 ) -> BTreeMap<MemberId, Observer> {
     let mut observers: BTreeMap<MemberId, Observer> = BTreeMap::new();
     let sections = named_sections(top, "observers", MemberName::new);
     let count = u64::try_from(sections.len()).unwrap_or(u64::MAX);
     for (name, section) in sections {
-        if members.values().any(|member| member.name == name.value) {
+        if controllers.values().any(|controller| controller.name == name.value) {
             let what = format!(
                 "`{}` is the name of a controller, and every controller is already an observer",
                 name.value

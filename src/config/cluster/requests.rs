@@ -367,8 +367,8 @@ mod tests {
             ("headers.content-length = '1'", "is set by Biplane itself"),
             ("program = ['/bin/true']\nheaders.x-tenant = 'a'", "is only for webhooks"),
         ] {
-            let said = receiver(text).unwrap_err();
-            assert!(said.contains(why), "{said}");
+            let output = receiver(text).unwrap_err();
+            assert!(output.contains(why), "{output}");
         }
     }
 }

@@ -133,10 +133,10 @@ fn upstream_takes_a_list_and_each_server_needs_a_check() {
     assert_eq!(checked.cluster.routes["front"].more_servers["east"][0].host, "192.0.2.21");
     assert_eq!(checked.cluster.needs_ruleset(), 12);
     assert!(matches!(&checked.warnings[..], [only] if only.contains("to 192.0.2.21:443")));
-    for (list, says) in
+    for (list, expected) in
         [("", "has 0 servers"), ("'a:1', 'a:1'", "twice"), ("'a:1', 'b'", "HOST:PORT")]
     {
         let faults = check(&file(&[WEB], &route(list))).unwrap_err().to_string();
-        assert!(faults.contains(says), "{faults}");
+        assert!(faults.contains(expected), "{faults}");
     }
 }

@@ -20,7 +20,7 @@ fn multi_line_query_is_joined_with_lf_or_crlf() {
 
 #[test]
 fn comparison_errors_have_specific_messages() {
-    for (lines, told) in [
+    for (lines, expected) in [
         ("latency = 'x'", "where the queries are sent"),
         (
             "endpoint = 'a:1'\nendpoints = { east = 'a:1', west = 'b:1' }\nlatency = 'x'",
@@ -32,10 +32,10 @@ fn comparison_errors_have_specific_messages() {
         ("endpoint = 'a:1'\nlatency = 'x'\nlabels.servise = 'app'", "did you mean `service`"),
     ] {
         let shown = queries(lines).unwrap_err();
-        assert!(shown.contains(told), "{lines}: {shown}");
+        assert!(shown.contains(expected), "{lines}: {shown}");
     }
-    for (callee, told) in [("serch", "did you mean `search`"), ("web", "this service itself")] {
+    for (callee, expected) in [("serch", "did you mean `search`"), ("web", "this service itself")] {
         let text = edited("[services.web]", &format!("[services.web]\ncalls = ['{callee}']"));
-        assert!(check(&text).unwrap_err().contains(told), "{callee}");
+        assert!(check(&text).unwrap_err().contains(expected), "{callee}");
     }
 }

@@ -53,7 +53,7 @@ fn patroni_has_longer_defaults() {
 #[test]
 fn mistakes_in_a_database_get_one_error_with_advice() {
     let engine = |name: &str| with_orders("").replace("postgresql'", name);
-    for (text, says) in [
+    for (text, expected) in [
         (with_orders("max_loss = '2s'"), "write \"3s\" or more"),
         (with_orders("[groups.orders]\nlease.stop = '9s'"), "write \"11s\" or more"),
         (with_orders("max_loss = '0s'"), "write \"none\""),
@@ -70,8 +70,8 @@ fn mistakes_in_a_database_get_one_error_with_advice() {
         ),
         (edited("kind = \"shared\"", "kind = 'exclusive'\nlease.on_loss = 'peer'"), "needs a data"),
     ] {
-        let shown = check(&text).expect_err(says);
-        assert!(shown.contains(says) && shown.ends_with(": 1 error"), "{says}: {shown}");
+        let shown = check(&text).expect_err(expected);
+        assert!(shown.contains(expected) && shown.ends_with(": 1 error"), "{expected}: {shown}");
         assert!(!shown.contains("sesame"), "{shown}");
     }
 }
@@ -88,7 +88,7 @@ fn follower_takes_the_home_of_a_leader_that_follows_nobody() {
     let west = "group = 'data'\n[groups.data]\npreferred_plane = 'west'";
     let shop = &cluster(&following("orders", west)).groups["shop"];
     assert_eq!((shop.follows.as_ref().unwrap().as_str(), shop.home.as_str()), ("data", "west"));
-    for (text, says) in [
+    for (text, expected) in [
         (following("shop", ""), "is this group itself"),
         (following("order", ""), "did you mean `orders`?"),
         (following("orders", "[groups.orders]\nfollows = 'shop'"), "follows a group itself"),
@@ -99,8 +99,8 @@ fn follower_takes_the_home_of_a_leader_that_follows_nobody() {
             "is west",
         ),
     ] {
-        let shown = check(&text).expect_err(says);
-        assert!(shown.contains(says), "{says}: {shown}");
+        let shown = check(&text).expect_err(expected);
+        assert!(shown.contains(expected), "{expected}: {shown}");
     }
 }
 

@@ -37,9 +37,9 @@ fn device_errors_have_specific_messages() {
         ("hosts = [\"db-1\"]\nprogram = [\"/x\"]", "devices.rack.program"),
         ("hosts = [\"db-1\"]\n[devices.port]\nhosts = [\"db-1\"]", "already cuts off host `db-1`"),
     ];
-    for (lines, told) in mistakes {
+    for (lines, expected) in mistakes {
         let shown = with(LEASE, &format!("\n[devices.rack]\n{lines}\n")).unwrap_err();
-        assert!(shown.contains(told), "{lines}: {shown}");
+        assert!(shown.contains(expected), "{lines}: {shown}");
     }
     let shared = EXAMPLE.to_owned() + "\n[devices.rack]\nhosts = [\"db-1\"]\ngroups = [\"shop\"]\n";
     let shown = check(&shared).unwrap_err();
@@ -62,12 +62,12 @@ fn devices_and_hosts_over_the_limit_are_rejected() {
     let most_hosts = limits::DEVICE_HOSTS.max;
     with(LEASE, &devices(most)).unwrap();
     with(LEASE, &hosts(most_hosts)).unwrap();
-    for (devices, told) in [
+    for (devices, expected) in [
         (devices(most + 1), "there are 65 devices, more than 64"),
         (hosts(most_hosts + 1), "there are 1001 hosts in all devices together, more than 1000"),
     ] {
         let shown = with(LEASE, &devices).unwrap_err();
-        assert!(shown.contains(told), "{shown}");
+        assert!(shown.contains(expected), "{shown}");
     }
 }
 
@@ -75,7 +75,7 @@ fn devices_and_hosts_over_the_limit_are_rejected() {
 fn warnings_describe_how_each_host_is_fenced() {
     let device = "\n[devices.rack]\nhosts = [\"db-1\", \"db-2\"]\n";
     let keep = "{ length = \"6s\", on_loss = \"keep\" }";
-    for (lease, devices, told) in [
+    for (lease, devices, expected) in [
         (LEASE, "", "groups.shop has no fencing device"),
         (LEASE, "", "groups.shop has no [groups.shop.replication]"),
         (
@@ -87,7 +87,7 @@ fn warnings_describe_how_each_host_is_fenced() {
         (keep, device, "for any other host, two people must confirm that it is off"),
     ] {
         let warnings = with(lease, devices).unwrap().warnings.join("\n");
-        assert!(warnings.contains(told), "{told}: {warnings}");
+        assert!(warnings.contains(expected), "{expected}: {warnings}");
     }
 }
 

@@ -1,7 +1,6 @@
 //! Tests for freeze windows, goals and shared services in the cluster file.
 //!
-//! A freeze window is a recurring freeze. Goals are target times for handling an outage. A shared
-//! service is one that both planes use.
+//! Goals are target times for handling an outage.
 
 use biplane_model::{FreezeName, GroupName};
 
@@ -27,7 +26,7 @@ fn freeze_window_is_parsed() {
 
 #[test]
 fn freeze_window_errors_have_specific_messages() {
-    for (lines, told) in [
+    for (lines, expected) in [
         ("at = \"0 18 * * fri\"", "how long the freeze lasts"),
         ("lasts = \"1h\"", "MINUTE HOUR DAY MONTH WEEKDAY"),
         ("at = \"0 18 30 2 *\"\nlasts = \"1h\"", "never comes"),
@@ -35,7 +34,7 @@ fn freeze_window_errors_have_specific_messages() {
         ("at = \"0 18 * * *\"\nlasts = \"1h\"\ngroups = [\"shap\"]", "did you mean `shop`"),
     ] {
         let shown = with(lines).unwrap_err();
-        assert!(shown.contains(told), "{lines}: {shown}");
+        assert!(shown.contains(expected), "{lines}: {shown}");
     }
 }
 

@@ -46,9 +46,9 @@ fn rule_errors_have_specific_messages() {
             "none could ever go first",
         ),
     ];
-    for (lines, told) in mistakes {
+    for (lines, expected) in mistakes {
         let shown = with(&format!("\n[rules.small]\n{lines}\n")).unwrap_err();
-        assert!(shown.contains(told), "{lines}: {shown}");
+        assert!(shown.contains(expected), "{lines}: {shown}");
     }
 }
 

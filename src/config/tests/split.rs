@@ -25,7 +25,7 @@ fn split_and_pins_are_read_and_their_limits_are_noted() {
 fn mistakes_in_a_split_have_specific_messages() {
     let many: Vec<String> = (0..=100).map(|n| format!("u{n}")).collect();
     let many = format!("sticky = {{ cookie = 'u' }}\npin = {{ west = {many:?} }}");
-    for (lines, told) in [
+    for (lines, expected) in [
         ("split = { east = 60, west = 50 }", "add up to 110"),
         ("split = { east = 50 }", "name both planes"),
         ("split = { east = 100, west = 0 }", "from 1 to 99"),
@@ -40,6 +40,6 @@ fn mistakes_in_a_split_have_specific_messages() {
         (&many, "the limit is 100"),
     ] {
         let shown = shop_with(lines).unwrap_err();
-        assert!(shown.contains(told), "{lines}: {shown}");
+        assert!(shown.contains(expected), "{lines}: {shown}");
     }
 }

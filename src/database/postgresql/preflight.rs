@@ -185,11 +185,13 @@ impl Server {
         let mut show = tool::command("systemctl");
         show.args(["show", "--property=LoadState,UnitFileState", "--", unit]);
         let advice = "correct `unit` in agent.toml, or remove it";
-        let Some(said) = findings.require(tool::output(&mut show).await, advice) else { return };
-        let says = |wanted| said.lines().any(|line| line == wanted);
-        if !says("LoadState=loaded") {
+        let Some(properties) = findings.require(tool::output(&mut show).await, advice) else {
+            return;
+        };
+        let has_line = |wanted| properties.lines().any(|line| line == wanted);
+        if !has_line("LoadState=loaded") {
             findings.add(Severity::Error, format!("systemd cannot load {unit}"), advice);
-        } else if says("UnitFileState=enabled") {
+        } else if has_line("UnitFileState=enabled") {
             let advice = format!("run `systemctl disable {unit}`");
             findings.add(Severity::Error, format!("{unit} starts when the host boots"), &advice);
         } else {

@@ -61,7 +61,7 @@ impl Row {
 /// Describes an error with its cause, which the library leaves out.
 pub(super) fn failure(error: tokio_postgres::Error) -> EngineError {
     EngineError(match (error.as_db_error(), error.source()) {
-        (Some(said), _) => format!("PostgreSQL says: {}", said.message()),
+        (Some(server_error), _) => format!("PostgreSQL says: {}", server_error.message()),
         (None, Some(cause)) => format!("{error}: {cause}"),
         (None, None) => error.to_string(),
     })

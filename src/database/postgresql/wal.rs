@@ -175,11 +175,11 @@ impl Server {
             }
         }
         let output = child.wait_with_output().await.map_err(failed)?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        if output.status.success() || ENDS.iter().any(|end| said.contains(end)) {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        if output.status.success() || ENDS.iter().any(|end| stderr.contains(end)) {
             return Ok(());
         }
-        Err(EngineError(format!("pg_waldump failed ({}): {}", output.status, said.trim())))
+        Err(EngineError(format!("pg_waldump failed ({}): {}", output.status, stderr.trim())))
     }
 }
 

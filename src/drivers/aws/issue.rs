@@ -202,8 +202,8 @@ mod tests {
             (good.replace("+01:00", ""), 0, "not a time"),
             (good.replace("2999", "1999"), 0, "expired at 1999-01-01T00:00:00.5Z"),
         ] {
-            let said = run(&output, code).await.unwrap_err();
-            assert!(said.contains(cause) && !said.contains("hush"), "{said}");
+            let text = run(&output, code).await.unwrap_err();
+            assert!(text.contains(cause) && !text.contains("hush"), "{text}");
         }
     }
 }

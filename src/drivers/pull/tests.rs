@@ -129,9 +129,9 @@ fn keep_maint_replies_have_no_administrative_state() {
         (table(exclusive("east", 7, Some("east"))), ["up 100%", "down"]),
     ] {
         let known = known(table, None);
-        let said = ["shop/east keep-maint", "shop/west  Keep-Maint\r"]
+        let output = ["shop/east keep-maint", "shop/west  Keep-Maint\r"]
             .map(|line| agent::answer(Some(&known), line, OVERLAP, now).1);
-        assert_eq!(said, words.map(|it| format!("{it} #epoch 1.7")));
+        assert_eq!(output, words.map(|it| format!("{it} #epoch 1.7")));
     }
 }
 

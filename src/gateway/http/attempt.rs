@@ -206,9 +206,9 @@ impl Exchange<'_> {
         if !self.entry.more_servers.contains_key(&lane.plane) || !self.deserves_retry(&first) {
             return first;
         }
-        let patience = if first.is_ok() { limits::RETRY_WAIT } else { Duration::MAX };
+        let time_limit = if first.is_ok() { limits::RETRY_WAIT } else { Duration::MAX };
         let second = self.on_reachable_server(lane, &mut tried, Instant::now());
-        match Box::pin(timeout(patience, second)).await {
+        match Box::pin(timeout(time_limit, second)).await {
             Ok(second @ Err(Failure::Moved)) => second,
             Ok(Ok(second)) if first.is_err() || !self.is_error(&second) => Ok(second),
             _ => first,

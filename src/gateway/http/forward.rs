@@ -56,7 +56,7 @@ async fn on_planes(exchange: &mut Exchange<'_>) -> Outcome {
     let may_hedge = request.is_safe() && !exchange.has_login;
     let mut outcome = match hedge_after.filter(|_| may_hedge) {
         None => attempt.await,
-        Some(patience) => match Box::pin(timeout(patience, &mut attempt)).await {
+        Some(time_limit) => match Box::pin(timeout(time_limit, &mut attempt)).await {
             Ok(outcome) => outcome,
             Err(_) => return Box::pin(hedge(exchange, attempt, (first, other))).await,
         },

@@ -38,14 +38,14 @@ pub(super) struct Backend {
     pub(super) headers: HeaderChanges,
     /// Whether a rule sets `response_timeout`, and so says how long its requests may take.
     pub(super) has_own_timeout: bool,
-    told: Mutex<BTreeMap<Failure, LogThrottle>>,
+    throttles: Mutex<BTreeMap<Failure, LogThrottle>>,
 }
 
 impl Backend {
     /// Rate-limits the log of failed requests, so that a frequent failure hides no other.
     pub(super) fn should_log(&self, failure: Failure) -> bool {
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        told.entry(failure).or_default().should_log()
+        let mut throttles = self.throttles.lock().unwrap_or_else(PoisonError::into_inner);
+        throttles.entry(failure).or_default().should_log()
     }
 }
 
@@ -94,7 +94,7 @@ impl HttpFrontend {
                 faulted: Sample::default(),
                 headers: mode.headers.then(&own.headers),
                 has_own_timeout: own.response_timeout.is_some(),
-                told: Mutex::default(),
+                throttles: Mutex::default(),
             })
         };
         let rules = mode.rules.iter().map(|it| (it.clone(), backend(&it.route, &it.settings)));

@@ -43,8 +43,8 @@ impl Exchange<'_> {
         metrics::counter!("biplane_gateway_drill_faults_total", "route" => name, "plane" => label, "fault" => kind)
             .increment(1);
         if let Some(delay) = fault.delay_ms {
-            let patience = backend.settings.response_timeout;
-            let delay = Duration::from_millis(delay).min(left).min(patience);
+            let time_limit = backend.settings.response_timeout;
+            let delay = Duration::from_millis(delay).min(left).min(time_limit);
             let mut entries = route.entry.subscribe();
             let goes_on = |entry: &Arc<RouteEntry>| entry.fault.as_ref() == Some(fault);
             let withdrawn = entries.wait_for(|entry| !entry.as_ref().is_some_and(goes_on));
@@ -52,7 +52,7 @@ impl Exchange<'_> {
                 // The route may have moved as well, and the attempt would use the old one.
                 return Err(Failure::Moved);
             }
-            if delay < patience {
+            if delay < time_limit {
                 return Ok(());
             }
         }

@@ -193,7 +193,7 @@ impl Exchange<'_> {
         let mut paths = vec![mirror.listed(path)?.to_string(), pattern_of(path)];
         paths.dedup();
         // A page that is slow on the active plane may be slow on the standby too.
-        let patience = limits::MIRROR_TIMEOUT + 2 * active.wait().unwrap_or_default();
+        let time_limit = limits::MIRROR_TIMEOUT + 2 * active.wait().unwrap_or_default();
         let version = session.client.proxy_protocol.or(entry.proxy_protocol);
         Some(MirroredRequest {
             request: copied,
@@ -206,7 +206,7 @@ impl Exchange<'_> {
                 route: Arc::clone(&backend.route),
                 to,
                 proxy_header: version.map(|it| proxy::header(it, Some(session.client.ends))),
-                patience: patience.min(backend.settings.response_timeout),
+                patience: time_limit.min(backend.settings.response_timeout),
             },
         })
     }
@@ -325,9 +325,9 @@ impl StandbyPath {
         let servers = self.to.entry.servers(self.to.plane());
         let count = servers.clone().count();
         let in_turn: Vec<&Endpoint> = servers.cycle().skip(self.to.position).take(count).collect();
-        let patience = self.shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
+        let time_limit = self.shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
         for server in in_turn {
-            let deadline = Instant::now() + patience;
+            let deadline = Instant::now() + time_limit;
             let mut stream = match upstream::connect(&self.shared.names, server, deadline).await {
                 Ok(stream) => stream,
                 Err(error) if error.is_own() => return Err(CopyError::Local),
@@ -338,7 +338,7 @@ impl StandbyPath {
                 self.mirror.protocol.secure(stream, self.to.plane(), server).await
             };
             let secured: Result<io::Result<_>, _> =
-                timeout(patience * limits::UPSTREAM_HANDSHAKE, secured).await;
+                timeout(time_limit * limits::UPSTREAM_HANDSHAKE, secured).await;
             if let Ok(Ok(connection)) = secured {
                 return Ok(connection);
             }

@@ -34,8 +34,8 @@ pub(super) async fn connect(
 ) -> Result<Box<Connection>, LinkError> {
     let shared = session.shared();
     let (socket, tasks) = Socket::open(session, &backend.route, to).await?;
-    let patience = to.lane.connect_timeout(shared.settings.load().connect_timeout);
-    let handshake = timeout(patience * limits::UPSTREAM_HANDSHAKE, async {
+    let time_limit = to.lane.connect_timeout(shared.settings.load().connect_timeout);
+    let handshake = timeout(time_limit * limits::UPSTREAM_HANDSHAKE, async {
         let stream = secure(socket, backend, to, http2).await?;
         let sender = if http2 {
             Box::pin(start_http2(stream, &tasks)).await

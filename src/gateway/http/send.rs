@@ -105,8 +105,8 @@ impl Exchange<'_> {
             return None;
         }
         let mut connection = session.logins.take(&backend.route, plane, self.uses_http2())?;
-        let patience = session.shared().settings.load().connect_timeout;
-        timeout(patience, connection.ready()).await.ok().filter(|ready| *ready)?;
+        let time_limit = session.shared().settings.load().connect_timeout;
+        timeout(time_limit, connection.ready()).await.ok().filter(|ready| *ready)?;
         let record = request.record.as_ref().map(|record| record.attempt(&connection.to));
         let now = Instant::now();
         let outcome = self.ask(self.for_this_client(connection), now, true).await;
@@ -163,8 +163,8 @@ impl Exchange<'_> {
             && request.upload.as_ref().is_some_and(Upload::awaits_continue)
         {
             sent.headers_mut().insert(EXPECT, HeaderValue::from_static("100-continue"));
-            let patience = session.shared().settings.load().connect_timeout;
-            upload::await_continue(&mut sent, connection.to.lane.connect_timeout(patience));
+            let time_limit = session.shared().settings.load().connect_timeout;
+            upload::await_continue(&mut sent, connection.to.lane.connect_timeout(time_limit));
         }
         Ok(sent)
     }
@@ -261,17 +261,20 @@ impl Exchange<'_> {
         if self.request.kind == Kind::Grpc && !self.backend.has_own_timeout {
             return Ok(response.await);
         }
-        let patience = self.backend.settings.response_timeout;
-        let mut deadline = began + patience;
+        let time_limit = self.backend.settings.response_timeout;
+        let mut deadline = began + time_limit;
         loop {
             if let Ok(response) = timeout_at(deadline, &mut response).await {
                 return Ok(response);
             }
             let paused = self.request.upload.as_ref().is_some_and(|it| it.progress().waits);
-            let limit =
-                if paused { patience.max(self.session.front.mode.idle_timeout) } else { patience };
+            let limit = if paused {
+                time_limit.max(self.session.front.mode.idle_timeout)
+            } else {
+                time_limit
+            };
             let now = Instant::now();
-            deadline = (self.waits_since(began) + limit).min(now + patience);
+            deadline = (self.waits_since(began) + limit).min(now + time_limit);
             if deadline <= now {
                 return Err(if paused { Failure::BodyStalled } else { Failure::Timeout });
             }

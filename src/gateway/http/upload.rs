@@ -168,9 +168,9 @@ pub(super) struct RequestBody {
 
 /// Holds a request's body back until the server sends `100 Continue`, so that the client does not
 /// upload what the server refuses. A server that ignores `Expect` gets the body after `patience`.
-pub(super) fn await_continue(request: &mut Request<RequestBody>, patience: Duration) {
+pub(super) fn await_continue(request: &mut Request<RequestBody>, time_limit: Duration) {
     let continued = CancellationToken::new();
-    let go_ahead = timeout(patience, continued.clone().cancelled_owned());
+    let go_ahead = timeout(time_limit, continued.clone().cancelled_owned());
     request.body_mut().go_ahead = Some(go_ahead.map(drop).boxed());
     hyper::ext::on_informational(request, move |response| {
         if response.status() == StatusCode::CONTINUE {

@@ -59,26 +59,26 @@ async fn plane_receives_proxy_header_before_client_data() {
     let east = listener.local_addr().expect("an address");
     let world = World::start_with([east, closed_port().await], |_| {});
     let version = |version| move |entry: &mut RouteEntry| entry.proxy_protocol = version;
-    let heard = async |client: &mut TcpStream| {
+    let received = async |client: &mut TcpStream| {
         client.write_all(b"hello\n").await.expect("writes");
         client.shutdown().await.expect("says that this is all");
         let (mut plane, _) = in_time(listener.accept()).await.expect("a connection");
-        let mut heard = Vec::new();
-        in_time(plane.read_to_end(&mut heard)).await.expect("reads");
-        heard
+        let mut received = Vec::new();
+        in_time(plane.read_to_end(&mut received)).await.expect("reads");
+        received
     };
     world.publish_entry(1, "east", version(Some(ProxyProtocol::V1))).await;
     let mut client = world.connect().await;
     let from = client.local_addr().expect("bound");
     let to = client.peer_addr().expect("connected");
     let line = format!("PROXY TCP4 127.0.0.1 127.0.0.1 {} {}\r\nhello\n", from.port(), to.port());
-    assert_eq!(String::from_utf8_lossy(&heard(&mut client).await), line);
+    assert_eq!(String::from_utf8_lossy(&received(&mut client).await), line);
     world.publish_entry(1, "east", version(Some(ProxyProtocol::V2))).await;
-    let header = heard(&mut world.connect().await).await;
+    let header = received(&mut world.connect().await).await;
     assert!(header.starts_with(b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c\x7f\0\0\x01"), "{header:?}");
     assert_eq!(header.len(), 28 + 6);
     world.publish_entry(1, "east", version(None)).await;
-    assert_eq!(heard(&mut world.connect().await).await, b"hello\n");
+    assert_eq!(received(&mut world.connect().await).await, b"hello\n");
 }
 
 #[tokio::test]
@@ -95,9 +95,9 @@ async fn listener_accepts_proxy_headers_only_from_listed_proxies() {
     let mut client = world.connect().await;
     client.write_all(b"PROXY TCP4 203.0.113.7 192.0.2.1 5 443\r\nhi").await.expect("writes");
     let (mut plane, _) = in_time(listener.accept()).await.expect("a connection");
-    let mut heard = [0; 42];
-    in_time(plane.read_exact(&mut heard)).await.expect("reads");
-    assert_eq!(&heard, b"PROXY TCP4 203.0.113.7 192.0.2.1 5 443\r\nhi");
+    let mut received = [0; 42];
+    in_time(plane.read_exact(&mut received)).await.expect("reads");
+    assert_eq!(&received, b"PROXY TCP4 203.0.113.7 192.0.2.1 5 443\r\nhi");
     // Refuse a client without a header, and a header from an address outside `proxies`.
     let mut bare = world.connect().await;
     bare.write_all(b"GET / HTTP/1.1\r\n\r\n").await.expect("writes");

@@ -35,9 +35,9 @@ impl World {
         socket.bind((from, 0).into()).expect("all of 127/8 is here");
         let mut stream = in_time(socket.connect(*address)).await.expect("connects");
         stream.write_all(b"ask\n").await.expect("asks");
-        let mut said = String::new();
-        in_time(stream.read_to_string(&mut said)).await.expect("an answer");
-        said
+        let mut output = String::new();
+        in_time(stream.read_to_string(&mut output)).await.expect("an answer");
+        output
     }
 
     async fn share(&self, epoch: u64, share: u8) {
@@ -85,17 +85,17 @@ async fn shifted_clients_match_share_and_stay_as_it_grows() {
 #[tokio::test]
 async fn server_errors_silence_and_refusals_count_against_plane() {
     let error = "HTTP/1.1 503 Service Unavailable";
-    for (west, heard) in
+    for (west, received) in
         [(answers(error).await, error), (answers("").await, ""), (closed_port().await, EAST)]
     {
         let world = World::start([answers(EAST).await, west]).await;
         world.share(2, 99).await;
         for client in 0..20 {
-            let said = world.ask_from(client).await;
-            assert!(said == heard || said == EAST, "{said}");
+            let output = world.ask_from(client).await;
+            assert!(output == received || output == EAST, "{output}");
         }
         let (answered, failed) = world.counted("west");
-        assert!(answered == 0 && failed >= 15, "{heard}: {answered} {failed}");
+        assert!(answered == 0 && failed >= 15, "{received}: {answered} {failed}");
     }
 }
 

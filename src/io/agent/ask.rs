@@ -230,8 +230,8 @@ fn answer(asked: &dyn AgentStatusSource, request: &Request<Incoming>) -> Respons
 /// health checks.
 fn answer_of<T: Serialize>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<Full<Bytes>> {
     match known {
-        Some(said) if yes(&said) => json(StatusCode::OK, &said),
-        Some(said) => json(StatusCode::SERVICE_UNAVAILABLE, &said),
+        Some(answer) if yes(&answer) => json(StatusCode::OK, &answer),
+        Some(answer) => json(StatusCode::SERVICE_UNAVAILABLE, &answer),
         None => text(StatusCode::NOT_FOUND, "this agent has no group of that name\n"),
     }
 }

@@ -14,10 +14,10 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, ChildStdin};
 use tokio_util::sync::CancellationToken;
 
-use super::begun::HookProcess;
 use super::cgroup::HookCgroup;
 use super::limits::{HOOK_GRACE, HOOK_OUTPUT_BYTES};
 use super::process;
+use super::running_hooks::HookProcess;
 
 /// A shell script that waits for a line and then executes the hook. If no line arrives, the agent
 /// has exited, and the script exits too. It unsets the variables that the shell adds to the
@@ -140,8 +140,8 @@ impl WaitingHook {
         .await;
         if !end.well {
             // Nothing that a failed hook started may survive. Killing by ID is safe: the ID of a
-            // process group is not reused while the group has members, and if the group is empty,
-            // its ID was freed too recently to have been reused.
+            // process group is not reused while the group has controllers, and if the group is
+            // empty, its ID was freed too recently to have been reused.
             process::kill_group(process.pid);
             if let Some(cgroup) = &cgroup {
                 cgroup.kill();

@@ -3,7 +3,6 @@
 //! applications. For a database, also its files and the transport to the other plane's agent.
 
 mod ask;
-mod begun;
 mod cgroup;
 mod database_files;
 mod hook;
@@ -13,6 +12,7 @@ mod lock;
 mod peer;
 mod process;
 mod query;
+mod running_hooks;
 mod watchdog;
 
 #[cfg(test)]
@@ -22,7 +22,6 @@ pub use ask::{
     AgentStatus, AgentStatusSource, GroupStatus, MayAct, Ready, WatchdogStatus, serve_tcp,
     serve_unix,
 };
-pub use begun::{HookProcess, LeftoverHook, RunningHooks};
 pub use cgroup::{Cgroups, HookCgroup, NoCgroup};
 pub use database_files::{DatabaseFiles, StoredLease};
 pub use hook::{HookEnd, HookRun, WaitingHook};
@@ -30,4 +29,5 @@ pub use kept::{AgentStoreError, FenceStore};
 pub use lock::FileLock;
 pub use peer::{PeerClient, PeerKey, Signed};
 pub use query::query_hook;
+pub use running_hooks::{HookProcess, LeftoverHook, RunningHooks};
 pub use watchdog::{Watchdog, WatchdogError, WatchdogState};

@@ -31,8 +31,8 @@ pub async fn query_hook(
     let status = group.child.wait().await;
     let status = status.map_err(|error| format!("could not be monitored: {error}"))?;
     if !status.success() {
-        let said = errors.text(HOOK_GRACE).await;
-        let last = said.lines().next_back().map(|line| format!(": {line}"));
+        let stderr = errors.text(HOOK_GRACE).await;
+        let last = stderr.lines().next_back().map(|line| format!(": {line}"));
         return Err(describe(status) + &last.unwrap_or_default());
     }
     Ok(String::from_utf8_lossy(&printed).trim_start_matches('\u{feff}').to_owned())

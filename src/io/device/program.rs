@@ -24,15 +24,15 @@ pub(super) async fn run(
         group.kill();
         let _ = group.child.wait().await;
     }
-    let said = one_line(&output.text(OUTPUT_GRACE).await);
+    let last_output = one_line(&output.text(OUTPUT_GRACE).await);
     let how = match ended {
-        Ok(Ok(status)) if status.success() => return Ok(said),
+        Ok(Ok(status)) if status.success() => return Ok(last_output),
         Ok(Ok(status)) => describe(status),
         Ok(Err(error)) => format!("could not be monitored: {error}"),
         Err(_) => format!("killed at its deadline of {} ms", timeout.as_millis()),
     };
-    let said = if said.is_empty() { said } else { format!(": {said}") };
-    Err(format!("`{path}`: {how}{said}"))
+    let last_output = if last_output.is_empty() { last_output } else { format!(": {last_output}") };
+    Err(format!("`{path}`: {how}{last_output}"))
 }
 
 /// Returns the last characters of `text`, on one line.

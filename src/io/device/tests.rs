@@ -33,9 +33,9 @@ async fn shell(script: &str) -> Result<String, String> {
 
 #[tokio::test]
 async fn program_gets_host_and_fencing_requests_in_environment() {
-    let told = shell("env | grep ^BIPLANE_ | sort").await.unwrap();
+    let reported = shell("env | grep ^BIPLANE_ | sort").await.unwrap();
     assert_eq!(
-        told,
+        reported,
         "BIPLANE_DEADLINE_MS=30000 BIPLANE_DEVICE=rack BIPLANE_EPOCH=1.7 1.7 BIPLANE_FENCE=120 121 \
          BIPLANE_GROUP=ledger mail BIPLANE_HOST=db-1 BIPLANE_PLANE=east east"
     );
@@ -55,13 +55,13 @@ async fn only_exit_status_0_means_host_is_cut_off() {
 
 #[tokio::test]
 async fn only_tail_of_output_is_retained() {
-    let said =
+    let output =
         shell("i=0; while [ $i -lt 3000 ]; do echo line $i; i=$((i + 1)); done").await.unwrap();
-    assert_eq!(said.chars().count(), limits::SAID_CHARS);
-    assert!(said.ends_with("line 2998 line 2999"), "{said}");
+    assert_eq!(output.chars().count(), limits::SAID_CHARS);
+    assert!(output.ends_with("line 2998 line 2999"), "{output}");
     let much = "head -c 100000 /dev/zero | tr '\\0' x; head -c 300 /dev/zero | tr '\\0' y";
-    let said = shell(much).await.unwrap();
-    assert_eq!((said.matches('x').count(), said.matches('y').count()), (100, 300));
+    let output = shell(much).await.unwrap();
+    assert_eq!((output.matches('x').count(), output.matches('y').count()), (100, 300));
 }
 
 /// After the deadline, no process may remain that could report a result or cut off a host later.

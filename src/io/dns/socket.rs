@@ -91,11 +91,11 @@ impl Batch<'_> {
         let flags = MsgFlags::MSG_WAITFORONE;
         for message in recvmmsg(socket.as_raw_fd(), &mut self.receiving, &mut buffers, flags, None)?
         {
-            let told = || message.cmsgs().ok()?.find_map(|control| destination(&control));
+            let from_control = || message.cmsgs().ok()?.find_map(|control| destination(&control));
             self.received.push((
                 message.bytes,
                 message.address,
-                any.map(|any| told().unwrap_or(any)),
+                any.map(|any| from_control().unwrap_or(any)),
             ));
         }
         if any.is_none() && self.received.len() == 1 {

@@ -50,7 +50,7 @@ impl DeliveryError {
 /// the error, which every reader of the alarms can see.
 pub(super) fn judge(
     head: &Parts,
-    said: &str,
+    body: &str,
     address: &Url,
     sent: &RequestHeaders,
 ) -> Result<(), DeliveryError> {
@@ -58,7 +58,7 @@ pub(super) fn judge(
     if status.is_success() {
         return Ok(());
     }
-    let words = quoted(said, sent);
+    let words = quoted(body, sent);
     let host = address.authority();
     let why = format!("{host} answers with status {}{words}", status.as_u16());
     if status.is_redirection() {
@@ -83,7 +83,7 @@ pub(super) fn judge(
 pub(super) fn judge_chat(
     expected: Expected,
     head: &Parts,
-    said: &str,
+    body: &str,
     whole: bool,
     address: &Url,
     sent: &RequestHeaders,
@@ -91,7 +91,7 @@ pub(super) fn judge_chat(
     let (host, service) = (address.authority(), expected.service.name());
     // The controller never skips a message to a chat that has asked for a pause.
     let pause = || retry_after(&head.headers, SystemTime::now()).or(Some(limits::CHAT_PAUSE));
-    match (expected.read(said, whole), judge(head, said, address, sent)) {
+    match (expected.read(body, whole), judge(head, body, address, sent)) {
         (Reply::Busy(words), _) => {
             let why = format!("{host} asks to send later{}", quoted(&words, sent));
             Err(DeliveryError::Busy { why, after: pause() })
@@ -110,16 +110,16 @@ pub(super) fn judge_chat(
         (Reply::Foreign, Ok(())) => Err(DeliveryError::Failed(format!(
             "{host} answers with status {}, but without a code of {service}{}",
             head.status.as_u16(),
-            quoted(said, sent)
+            quoted(body, sent)
         ))),
     }
 }
 
 /// Returns a colon and the receiver's words on one line, without secrets. Empty if it said nothing.
-fn quoted(said: &str, sent: &RequestHeaders) -> String {
+fn quoted(body: &str, sent: &RequestHeaders) -> String {
     // The ellipsis lets `hide` find a secret that the size limit has cut.
-    let cut = if said.len() >= limits::ANSWER_BYTES { "…" } else { "" };
-    let words = sent.hide(format!("{said}{cut}")).split_whitespace().collect::<Vec<_>>().join(" ");
+    let cut = if body.len() >= limits::ANSWER_BYTES { "…" } else { "" };
+    let words = sent.hide(format!("{body}{cut}")).split_whitespace().collect::<Vec<_>>().join(" ");
     if words.is_empty() { words } else { format!(": {words}") }
 }
 
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[expect(clippy::unwrap_in_result, reason = "invalid test input should panic")]
-    fn judged(status: u16, fields: &[(&str, &str)], said: &str) -> Result<(), DeliveryError> {
+    fn judged(status: u16, fields: &[(&str, &str)], output: &str) -> Result<(), DeliveryError> {
         let mut answer = Response::builder().status(status);
         for (name, value) in fields {
             answer = answer.header(*name, *value);
@@ -162,7 +162,7 @@ mod tests {
         let (head, ()) = answer.body(()).unwrap().into_parts();
         judge(
             &head,
-            said,
+            output,
             &Url::parse("http://hook.test:81/x").unwrap(),
             &RequestHeaders::default(),
         )
@@ -205,13 +205,14 @@ mod tests {
     fn chat_rate_limit_asks_for_a_pause_whatever_the_status() {
         let chat = Chat { service: ChatService::Feishu, at_vendor: true };
         let address = Url::parse("http://hook.test/").unwrap();
-        let judged = |status: u16, said: &str| {
+        let judged = |status: u16, output: &str| {
             let (head, ()) = Response::builder().status(status).body(()).unwrap().into_parts();
             let expected = Expected::of(chat, &Format::Feishu);
-            judge_chat(expected, &head, said, true, &address, &RequestHeaders::default())
+            judge_chat(expected, &head, output, true, &address, &RequestHeaders::default())
         };
-        for (status, said) in [(200, r#"{"code":11232}"#), (400, r#"{"code":11232}"#), (429, "")] {
-            let error = judged(status, said);
+        for (status, output) in [(200, r#"{"code":11232}"#), (400, r#"{"code":11232}"#), (429, "")]
+        {
+            let error = judged(status, output);
             assert!(matches!(error, Err(DeliveryError::Busy { after: Some(_), .. })), "{error:?}");
         }
         assert!(matches!(judged(200, r#"{"code":1}"#), Err(DeliveryError::Refused(_))));

@@ -1,11 +1,10 @@
 //! Delivers notices about alarms, by a signed POST to a webhook or through a program on this node.
-//! A *notice* records that an alarm was raised, acknowledged or cleared.
 //!
 //! The message is JSON from the kernel. A webhook's body is signed with a secret that only its
-//! receiver and the members know: `Biplane-Signature: t=SECONDS,v1=HEX`, where HEX is HMAC-SHA-256
-//! (RFC 2104) over `SECONDS.BODY`. `Biplane-Notice` identifies the notice, so that a receiver can
-//! drop duplicates. Any status from 200 to 299 confirms delivery, unless a chat service objects
-//! in the body. `format` converts the message for receivers that need another one.
+//! receiver and the controllers know: `Biplane-Signature: t=SECONDS,v1=HEX`, where HEX is
+//! HMAC-SHA-256 (RFC 2104) over `SECONDS.BODY`. `Biplane-Notice` identifies the notice, so that a
+//! receiver can drop duplicates. Any status from 200 to 299 confirms delivery, unless a chat
+//! service objects in the body. `format` converts the message for receivers that need another one.
 
 mod answer;
 mod format;
@@ -235,15 +234,15 @@ impl Notifier {
     ///
     /// # Errors
     /// Fails if delivery is not confirmed. The error says why, and whether a retry is worthwhile.
-    pub async fn tell(&self, told: Notification) -> Result<(), DeliveryError> {
-        let local = self.local.get(&told.target).unwrap_or(&self.defaults);
-        match &told.settings.kind {
+    pub async fn tell(&self, notification: Notification) -> Result<(), DeliveryError> {
+        let local = self.local.get(&notification.target).unwrap_or(&self.defaults);
+        match &notification.settings.kind {
             NotifyKind::Webhook { url } => {
-                let wording = told.settings.wording(&told.target);
+                let wording = notification.settings.wording(&notification.target);
                 let address = local
-                    .address_for(&told.target, &told.settings, url)
+                    .address_for(&notification.target, &notification.settings, url)
                     .map_err(DeliveryError::Failed)?;
-                let letter = format::write(&told, &wording, local, self.time.now())
+                let letter = format::write(&notification, &wording, local, self.time.now())
                     .map_err(|error| DeliveryError::Failed(short(error)))?;
                 let headers = local.headers_hiding_token();
                 webhook::post(&address, local.tls.clone(), &letter, &headers, &self.outbound())
@@ -251,8 +250,11 @@ impl Notifier {
                     .map_err(DeliveryError::shortened)
             }
             NotifyKind::Program {} => {
-                let program = local.program_for(&told.target).map_err(DeliveryError::Failed)?;
-                program::run(program, &told).await.map_err(|why| DeliveryError::Failed(short(why)))
+                let program =
+                    local.program_for(&notification.target).map_err(DeliveryError::Failed)?;
+                program::run(program, &notification)
+                    .await
+                    .map_err(|why| DeliveryError::Failed(short(why)))
             }
         }
     }

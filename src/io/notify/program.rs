@@ -8,15 +8,15 @@ use tokio::io::AsyncWriteExt as _;
 
 use super::Notification;
 
-pub(super) async fn run(program: &[String], told: &Notification) -> Result<(), String> {
+pub(super) async fn run(program: &[String], notification: &Notification) -> Result<(), String> {
     let Some((path, arguments)) = program.split_first() else {
         return Err("no program".to_owned());
     };
     let mut command = command(path);
     command
         .args(arguments)
-        .env("BIPLANE_NOTIFY", told.target.as_str())
-        .env("BIPLANE_NOTICE", told.id.map(|id| id.to_string()).unwrap_or_default())
+        .env("BIPLANE_NOTIFY", notification.target.as_str())
+        .env("BIPLANE_NOTICE", notification.id.map(|id| id.to_string()).unwrap_or_default())
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::null());
@@ -24,7 +24,7 @@ pub(super) async fn run(program: &[String], told: &Notification) -> Result<(), S
         Group::spawn(&mut command).map_err(|error| format!("`{path}` does not start: {error}"))?;
     if let Some(mut stdin) = group.child.stdin.take() {
         // A program that does not read its input may still succeed. Its exit status decides.
-        let _ = stdin.write_all(told.body.as_bytes()).await;
+        let _ = stdin.write_all(notification.body.as_bytes()).await;
         let _ = stdin.write_all(b"\n").await;
     }
     // Kill the program's children when it exits. If its exit cannot be watched, only a timeout

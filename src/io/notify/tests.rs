@@ -76,9 +76,9 @@ async fn webhook_body_has_verifiable_signature() {
     let signature = field("biplane-signature");
     let seconds: u64 = signature[2..].split_once(',').unwrap().0.parse().unwrap();
     let body = asked.rsplit_once("\r\n\r\n").unwrap().1.as_bytes();
-    assert_eq!(signature, signature(SECRET, seconds, body));
-    assert_ne!(signature, signature(b"another secret!!", seconds, body));
-    assert_ne!(signature, signature(SECRET, seconds + 1, body));
+    assert_eq!(signature, biplane_net::signature::signature(SECRET, seconds, body));
+    assert_ne!(signature, biplane_net::signature::signature(b"another secret!!", seconds, body));
+    assert_ne!(signature, biplane_net::signature::signature(SECRET, seconds + 1, body));
 }
 
 #[tokio::test]

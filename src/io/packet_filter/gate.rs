@@ -1,8 +1,6 @@
 //! Serialises the operations on the packet filter: each `nft` run ends before the next one starts.
 //!
-//! A *slot* is a pair of nftables sets that tracks one request to renew a lease. It is *armed*
-//! before the request is sent, with an element that expires just before the lease would. Packets
-//! pass while a slot is both armed and granted.
+//! Packets pass while a slot is both armed and granted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -58,7 +58,7 @@ impl Nft {
         let status = child.wait().await.map_err(|error| fault(error.to_string()))?;
         match talked {
             Err(_) => Err(fault(format!("it took longer than {NFT_TIMEOUT:?}, and was killed"))),
-            Ok((said, _)) if status.success() => Ok(said),
+            Ok((printed, _)) if status.success() => Ok(printed),
             Ok((_, complained)) => Err(fault(format!("{status}: {}", complained.trim()))),
         }
     }
@@ -76,9 +76,9 @@ async fn talk(child: &mut Child, input: &str, wanted: &str) -> (String, String) 
             let _ = stdin.write_all(input.as_bytes()).await;
         }
     };
-    let (_, said, complained) = tokio::join!(give, read(stdout, wanted), read(stderr, ""));
+    let (_, printed, complained) = tokio::join!(give, read(stdout, wanted), read(stderr, ""));
     let _ = child.wait().await;
-    (said, complained)
+    (printed, complained)
 }
 
 /// Returns the lines that begin with `wanted`, up to [`NFT_OUTPUT_BYTES`]. Reads the pipe to its

@@ -1,9 +1,7 @@
 //! Tracks which lease renewal each slot is armed for. The nftables set elements may expire earlier
 //! than recorded here, but never later.
 //!
-//! A *slot* is a pair of nftables sets that tracks one request to renew a lease. It is *armed*
-//! before the request is sent, with an element that expires just before the lease would. Packets
-//! pass while a slot is both armed and granted.
+//! Packets pass while a slot is both armed and granted.
 
 use biplane_model::Moment;
 

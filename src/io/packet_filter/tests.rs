@@ -1,9 +1,7 @@
 //! Tests of the commands that the packet-filter fence sends, and of their order. A script replaces
 //! `nft`: it records its input, and fails on request. Real packets are counted in `tests/fence`.
 //!
-//! A *slot* is a pair of nftables sets that tracks one request to renew a lease. It is *armed*
-//! before the request is sent, with an element that expires just before the lease would. Packets
-//! pass while a slot is both armed and granted. A *way* is one group on one plane.
+//! Packets pass while a slot is both armed and granted.
 
 use std::num::NonZeroU16;
 use std::os::unix::fs::PermissionsExt as _;
@@ -92,8 +90,8 @@ impl FakeNft {
 
 /// Returns the commands that the fake has received since its recorded input was `before`.
 fn news(place: &FakeNft, before: &str) -> Vec<String> {
-    let said = place.said();
-    let new = said.strip_prefix(before).expect("it only grows");
+    let output = place.said();
+    let new = output.strip_prefix(before).expect("it only grows");
     new.lines().map(|line| line.replace(&format!("inet {} ", table()), "")).collect()
 }
 
@@ -208,7 +206,7 @@ async fn nft_output_is_truncated_to_limit() {
     let listing = line.repeat(4 * NFT_OUTPUT_BYTES / line.len());
     std::fs::write(place.nft().with_file_name("tables"), listing).expect("it is written");
     let listed = Nft(place.nft()).tables("biplane-").await;
-    assert_eq!(listed.map(|said| said.len()), Ok(NFT_OUTPUT_BYTES));
+    assert_eq!(listed.map(|output| output.len()), Ok(NFT_OUTPUT_BYTES));
 }
 
 #[tokio::test]

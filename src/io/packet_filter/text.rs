@@ -1,9 +1,7 @@
 //! Generates the nft commands for each transaction. All use the `inet` family, which covers IPv4
 //! and IPv6.
 //!
-//! A *slot* is a pair of nftables sets that tracks one request to renew a lease. It is *armed*
-//! before the request is sent, with an element that expires just before the lease would. Packets
-//! pass while a slot is both armed and granted.
+//! Packets pass while a slot is both armed and granted.
 
 use std::fmt::Write as _;
 use std::net::IpAddr;

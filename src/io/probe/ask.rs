@@ -254,8 +254,8 @@ async fn check_stays_open(
     mut stream: tokio::net::TcpStream,
     target: &ProbeTarget,
 ) -> Result<(), ProbeFault> {
-    let patience = limits::CONNECTION_STAYS.min(target.timeout / 2);
-    match tokio::time::timeout(patience, stream.read(&mut [0])).await {
+    let time_limit = limits::CONNECTION_STAYS.min(target.timeout / 2);
+    match tokio::time::timeout(time_limit, stream.read(&mut [0])).await {
         Ok(Ok(0)) => Err(ProbeFault::Broken("the server closed the connection at once".to_owned())),
         Ok(Err(error)) => Err(fault::of_socket(&error)),
         Ok(Ok(_)) | Err(_) => Ok(()),

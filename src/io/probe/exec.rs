@@ -156,13 +156,13 @@ impl Running {
     async fn run(mut self) -> Result<String, ProbeFault> {
         let failed = |error| cannot_run("the program", &error);
         let ended = self.group.exit().map_err(failed)?;
-        let mut said = CapturedOutput::of(&mut self.group.child);
-        said.listen(&ended).await?;
+        let mut captured = CapturedOutput::of(&mut self.group.child);
+        captured.listen(&ended).await?;
         self.group.kill();
         let status = self.group.child.wait().await.map_err(failed)?;
         // Drain the pipes, with a timeout: a child that left the process group may keep them open.
-        let _ = tokio::time::timeout(limits::PIPE_GRACE, said.rest()).await;
-        said.judge(status)
+        let _ = tokio::time::timeout(limits::PIPE_GRACE, captured.rest()).await;
+        captured.judge(status)
     }
 }
 

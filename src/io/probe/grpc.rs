@@ -173,8 +173,8 @@ fn judge_status(head: &HeaderMap) -> Result<(), ProbeFault> {
     };
     let blank = if name.is_empty() { "" } else { " " };
     match text("grpc-message") {
-        said if said.is_empty() => wrong(format_args!("grpc-status {status}{blank}{name}")),
-        said => wrong(format_args!("grpc-status {status}{blank}{name} (`{said}`)")),
+        message if message.is_empty() => wrong(format_args!("grpc-status {status}{blank}{name}")),
+        message => wrong(format_args!("grpc-status {status}{blank}{name} (`{message}`)")),
     }
 }
 

@@ -176,8 +176,8 @@ async fn port_with_full_accept_queue_times_out() {
     socket.listen(0).expect("listens");
     let address = socket.local_addr().expect("bound").as_socket().expect("an internet address");
     let mut filling = Vec::new();
-    let patience = Duration::from_millis(100);
-    while let Ok(connected) = tokio::time::timeout(patience, TcpStream::connect(address)).await {
+    let time_limit = Duration::from_millis(100);
+    while let Ok(connected) = tokio::time::timeout(time_limit, TcpStream::connect(address)).await {
         filling.push(connected.expect("connects"));
         assert!(filling.len() < 100, "the queue never fills");
     }
@@ -389,10 +389,10 @@ async fn certificate_is_verified_only_with_tls_verify() {
 #[tokio::test]
 async fn tls_probe_of_plain_port_fails_handshake_or_times_out() {
     let address = server("HTTP/1.1 400 Bad Request\r\n\r\n").await;
-    let (listener, deaf) = listen().await;
+    let (listener, unresponsive) = listen().await;
     let mut probing = probing();
     let shop = HttpProbe { tls: true, ..get() };
-    probing.start(at(deaf), ProbeKind::Http(shop.clone()));
+    probing.start(at(unresponsive), ProbeKind::Http(shop.clone()));
     let (mut stream, _) = listener.accept().await.expect("a probe");
     stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await.expect("writes");
     let outcome = probing.result().await.outcome;

@@ -6,9 +6,9 @@ use std::fmt::{self, Write as _};
 use biplane_model::MemberId;
 use slog::KV as _;
 
-/// Returns a logger for the `raft` crate that adds the member's id to each line.
-pub fn raft_logger(member: MemberId) -> slog::Logger {
-    slog::Logger::root(Bridge, slog::o!("member" => member.0))
+/// Returns a logger for the `raft` crate that adds the controller's id to each line.
+pub fn raft_logger(controller: MemberId) -> slog::Logger {
+    slog::Logger::root(Bridge, slog::o!("member" => controller.0))
 }
 
 struct Bridge;

@@ -56,13 +56,14 @@ impl StatusGauges {
             metrics::gauge!(*name, labels).set(f64::NAN);
         }
         self.written = written;
-        let members: BTreeSet<_> = status.members.iter().map(|it| it.name.to_string()).collect();
-        for gone in self.members.difference(&members) {
+        let controllers: BTreeSet<_> =
+            status.members.iter().map(|it| it.name.to_string()).collect();
+        for gone in self.members.difference(&controllers) {
             for gauge in [CERTIFICATE_DAYS, LAG, CLOCK_DIFFERENCE] {
                 metrics::gauge!(gauge, "member" => gone.clone()).set(f64::NAN);
             }
         }
-        self.members = members;
+        self.members = controllers;
     }
 }
 
@@ -78,8 +79,8 @@ fn record_with(status: &Status, further: &FurtherGroups) -> Written {
     metrics::gauge!(QUORUM).set(flag(status.quorum));
     metrics::gauge!(TERM).set(number(status.term));
     metrics::gauge!(APPLIED_INDEX).set(number(status.applied));
-    for member in &status.members {
-        record_member(member);
+    for controller in &status.members {
+        record_controller(controller);
     }
     record_alarms(&status.alarms);
     metrics::gauge!(OPEN_QUESTIONS).set(number(status.open_questions as u64));
@@ -108,15 +109,15 @@ pub fn record_alarms(open: &BTreeMap<String, usize>) {
     }
 }
 
-fn record_member(member: &MemberStatus) {
-    let name = || member.name.to_string();
-    if let Some(days) = member.certificate_days {
+fn record_controller(controller: &MemberStatus) {
+    let name = || controller.name.to_string();
+    if let Some(days) = controller.certificate_days {
         metrics::gauge!(CERTIFICATE_DAYS, "member" => name()).set(signed(days));
     }
-    if let Some(lag) = member.lag {
+    if let Some(lag) = controller.lag {
         metrics::gauge!(LAG, "member" => name()).set(number(lag));
     }
-    if let Some(ms) = member.clock_ms {
+    if let Some(ms) = controller.clock_ms {
         metrics::gauge!(CLOCK_DIFFERENCE, "member" => name()).set(signed(ms) / 1000.0);
     }
 }

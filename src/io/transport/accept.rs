@@ -1,4 +1,5 @@
-//! Accepts connections from members and observers, authenticates them and receives their frames.
+//! Accepts connections from controllers and observers, authenticates them and receives their
+//! frames.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -22,7 +23,7 @@ use super::{Incoming, PeerCredentials, TransportState, outlet};
 
 /// The refusal logged when too many connections are unauthenticated.
 const TOO_MANY_UNAUTHENTICATED: &str = "too many connections have not sent a hello";
-/// The refusal logged when two processes appear to use one member id.
+/// The refusal logged when two processes appear to use one controller id.
 const TWO_PROCESSES: &str = "its connections keep replacing each other: do two processes run on copies of one data directory? Stop the wrong one";
 /// The refusal logged when a reload removes the authority of a connected peer.
 const DISTRUSTED: &str = "ca.crt no longer has the authority of its certificate: give it a new one with `biplane certificate renew`";
@@ -38,7 +39,7 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<TransportState>) {
         match accepted {
             Ok((socket, from)) => {
                 let from = from.ip();
-                // A member that is configured by host name may connect from any address.
+                // A controller that is configured by host name may connect from any address.
                 let links = shared.links.all();
                 let mut peers = links.values().map(|link| link.peer.address.socket());
                 let known = peers.any(|address| address.is_none_or(|address| address.ip() == from));
@@ -103,7 +104,7 @@ async fn receive(
     if let Some(link) = shared.links.get(member) {
         link.peer_seen();
     }
-    let shown = Arc::new(PeerCredentials { chain, trusts: postscript.map(|said| said.trusts) });
+    let shown = Arc::new(PeerCredentials { chain, trusts: postscript.map(|sent| sent.trusts) });
     if lane != Lane::Bulk {
         shared.guests.enter(member, &shown);
     }
@@ -190,7 +191,8 @@ async fn greet(
         Ok(admitted) => admitted,
         Err(mismatch) => {
             let (answer, why) = match mismatch {
-                // This is normal while a member is replaced at the same address, so do not log it.
+                // This is normal while a controller is replaced at the same address, so do not log
+                // it.
                 Mismatch::Elsewhere { here, .. } => (HelloReply::Elsewhere(here), String::new()),
                 Mismatch::Replaced => (HelloReply::Replaced, String::new()),
                 _ => (HelloReply::Refused(mismatch.to_string()), mismatch.to_string()),
@@ -203,7 +205,7 @@ async fn greet(
             // Sending the reason is best effort.
             let _ = write_frame(&mut connection, &answer).await;
             let _ = connection.shutdown().await;
-            // Only another member may make this member stop. Clients and observers have
+            // Only another controller may make this controller stop. Clients and observers have
             // certificates from the same authority.
             if shared.links.roster().borrow().names(&chain) {
                 super::lineage::yield_to_restore(&mismatch, shared);
@@ -233,11 +235,12 @@ fn admit(
         hello.accept(&shared.settings.cluster, shown)?;
         return Ok((shown, hello.lane));
     }
-    let said = hello.member;
+    let claimed = hello.member;
     let here = shared.settings.me;
     let cluster = &shared.settings.cluster;
-    let standing = shared.links.roster().borrow().standing(said, chain, greeting.as_ref(), cluster);
-    if standing == RosterStatus::Unknown || said == here {
+    let standing =
+        shared.links.roster().borrow().standing(claimed, chain, greeting.as_ref(), cluster);
+    if standing == RosterStatus::Unknown || claimed == here {
         let shown = shown.ok_or(Mismatch::Stranger)?;
         if shown == here {
             return Err(Mismatch::Myself(shown));
@@ -245,17 +248,17 @@ fn admit(
         hello.accept(cluster, shown)?;
         return Err(Mismatch::Stranger);
     }
-    hello.accept(cluster, said)?;
+    hello.accept(cluster, claimed)?;
     match (standing, greeting) {
         (RosterStatus::Released, Some(_)) => return Err(Mismatch::Replaced),
         (RosterStatus::Released, None) => return Err(Mismatch::Stranger),
         (_, Some(Greeting { to: wanted, .. })) if wanted != here => {
             return Err(Mismatch::Elsewhere { wanted, here });
         }
-        (RosterStatus::Newer(peer), _) => roster::adjust(shared, Some((said, peer))),
+        (RosterStatus::Newer(peer), _) => roster::adjust(shared, Some((claimed, peer))),
         (RosterStatus::Known | RosterStatus::Unknown, _) => {}
     }
-    Ok((said, hello.lane))
+    Ok((claimed, hello.lane))
 }
 
 /// Forwards each received frame until an error occurs. Returns `None` if the `incoming` channel is

@@ -6,8 +6,8 @@ use biplane_model::bits::splitmix;
 
 use super::limits::{BACKOFF_MIN, RECONNECT_MAX};
 
-/// Exponential backoff from [`BACKOFF_MIN`] to [`RECONNECT_MAX`]. Jitter shortens each delay by up to
-/// half, so that members that disconnected together do not reconnect together.
+/// Exponential backoff from [`BACKOFF_MIN`] to [`RECONNECT_MAX`]. Jitter shortens each delay by up
+/// to half, so that controllers that disconnected together do not reconnect together.
 #[derive(Debug)]
 pub(super) struct Backoff {
     seed: u64,

@@ -22,8 +22,8 @@ pub(super) async fn run(link: Arc<Link>, shared: Arc<TransportState>) {
     tokio::select! {
         () = shared.stop.cancelled() => {}
         () = link.dropped.cancelled() => {
-            // Report a failure, because Raft sends nothing to a member while a snapshot's outcome
-            // is pending.
+            // Report a failure, because Raft sends nothing to a controller while a snapshot's
+            // outcome is pending.
             let lost = shared.incoming.send(Incoming::BulkSent { to: link.id, delivered: false });
             let _ = shared.stop.run_until_cancelled(lost).await;
         }
@@ -57,8 +57,8 @@ async fn deliver_all(link: &Link, shared: &TransportState) {
                 done
             }
         };
-        let told = Incoming::BulkSent { to: link.id, delivered };
-        if shared.incoming.send(told).await.is_err() {
+        let outcome = Incoming::BulkSent { to: link.id, delivered };
+        if shared.incoming.send(outcome).await.is_err() {
             return;
         }
         if delivered {

@@ -9,7 +9,7 @@ use biplane_model::MemberId;
 
 use super::limits::CLONE_HEARD;
 
-/// The last time that two processes of one member replaced each other's connection.
+/// The last time that two processes of one controller replaced each other's connection.
 #[derive(Debug)]
 struct Contest {
     at: Instant,
@@ -22,8 +22,8 @@ struct Contest {
 pub struct Clones(Arc<Mutex<BTreeMap<MemberId, Contest>>>);
 
 impl Clones {
-    pub(super) fn note(&self, member: MemberId, addresses: [IpAddr; 2]) {
-        self.contests().insert(member, Contest { at: Instant::now(), addresses });
+    pub(super) fn note(&self, controller: MemberId, addresses: [IpAddr; 2]) {
+        self.contests().insert(controller, Contest { at: Instant::now(), addresses });
     }
 
     /// Returns each peer that runs twice, with the addresses from which its processes connect.

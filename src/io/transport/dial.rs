@@ -92,18 +92,18 @@ async fn greet(
     let hello = Hello::new(settings.cluster.clone(), settings.me, lane);
     let postscript = Postscript { trusts: tls.trust.fingerprints(), renews };
     let (lineage, run) = (settings.lineage.0, shared.run);
-    let said = match greeting(link.id, shared) {
+    let own_hello = match greeting(link.id, shared) {
         _ if lane == Lane::Observer => encode(&(hello, postscript, lineage, run)),
         Some(greeting) => encode(&(hello, postscript, lineage, greeting, run)),
         None => encode(&(hello, postscript, lineage)),
     };
-    write_frame(&mut connection, &said).await.map_err(of_frame)?;
+    write_frame(&mut connection, &own_hello).await.map_err(of_frame)?;
     let answer = read_frame(&mut connection, MAX_HELLO).await.map_err(of_frame)?;
     match decode(&answer)? {
         HelloReply::Welcome(theirs) => {
             shared.lineages.of_answer(&answer, lane, settings.lineage)?;
-            // TLS has verified the name. An observer accepts a replacement member with that name,
-            // and learns its new id from the configuration.
+            // TLS has verified the name. An observer accepts a replacement controller with that
+            // name, and learns its new id from the configuration.
             let wanted = if lane == Lane::Observer { link.id.max(theirs.member) } else { link.id };
             theirs.accept(&settings.cluster, wanted)?
         }
@@ -125,7 +125,7 @@ async fn greet(
     Ok(connection)
 }
 
-/// Builds the `Greeting`, the part of the hello with this member's name and address, and the id
+/// Builds the `Greeting`, the part of the hello with this controller's name and address, and the id
 /// that it wants to reach. Returns `None` on an observer, which sends none.
 fn greeting(to: MemberId, shared: &TransportState) -> Option<Greeting> {
     let me = shared.settings.me;

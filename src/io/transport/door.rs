@@ -1,5 +1,5 @@
 //! Admission control for incoming connections: limits the unauthenticated ones, and allows one per
-//! member and `Lane` (the purpose of a connection).
+//! controller and `Lane` (the purpose of a connection).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -20,11 +20,11 @@ pub(super) struct Admission(Arc<Mutex<AdmissionState>>);
 struct AdmissionState {
     /// Unauthenticated connections by source address, oldest first.
     strangers: BTreeMap<IpAddr, VecDeque<(u64, CancellationToken)>>,
-    /// The newest connection of each member and lane. Each member has at most two, so the map is
-    /// bounded by the number of peers.
+    /// The newest connection of each controller and lane. Each controller has at most two, so the
+    /// map is bounded by the number of peers.
     members: BTreeMap<(MemberId, Lane), Occupant>,
-    /// The recent times at which a live connection of each member was replaced by that of another
-    /// process; at most [`CONTEST`] each.
+    /// The recent times at which a live connection of each controller was replaced by that of
+    /// another process; at most [`CONTEST`] each.
     replaced: BTreeMap<(MemberId, Lane), VecDeque<Instant>>,
     /// The counter that numbers the connections.
     next: u64,
@@ -73,7 +73,7 @@ impl HandshakeSlot {
     /// Allocates a slot, and also returns whether an older connection was evicted. Returns `None`
     /// if all slots are taken.
     ///
-    /// Members' addresses (`known`) are exempt from the total limit, so that other hosts cannot
+    /// Controllers' addresses (`known`) are exempt from the total limit, so that other hosts cannot
     /// lock them out. At the per-address limit the oldest connection is evicted, so that idle
     /// connections cannot block active ones.
     pub(super) fn admit(door: &Admission, from: IpAddr, known: bool) -> Option<(Self, bool)> {
@@ -107,8 +107,8 @@ impl Drop for HandshakeSlot {
     }
 }
 
-/// The slot of an authenticated connection. A newer connection of the same member and lane takes it
-/// over.
+/// The slot of an authenticated connection. A newer connection of the same controller and lane
+/// takes it over.
 pub(super) struct PeerSlot {
     door: Admission,
     key: (MemberId, Lane),

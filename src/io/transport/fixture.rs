@@ -28,7 +28,7 @@ impl Ca {
         Self { issuer: Issuer::new(params, key), der }
     }
 
-    /// Returns the client and server TLS settings for a member called `name`.
+    /// Returns the client and server TLS settings for a controller called `name`.
     pub(crate) fn tls(&self, name: &str) -> Current<MemberTls> {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
@@ -66,12 +66,12 @@ impl Ca {
     }
 }
 
-/// Returns the name in a member's certificate.
+/// Returns the name in a controller's certificate.
 pub(crate) fn name_of(id: u64) -> String {
     format!("node-{id}")
 }
 
-/// Returns a function that identifies members 1 to 9 by the DNS name in the leaf certificate.
+/// Returns a function that identifies controllers 1 to 9 by the DNS name in the leaf certificate.
 pub(crate) fn identify() -> Identify {
     Arc::new(|chain| {
         let leaf = webpki::EndEntityCert::try_from(chain.first()?).ok()?;

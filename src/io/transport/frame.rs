@@ -108,28 +108,28 @@ fn header_of(frame: &[u8]) -> [u8; HEADER] {
 async fn write_bytes(
     to: &mut (impl AsyncWrite + Unpin),
     bytes: &[u8],
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), FrameError> {
-    write_steps(to, bytes, patience).await?;
-    within_patience(patience, to.flush()).await
+    write_steps(to, bytes, time_limit).await?;
+    within_timeout(time_limit, to.flush()).await
 }
 
 async fn write_steps(
     to: &mut (impl AsyncWrite + Unpin),
     bytes: &[u8],
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), FrameError> {
     for step in bytes.chunks(WRITE_STEP) {
-        within_patience(patience, to.write_all(step)).await?;
+        within_timeout(time_limit, to.write_all(step)).await?;
     }
     Ok(())
 }
 
-async fn within_patience(
-    patience: Duration,
+async fn within_timeout(
+    time_limit: Duration,
     step: impl Future<Output = io::Result<()>>,
 ) -> Result<(), FrameError> {
-    timeout(patience, step).await.map_err(|_| FrameError::NotRead(patience))??;
+    timeout(time_limit, step).await.map_err(|_| FrameError::NotRead(time_limit))??;
     Ok(())
 }
 

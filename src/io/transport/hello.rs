@@ -1,7 +1,7 @@
 //! The hello: the first frame in each direction of a connection.
 //!
 //! It consists of four magic bytes and a postcard record. Later versions may append fields, which a
-//! reader ignores, so that members of different versions can still tell each other why they
+//! reader ignores, so that controllers of different versions can still tell each other why they
 //! disconnect.
 
 use biplane_kernel::controller::Traffic;
@@ -60,22 +60,22 @@ pub(super) struct Postscript {
     pub renews: bool,
 }
 
-/// An extension that follows a member's `Postscript` and its lineage, the id of the log's history,
-/// which changes with each restore. Older versions neither send nor read it.
+/// An extension that follows a controller's `Postscript` and its lineage, the id of the log's
+/// history, which changes with each restore. Older versions neither send nor read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Greeting {
-    /// The member that the sender wants to reach. A new member may have the name and address of the
-    /// one that it replaces.
+    /// The controller that the sender wants to reach. A new controller may have the name and
+    /// address of the one that it replaces.
     pub to: MemberId,
     /// The DNS name in the sender's certificate.
     pub server_name: String,
-    /// The sender's listening address, for a member that does not know it yet.
+    /// The sender's listening address, for a controller that does not know it yet.
     pub address: String,
 }
 
-/// A random number, drawn at each start, that tells two processes of one member apart. In a hello
-/// it follows a member's `Greeting`, or an observer's lineage. Older versions neither send nor read
-/// it.
+/// A random number, drawn at each start, that tells two processes of one controller apart. In a
+/// hello it follows a controller's `Greeting`, or an observer's lineage. Older versions neither
+/// send nor read it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Run(pub u64);
 
@@ -96,10 +96,10 @@ pub(super) enum HelloReply {
     Welcome(Hello),
     /// The connection is refused for this reason, and will be closed.
     Refused(String),
-    /// The member with this id listens at the address, not the requested one. Sent only in reply to
-    /// a [`Greeting`].
+    /// The controller with this id listens at the address, not the requested one. Sent only in
+    /// reply to a [`Greeting`].
     Elsewhere(MemberId),
-    /// The connecting member has left the cluster and must stop. Sent only in reply to a
+    /// The connecting controller has left the cluster and must stop. Sent only in reply to a
     /// [`Greeting`].
     Replaced,
 }
@@ -116,9 +116,9 @@ pub(super) enum Mismatch {
     #[error("it belongs to cluster `{theirs}`, this member to `{ours}`: check the cluster files")]
     Cluster { theirs: String, ours: String },
     #[error(
-        "it says that it is member {said}, but its certificate is that of member {shown}: check the node files. If it was replaced, stop it"
+        "it says that it is member {claimed}, but its certificate is that of member {shown}: check the node files. If it was replaced, stop it"
     )]
-    Name { said: MemberId, shown: MemberId },
+    Name { claimed: MemberId, shown: MemberId },
     #[error("its certificate is not that of a member of this cluster")]
     Stranger,
     #[error(
@@ -166,7 +166,7 @@ impl Hello {
             return Err(Mismatch::Cluster { theirs, ours: ours.to_owned() });
         }
         if self.member != shown {
-            return Err(Mismatch::Name { said: self.member, shown });
+            return Err(Mismatch::Name { claimed: self.member, shown });
         }
         Ok(protocol)
     }
@@ -206,7 +206,7 @@ mod tests {
         assert_eq!(decode(&encode(&welcome)), Ok(welcome));
     }
 
-    /// Members of different versions must be able to tell each other why they disconnect.
+    /// Controllers of different versions must be able to tell each other why they disconnect.
     #[test]
     fn hello_encoding_matches_golden_file() {
         let lines = [
@@ -241,7 +241,7 @@ mod tests {
         let cluster = hello().accept("prod", MemberId(2));
         assert!(matches!(cluster, Err(Mismatch::Cluster { .. })), "{cluster:?}");
         let name = hello().accept("demo", MemberId(3));
-        assert_eq!(name, Err(Mismatch::Name { said: MemberId(2), shown: MemberId(3) }));
+        assert_eq!(name, Err(Mismatch::Name { claimed: MemberId(2), shown: MemberId(3) }));
     }
 
     proptest! {

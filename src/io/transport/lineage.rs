@@ -2,7 +2,7 @@
 //!
 //! Both have the same name and authority, so a hello and its reply also carry the sender's lineage
 //! (its generation and restore). A message without one comes from a cluster that was never
-//! restored. A member stops when another member shows it a later generation.
+//! restored. A controller stops when another controller shows it a later generation.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -24,7 +24,7 @@ pub struct Lineages(Arc<Mutex<SeenLineages>>);
 struct SeenLineages {
     /// The newest lineage so far. Only an observer uses it, since it has none of its own.
     newest: Lineage,
-    /// When a member of an older lineage last connected from each address.
+    /// When a controller of an older lineage last connected from each address.
     old: BTreeMap<IpAddr, Instant>,
 }
 
@@ -43,8 +43,8 @@ pub(super) fn of_refusal(bytes: &[u8], ours: Lineage) -> Result<(), Mismatch> {
     decode::<(HelloReply, u128)>(bytes).map_or(Ok(()), |(_, theirs)| compare(Lineage(theirs), ours))
 }
 
-/// Stops this member if the peer has a later generation. The peer must have presented a member's
-/// certificate.
+/// Stops this controller if the peer has a later generation. The peer must have presented a
+/// controller's certificate.
 pub(super) fn yield_to_restore(mismatch: &Mismatch, shared: &TransportState) {
     if let Mismatch::Restored(theirs, ours) = mismatch
         && !shared.replaced.is_cancelled()
@@ -62,7 +62,7 @@ impl Lineages {
         self.met().old.keys().map(ToString::to_string).collect()
     }
 
-    /// Checks the lineage in a member's hello. The other fields are checked later.
+    /// Checks the lineage in a controller's hello. The other fields are checked later.
     pub(super) fn of_hello(
         &self,
         bytes: &[u8],
@@ -73,8 +73,8 @@ impl Lineages {
         if hello.lane == Lane::Observer || hello.cluster != ours.cluster {
             return Ok(());
         }
-        let said = decode::<(Hello, Postscript, u128)>(bytes);
-        let theirs = Lineage(said.map_or(0, |(_, _, lineage)| lineage));
+        let decoded = decode::<(Hello, Postscript, u128)>(bytes);
+        let theirs = Lineage(decoded.map_or(0, |(_, _, lineage)| lineage));
         let judged = compare(theirs, ours.lineage);
         let mut met = self.met();
         let has_room = met.old.len() < OLD_CONTROLLERS || met.old.contains_key(&from);

@@ -1,7 +1,4 @@
 //! The link to one peer: its send queues, its counters and the task that keeps it connected.
-//!
-//! *Bulk* frames carry Raft snapshots, on a connection of their own. All other messages are
-//! *normal* frames.
 
 use std::collections::VecDeque;
 use std::io;
@@ -78,9 +75,9 @@ pub(super) enum BulkWork {
 struct Normal {
     queue: FrameQueue,
     state: PeerState,
-    told_unreachable: Option<Instant>,
+    unreachable_logged_at: Option<Instant>,
     /// Whether an oversized frame has been logged.
-    told_too_long: bool,
+    has_logged_too_long: bool,
     /// Whether the peer's loss has been logged, so that its return must be logged too.
     loss_logged: bool,
 }
@@ -131,7 +128,7 @@ impl Link {
         let mut normal = self.normal();
         if frame.len() > self.longest {
             normal.state.dropped_frames += 1;
-            let news = !std::mem::replace(&mut normal.told_too_long, true);
+            let news = !std::mem::replace(&mut normal.has_logged_too_long, true);
             drop(normal);
             if news {
                 tracing::error!(
@@ -153,10 +150,10 @@ impl Link {
         normal.state.dropped_frames += 1;
         let now = Instant::now();
         let due = normal
-            .told_unreachable
+            .unreachable_logged_at
             .is_none_or(|at| now.saturating_duration_since(at) >= UNREACHABLE_EVERY);
         if due {
-            normal.told_unreachable = Some(now);
+            normal.unreachable_logged_at = Some(now);
         }
         due
     }
@@ -282,7 +279,7 @@ impl Link {
         if shared.lane != Lane::Observer {
             return self.pump(from, to, renewal, shared).await;
         }
-        let hear = async {
+        let receive = async {
             loop {
                 match read_frame(&mut from, MAX_NORMAL_FRAME).await {
                     Ok(frame) => {
@@ -299,7 +296,7 @@ impl Link {
         tokio::select! {
             biased;
             ended = self.pump(Never, to, renewal, shared) => ended,
-            ended = hear => Err(ended),
+            ended = receive => Err(ended),
         }
     }
 

@@ -1,9 +1,9 @@
 //! The transport: carries frames between members (controllers) over mutual TLS.
 //!
-//! Links between members are one-way: a member sends on the connections that it opened and receives
-//! on those that it accepted. Each peer has one long-lived connection for [`Traffic::Normal`], and
-//! a second one, opened on demand, for [`Traffic::Bulk`], so that a snapshot never delays a
-//! heartbeat.
+//! Links between controllers are one-way: a controller sends on the connections that it opened and
+//! receives on those that it accepted. Each peer has one long-lived connection for
+//! [`Traffic::Normal`], and a second one, opened on demand, for [`Traffic::Bulk`], so that a
+//! snapshot never delays a heartbeat.
 //!
 //! A connection starts with a hello in both directions (see `hello`), and a peer is identified by
 //! its certificate. Frames are length-delimited (see `frame`). Delivery is not guaranteed, because
@@ -13,12 +13,12 @@ mod accept;
 mod backoff;
 mod bulk;
 mod clones;
+mod connected_peers;
 mod dial;
 mod door;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod frame;
-mod guests;
 mod hello;
 pub mod limits;
 mod lineage;
@@ -45,7 +45,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 pub use clones::Clones;
-pub use guests::{ConnectedPeers, PeerCredentials};
+pub use connected_peers::{ConnectedPeers, PeerCredentials};
 pub use lineage::Lineages;
 pub use link::PeerState;
 pub use roster::{Gone, Roster, Rosters};
@@ -66,10 +66,10 @@ use biplane_net::names::Names;
 /// its owner.
 pub type Identify = Arc<dyn Fn(&[CertificateDer<'static>]) -> Option<MemberId> + Send + Sync>;
 
-/// The address and certificate name of another member.
+/// The address and certificate name of another controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// The address on which the peer listens for members.
+    /// The address on which the peer listens for controllers.
     pub address: Address,
     /// The DNS name in the peer's certificate.
     pub server_name: String,
@@ -78,22 +78,23 @@ pub struct Peer {
 /// The settings of a transport.
 #[derive(Clone)]
 pub struct TransportSettings {
-    /// This member's id.
+    /// This controller's id.
     pub me: MemberId,
-    /// The cluster's name; members of another cluster are refused.
+    /// The cluster's name; controllers of another cluster are refused.
     pub cluster: String,
-    /// The address on which to listen for members.
+    /// The address on which to listen for controllers.
     pub listen: SocketAddr,
-    /// The initial members, with or without this one. [`Rosters`] updates them.
+    /// The initial controllers, with or without this one. [`Rosters`] updates them.
     pub peers: BTreeMap<MemberId, Peer>,
-    /// This member's certificate and trusted authorities. When they change, every link reconnects.
+    /// This controller's certificate and trusted authorities. When they change, every link
+    /// reconnects.
     pub tls: Current<MemberTls>,
-    /// Maps a certificate to one of the initial members. Used to name a peer that is refused.
+    /// Maps a certificate to one of the initial controllers. Used to name a peer that is refused.
     pub identify: Identify,
     /// Maps a certificate to a standalone observer in the current configuration.
     pub observers: Identify,
-    /// This member's lineage, which changes with each restore. Members of another lineage are
-    /// refused. An observer has none.
+    /// This controller's lineage, which changes with each restore. Controllers of another lineage
+    /// are refused. An observer has none.
     pub lineage: Lineage,
 }
 
@@ -117,8 +118,8 @@ pub enum Incoming {
         from: MemberId,
         frame: Bytes,
     },
-    /// A frame to this member was dropped because there is no connection. Reported at most once per
-    /// [`limits::UNREACHABLE_EVERY`] and member, and not at all if the channel is full.
+    /// A frame to this controller was dropped because there is no connection. Reported at most once
+    /// per [`limits::UNREACHABLE_EVERY`] and controller, and not at all if the channel is full.
     Unreachable(MemberId),
     /// The outcome of a bulk frame. Reported once for every bulk frame sent.
     BulkSent {
@@ -137,11 +138,12 @@ struct TransportState {
     stop: CancellationToken,
     tasks: TaskTracker,
     links: Links,
-    /// Cancelled when a peer reports that this member was replaced, individually or by a restore.
+    /// Cancelled when a peer reports that this controller was replaced, individually or by a
+    /// restore.
     replaced: CancellationToken,
-    /// Resolves the host names of members.
+    /// Resolves the host names of controllers.
     names: Names,
-    /// The purpose that this transport's long-lived connections announce: a member's normal
+    /// The purpose that this transport's long-lived connections announce: a controller's normal
     /// traffic, or an observer's.
     lane: Lane,
     outlets: Outlets,
@@ -173,8 +175,8 @@ impl TransportState {
     }
 }
 
-/// The transport of a standalone observer. It opens one connection to each member and uses it in
-/// both directions. Its tasks end when it is stopped or dropped.
+/// The transport of a standalone observer. It opens one connection to each controller and uses it
+/// in both directions. Its tasks end when it is stopped or dropped.
 pub struct ObserverTransport {
     shared: Arc<TransportState>,
 }
@@ -186,7 +188,7 @@ impl fmt::Debug for ObserverTransport {
 }
 
 impl ObserverTransport {
-    /// Connects to every member. An observer accepts no connections, so `listen` is unused.
+    /// Connects to every controller. An observer accepts no connections, so `listen` is unused.
     pub fn start(settings: TransportSettings, incoming: mpsc::Sender<Incoming>) -> Self {
         let shared = Arc::new(TransportState::new(settings, incoming, Lane::Observer));
         roster::adjust(&shared, None);
@@ -194,7 +196,7 @@ impl ObserverTransport {
         Self { shared }
     }
 
-    /// Queues a frame for a member without blocking. The frame is dropped if there is no
+    /// Queues a frame for a controller without blocking. The frame is dropped if there is no
     /// connection.
     pub fn send(&self, to: MemberId, frame: Bytes) {
         if let Some(link) = self.shared.links.get(to) {
@@ -202,7 +204,7 @@ impl ObserverTransport {
         }
     }
 
-    /// Returns a handle for updating the list of members.
+    /// Returns a handle for updating the list of controllers.
     pub fn rosters(&self) -> Rosters {
         Rosters(Arc::clone(&self.shared))
     }
@@ -220,7 +222,7 @@ impl Drop for ObserverTransport {
     }
 }
 
-/// A member's connections to and from its peers. Its tasks end when it is stopped or dropped.
+/// A controller's connections to and from its peers. Its tasks end when it is stopped or dropped.
 pub struct Transport {
     shared: Arc<TransportState>,
     address: SocketAddr,
@@ -261,9 +263,9 @@ impl Transport {
         self.address
     }
 
-    /// Queues a frame for `to`, a member or a connected observer, without blocking. A frame for
-    /// this member or an unknown id, or one that exceeds its size limit, is dropped without marking
-    /// a peer as unreachable.
+    /// Queues a frame for `to`, a controller or a connected observer, without blocking. A frame for
+    /// this controller or an unknown id, or one that exceeds its size limit, is dropped without
+    /// marking a peer as unreachable.
     pub fn send(&self, to: MemberId, frame: Bytes, traffic: Traffic) {
         let Some(link) = self.shared.links.get(to) else {
             return self.shared.outlets.send(to, frame);
@@ -280,13 +282,13 @@ impl Transport {
         }
     }
 
-    /// Returns a handle to the certificates and trusted authorities of the connected members and
-    /// observers.
+    /// Returns a handle to the certificates and trusted authorities of the connected controllers
+    /// and observers.
     pub fn guests(&self) -> ConnectedPeers {
         self.shared.guests.clone()
     }
 
-    /// Returns this member's lineage.
+    /// Returns this controller's lineage.
     pub fn lineage(&self) -> Lineage {
         self.shared.settings.lineage
     }
@@ -306,7 +308,7 @@ impl Transport {
         self.shared.links.all().iter().map(|(id, link)| (*id, link.state())).collect()
     }
 
-    /// Returns a handle for updating the list of members.
+    /// Returns a handle for updating the list of controllers.
     pub fn rosters(&self) -> Rosters {
         Rosters(Arc::clone(&self.shared))
     }

@@ -1,4 +1,4 @@
-//! A member's side of the connections from standalone observers, which carry frames in both
+//! A controller's side of the connections from standalone observers, which carry frames in both
 //! directions.
 
 use std::collections::BTreeMap;
@@ -99,12 +99,12 @@ pub(super) async fn serve(
     let opened = shared.outlets.open(from);
     let (reader, writer) = tokio::io::split(connection);
     tokio::select! {
-        ended = hear(reader, from, &chain, shared) => ended,
+        ended = receive(reader, from, &chain, shared) => ended,
         ended = opened.outlet.pump(writer) => Some(ended),
     }
 }
 
-async fn hear(
+async fn receive(
     mut reader: impl AsyncRead + Unpin,
     from: MemberId,
     chain: &[CertificateDer<'static>],

@@ -36,7 +36,7 @@ impl RefusalLog {
     #[cfg(test)]
     pub(super) fn reasons(&self) -> Vec<String> {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        seen.values().map(|said| said.reason.clone()).collect()
+        seen.values().map(|logged| logged.reason.clone()).collect()
     }
 
     /// Returns `true`, and remembers the refusal, if it was not logged within [`REFUSAL_AGAIN`].
@@ -47,22 +47,23 @@ impl RefusalLog {
         // Ignore digits: ports, ages and times differ between otherwise identical refusals.
         let words = reason.chars().filter(|c| !c.is_ascii_digit()).collect();
         let key = (who.to_owned(), words);
-        let old = |said: &LoggedRefusal| now.saturating_duration_since(said.at) >= REFUSAL_AGAIN;
-        if seen.get(&key).is_some_and(|said| !old(said)) {
+        let old =
+            |logged: &LoggedRefusal| now.saturating_duration_since(logged.at) >= REFUSAL_AGAIN;
+        if seen.get(&key).is_some_and(|logged| !old(logged)) {
             return false;
         }
         if seen.len() >= REFUSALS {
-            seen.retain(|_, said| !old(said));
+            seen.retain(|_, logged| !old(logged));
         }
         if seen.len() >= REFUSALS {
             return false;
         }
-        let said = LoggedRefusal {
+        let logged = LoggedRefusal {
             at: now,
             #[cfg(test)]
             reason: reason.to_owned(),
         };
-        seen.insert(key, said);
+        seen.insert(key, logged);
         true
     }
 }

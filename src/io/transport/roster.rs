@@ -1,4 +1,4 @@
-//! The list of members (roster) and the links to them. Both change while the process runs.
+//! The list of controllers (roster) and the links to them. Both change while the process runs.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,24 +15,25 @@ use super::limits::UNKNOWN_MEMBERS;
 use super::link::Link;
 use super::{Peer, TransportState, bulk};
 
-/// The members that this process knows.
+/// The controllers that this process knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Roster {
-    /// The members to connect to. May include this one.
+    /// The controllers to connect to. May include this one.
     pub peers: BTreeMap<MemberId, Peer>,
-    /// The members that have left the cluster.
+    /// The controllers that have left the cluster.
     pub gone: BTreeMap<MemberId, Gone>,
-    /// The highest known id. A higher one belongs to a member that joined while this one was away.
+    /// The highest known id. A higher one belongs to a controller that joined while this one was
+    /// away.
     pub highest_id: MemberId,
 }
 
-/// A member that has left the cluster.
+/// A controller that has left the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gone {
-    /// The DNS name in the member's certificate.
+    /// The DNS name in the controller's certificate.
     pub server_name: String,
-    /// Whether the member gets the order to stop when it connects. Until then it is admitted,
-    /// because another member may still need its vote.
+    /// Whether the controller gets the order to stop when it connects. Until then it is admitted,
+    /// because another controller may still need its vote.
     pub released: bool,
 }
 
@@ -45,7 +46,7 @@ pub(super) enum RosterStatus {
     Newer(Peer),
     /// The peer has left the cluster and must stop.
     Released,
-    /// The peer's id and certificate match no member.
+    /// The peer's id and certificate match no controller.
     Unknown,
 }
 
@@ -56,13 +57,13 @@ fn is_for(chain: &[CertificateDer<'static>], name: &str) -> bool {
 }
 
 impl Roster {
-    /// Creates a roster of these members, with none departed.
+    /// Creates a roster of these controllers, with none departed.
     pub fn of(peers: BTreeMap<MemberId, Peer>) -> Self {
         let highest_id = peers.keys().next_back().copied().unwrap_or(MemberId(0));
         Self { peers, gone: BTreeMap::new(), highest_id }
     }
 
-    /// Returns whether the certificate carries the name of a current member.
+    /// Returns whether the certificate carries the name of a current controller.
     pub(super) fn names(&self, chain: &[CertificateDer<'static>]) -> bool {
         self.peers.values().any(|peer| is_for(chain, &peer.server_name))
     }
@@ -75,13 +76,13 @@ impl Roster {
     /// the name alone is not enough, because a replacement may reuse it.
     pub(super) fn standing(
         &self,
-        said: MemberId,
+        claimed: MemberId,
         chain: &[CertificateDer<'static>],
         greeting: Option<&Greeting>,
         cluster: &str,
     ) -> RosterStatus {
         let shows = |name: &str| is_for(chain, name);
-        match (self.peers.get(&said), self.gone.get(&said)) {
+        match (self.peers.get(&claimed), self.gone.get(&claimed)) {
             (Some(peer), _) if shows(&peer.server_name) => RosterStatus::Known,
             (None, Some(gone)) if shows(&gone.server_name) => {
                 if gone.released {
@@ -90,7 +91,7 @@ impl Roster {
                     RosterStatus::Known
                 }
             }
-            (None, None) if said > self.highest_id => {
+            (None, None) if claimed > self.highest_id => {
                 let newer = greeting.and_then(|greeting| self.newer(greeting, cluster));
                 newer
                     .filter(|peer| shows(&peer.server_name))
@@ -117,7 +118,7 @@ impl Roster {
 pub(super) struct Links {
     all: ArcSwap<BTreeMap<MemberId, Arc<Link>>>,
     roster: watch::Sender<Roster>,
-    /// Members that have connected but are not in the roster yet. This lock is also held while
+    /// Controllers that have connected but are not in the roster yet. This lock is also held while
     /// `all` is updated.
     newer: Mutex<BTreeMap<MemberId, Peer>>,
 }
@@ -177,7 +178,7 @@ fn open(shared: &Arc<TransportState>, id: MemberId, peer: Peer) -> Arc<Link> {
     link
 }
 
-/// A handle for updating the members of a running transport.
+/// A handle for updating the controllers of a running transport.
 #[derive(Clone)]
 pub struct Rosters(pub(super) Arc<TransportState>);
 
@@ -197,7 +198,7 @@ impl Rosters {
         }
     }
 
-    /// Waits until a peer reports that this member was replaced, individually or by a restore.
+    /// Waits until a peer reports that this controller was replaced, individually or by a restore.
     pub async fn replaced(&self) {
         self.0.replaced.cancelled().await;
     }

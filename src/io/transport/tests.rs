@@ -1,7 +1,4 @@
 //! Transport tests with real loopback sockets and generated certificates.
-//!
-//! *Bulk* frames carry Raft snapshots, on a connection of their own. All other messages are
-//! *normal* frames. A *lineage* identifies one history of the log, and changes with each restore.
 
 mod bounds;
 mod roster;
@@ -50,7 +47,7 @@ fn settings(
     }
 }
 
-/// A member of a test cluster.
+/// A controller of a test cluster.
 struct Node {
     transport: Transport,
     incoming: mpsc::Receiver<Incoming>,
@@ -182,8 +179,8 @@ async fn other_lineage_is_refused_in_both_directions() {
     refused(&wanted, |_, restored| restored.lineage = Lineage::new(2, [1; 12])).await;
 }
 
-/// Returns whether member 1, of lineage `ours`, is stopped by a peer of lineage `theirs` with the
-/// certificate `name`. `we_connect` selects the only side that connects.
+/// Returns whether controller 1, of lineage `ours`, is stopped by a peer of lineage `theirs` with
+/// the certificate `name`. `we_connect` selects the only side that connects.
 async fn stops(ours: Lineage, theirs: Lineage, name: &str, we_connect: bool) -> bool {
     let ca = Ca::new();
     let ((own, own_at), (other, other_at), (_mute, mute_at)) =
@@ -288,8 +285,8 @@ async fn bulk_connection_reopens_after_peer_restart() {
     let mut first = nodes.pop().unwrap();
     for _ in 0..2 {
         first.transport.send(MemberId(2), Bytes::from_static(b"snapshot"), Traffic::Bulk);
-        let told = first.next_reachable().await;
-        assert_eq!(told, Incoming::BulkSent { to: MemberId(2), delivered: true });
+        let reported = first.next_reachable().await;
+        assert_eq!(reported, Incoming::BulkSent { to: MemberId(2), delivered: true });
         let frame = Bytes::from_static(b"snapshot");
         assert_eq!(second.next().await, Incoming::Frame { from: MemberId(1), frame });
         second.transport.stop().await;
@@ -310,8 +307,8 @@ async fn every_undelivered_bulk_frame_is_reported() {
         node.transport.send(MemberId(2), Bytes::from_static(b"snapshot"), Traffic::Bulk);
     }
     for _ in 0..BULK_QUEUE_FRAMES + 3 {
-        let told = node.next_reachable().await;
-        assert_eq!(told, Incoming::BulkSent { to: MemberId(2), delivered: false });
+        let reported = node.next_reachable().await;
+        assert_eq!(reported, Incoming::BulkSent { to: MemberId(2), delivered: false });
     }
 }
 
@@ -358,9 +355,9 @@ async fn idle_connections_from_member_address_do_not_lock_it_out() {
         shared.refusals.reasons().iter().any(|why| why.contains("too many connections"))
     })
     .await;
-    let member = Node::start(far, settings(&ca, 2, &name_of(2), &peers));
-    member.connected(1).await;
-    member.transport.send(MemberId(1), Bytes::from_static(b"here I am"), Traffic::Normal);
+    let controller = Node::start(far, settings(&ca, 2, &name_of(2), &peers));
+    controller.connected(1).await;
+    controller.transport.send(MemberId(1), Bytes::from_static(b"here I am"), Traffic::Normal);
     let frame = Bytes::from_static(b"here I am");
     assert_eq!(node.next_reachable().await, Incoming::Frame { from: MemberId(2), frame });
 }
@@ -377,7 +374,8 @@ async fn connection_closed_without_data_is_not_logged_as_refusal() {
     assert_eq!(nodes[0].transport.shared.refusals.reasons(), Vec::<String>::new());
 }
 
-/// Opens a raw TLS connection to member 1 with member 2's certificate, without sending a hello.
+/// Opens a raw TLS connection to controller 1 with controller 2's certificate, without sending a
+/// hello.
 async fn rogue(
     ca: &Ca,
     peers: &BTreeMap<MemberId, SocketAddr>,
@@ -418,7 +416,7 @@ async fn newest_connection_of_member_replaces_older_one() {
     let hello = Hello::new("demo".to_owned(), MemberId(2), Lane::Normal);
     write_frame(&mut newest, &encode(&hello)).await.unwrap();
     until("the old connection's end", || nodes[1].state(1).connects >= 2).await;
-    // The real member has reconnected and replaced the newer connection in turn.
+    // The real controller has reconnected and replaced the newer connection in turn.
     let mut answer = Vec::new();
     let _ = timeout(TEST_TIMEOUT, newest.read_to_end(&mut answer)).await.expect("closed");
     nodes[1].connected(1).await;
@@ -427,42 +425,42 @@ async fn newest_connection_of_member_replaces_older_one() {
     assert_eq!(nodes[0].next_reachable().await, Incoming::Frame { from: MemberId(2), frame });
 }
 
-/// Starts a member and an observer. While `known` is set, the member maps the names `probe-1` and
-/// `probe-2` to observers 101 and 102. The observer claims id 101 and presents the certificate
-/// `shows`.
+/// Starts a controller and an observer. While `known` is set, the controller maps the names
+/// `probe-1` and `probe-2` to observers 101 and 102. The observer claims id 101 and presents the
+/// certificate `shows`.
 async fn member_and_observer(
     shows: &str,
     known: Arc<AtomicBool>,
 ) -> (Node, ObserverTransport, mpsc::Receiver<Incoming>) {
     let ca = Ca::new();
     let (listener, address) = listen().await;
-    let mut member = settings(&ca, 1, &name_of(1), &BTreeMap::new());
-    member.observers = Arc::new(move |chain| {
+    let mut controller = settings(&ca, 1, &name_of(1), &BTreeMap::new());
+    controller.observers = Arc::new(move |chain| {
         let leaf = webpki::EndEntityCert::try_from(chain.first()?).ok()?;
         let name = leaf.valid_dns_names().find_map(|name| name.strip_prefix("probe-"))?;
         let id: u64 = name.parse().ok()?;
         known.load(Ordering::SeqCst).then_some(MemberId(100 + id))
     });
-    let node = Node::start(listener, member);
+    let node = Node::start(listener, controller);
     let peers = [(MemberId(1), address)].into();
-    let (sender, told) = mpsc::channel(64);
-    (node, ObserverTransport::start(settings(&ca, 101, shows, &peers), sender), told)
+    let (sender, reported) = mpsc::channel(64);
+    (node, ObserverTransport::start(settings(&ca, 101, shows, &peers), sender), reported)
 }
 
 #[tokio::test]
 async fn observer_connection_is_two_way_until_observer_is_removed() {
     let known = Arc::new(AtomicBool::new(true));
-    let (mut node, visits, mut told) = member_and_observer("probe-1", Arc::clone(&known)).await;
+    let (mut node, visits, mut reported) = member_and_observer("probe-1", Arc::clone(&known)).await;
     let frame = Bytes::from_static(b"seen");
-    let heard = loop {
+    let received = loop {
         visits.send(MemberId(1), frame.clone());
-        if let Ok(Some(heard)) = timeout(Duration::from_millis(20), node.incoming.recv()).await {
-            break heard;
+        if let Ok(Some(received)) = timeout(Duration::from_millis(20), node.incoming.recv()).await {
+            break received;
         }
     };
-    assert_eq!(heard, Incoming::Frame { from: MemberId(101), frame: frame.clone() });
+    assert_eq!(received, Incoming::Frame { from: MemberId(101), frame: frame.clone() });
     node.transport.send(MemberId(101), Bytes::from_static(b"brief"), Traffic::Normal);
-    let answer = timeout(TEST_TIMEOUT, told.recv()).await.unwrap().unwrap();
+    let answer = timeout(TEST_TIMEOUT, reported.recv()).await.unwrap().unwrap();
     let brief = Bytes::from_static(b"brief");
     assert_eq!(answer, Incoming::Frame { from: MemberId(1), frame: brief });
     // Once the observer is removed from the configuration, its open connection is refused.
@@ -483,7 +481,7 @@ async fn observer_with_member_or_other_observer_certificate_is_refused() {
         let (node, visits, _told) =
             member_and_observer(shows, Arc::new(AtomicBool::new(true))).await;
         let refusals = &node.transport.shared.refusals;
-        until(why, || refusals.reasons().iter().any(|said| said.contains(why))).await;
+        until(why, || refusals.reasons().iter().any(|output| output.contains(why))).await;
         visits.stop().await;
     }
 }
@@ -494,7 +492,7 @@ async fn observer_with_member_or_other_observer_certificate_is_refused() {
 async fn slow_receiver_applies_backpressure_without_loss() {
     let ca = Ca::new();
     let (mut nodes, _) = cluster(&ca, 2).await;
-    let mut deaf = nodes.remove(0);
+    let mut unresponsive = nodes.remove(0);
     let speaker = nodes.remove(0);
     let frames = 200_u32;
     let bytes = 1 << 18;
@@ -504,12 +502,14 @@ async fn slow_receiver_applies_backpressure_without_loss() {
         frame.resize(bytes, 7);
         speaker.transport.send(MemberId(1), frame.into(), Traffic::Normal);
     }
-    let places = deaf.incoming.max_capacity();
-    until("a full channel", || deaf.incoming.len() == places).await;
+    let places = unresponsive.incoming.max_capacity();
+    until("a full channel", || unresponsive.incoming.len() == places).await;
     // The reader task holds one more frame.
-    assert!(deaf.state(2).received_frames <= places as u64 + 1);
+    assert!(unresponsive.state(2).received_frames <= places as u64 + 1);
     for number in 0..frames {
-        let Incoming::Frame { frame, .. } = deaf.next_reachable().await else { panic!("a frame") };
+        let Incoming::Frame { frame, .. } = unresponsive.next_reachable().await else {
+            panic!("a frame")
+        };
         assert_eq!(frame[..4], number.to_be_bytes());
     }
 }

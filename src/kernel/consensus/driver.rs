@@ -54,7 +54,7 @@ pub struct Consensus {
     role: (u64, u64, bool),
     ticks: u64,
     /// The tick at which a message from each peer last arrived.
-    heard: BTreeMap<u64, u64>,
+    last_contact: BTreeMap<u64, u64>,
     /// The last tick at which a leader was known.
     leader_known_at: u64,
     outputs: VecDeque<ConsensusOutput>,
@@ -114,7 +114,7 @@ impl Consensus {
             pending_changes: VecDeque::new(),
             role,
             ticks: 0,
-            heard: BTreeMap::new(),
+            last_contact: BTreeMap::new(),
             leader_known_at: 0,
             outputs: VecDeque::new(),
             settled: false,
@@ -171,7 +171,7 @@ impl Consensus {
             readable(&from_snapshot(snapshot)).map_err(WireError::Snapshot)?;
         }
         if self.raw.raft.prs().get(from.0).is_some() || self.leader() == Some(from) {
-            self.heard.insert(from.0, self.ticks);
+            self.last_contact.insert(from.0, self.ticks);
         }
         // A new member does not know the founding members, so it must start from a snapshot instead
         // of the first entry.
@@ -250,7 +250,7 @@ impl Consensus {
         let best = prs
             .iter()
             .filter(|(id, _)| **id != me && prs.conf().voters().contains(**id))
-            .filter(|(id, _)| self.heard_lately(**id))
+            .filter(|(id, _)| self.is_recently_active(**id))
             .map(|(id, progress)| (progress.matched, std::cmp::Reverse(*id)))
             .max();
         let Some((_, std::cmp::Reverse(to))) = best else { return false };

@@ -26,7 +26,7 @@ pub(crate) struct Context {
     pub(crate) clocks: Clocks,
     #[serde(deserialize_with = "Ledger::deserialize_indexed")]
     pub(crate) ledger: Ledger,
-    /// The round-trip times to the other members, for timeouts that must allow for them.
+    /// The round-trip times to the other controllers, for timeouts that must allow for them.
     #[serde(default)]
     pub(crate) distances: Distances,
 }
@@ -38,11 +38,11 @@ impl Context {
 
     /// Returns how much longer the leader waits for votes and commits while many groups are in
     /// confirmation rounds, before it reports a hold or hands over.
-    pub(crate) fn patience_for_many(&self) -> Duration {
-        self.ledger.time_for_many().min(limits::PATIENCE_FOR_MANY)
+    pub(crate) fn timeout_for_many(&self) -> Duration {
+        self.ledger.time_for_many().min(limits::TIMEOUT_FOR_MANY)
     }
 
-    /// Returns the other members, ordered by id.
+    /// Returns the other controllers, ordered by id.
     pub(crate) fn others(&self) -> impl Iterator<Item = MemberId> {
         self.roster().ids().filter(|id| *id != self.me)
     }

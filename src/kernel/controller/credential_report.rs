@@ -1,5 +1,5 @@
 //! A controller's report on certificates and tokens. It is both an input and a message to the other
-//! members.
+//! controllers.
 
 use biplane_model::{PrincipalName, WallTime};
 use serde::{Deserialize, Serialize};

@@ -184,7 +184,7 @@ impl OutputDigest {
         self.text(&view.ledger.audit().head);
         self.word(view.gateways.len() as u64);
         view.heard.values().for_each(|at| self.word(at.as_micros()));
-        view.apart.iter().for_each(|member| self.word(member.0));
+        view.apart.iter().for_each(|controller| self.word(controller.0));
         view.warnings.iter().for_each(|warning| self.text(warning));
     }
 }

@@ -1,4 +1,4 @@
-//! The events that every member logs when the ledger changes.
+//! The events that every controller logs when the ledger changes.
 
 use biplane_model::{AlarmId, AskId, DrillId, ShiftId, SwitchoverId};
 
@@ -9,7 +9,7 @@ use crate::shift::Shift;
 use crate::switchover::State;
 
 /// Logs a switchover's new state.
-pub(crate) fn tell_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId) {
+pub(crate) fn log_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId) {
     let Some(s) = ledger.switchovers().get(&id).cloned() else { return };
     let level = if s.state == State::Stuck { Level::Error } else { Level::Info };
     let drill = s.drill.map_or_else(String::new, |drill| format!(" for {drill}"));
@@ -43,7 +43,7 @@ pub(crate) fn tell_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId)
 }
 
 /// Logs that a new configuration is in force.
-pub(crate) fn tell_config(ledger: &Ledger, out: &mut Sink) {
+pub(crate) fn log_config(ledger: &Ledger, out: &mut Sink) {
     let version = ledger.config_version();
     let text = match ledger.configs().get(&version) {
         Some(kept) if !kept.reason.is_empty() => {
@@ -56,7 +56,7 @@ pub(crate) fn tell_config(ledger: &Ledger, out: &mut Sink) {
 }
 
 /// Logs that an approval request (ask) was opened or changed its state.
-pub(crate) fn tell_ask(ledger: &Ledger, out: &mut Sink, id: AskId) {
+pub(crate) fn log_approval_request(ledger: &Ledger, out: &mut Sink, id: AskId) {
     let Some(ask) = ledger.asks().get(&id).cloned() else { return };
     let text = match &ask.state {
         AskState::Open {} => format!("{id}: {}", ask.question()),
@@ -66,7 +66,7 @@ pub(crate) fn tell_ask(ledger: &Ledger, out: &mut Sink, id: AskId) {
     out.event(Level::Warn, "ask", Some(ask.group.clone()), text);
 }
 
-pub(crate) fn tell_alarm(ledger: &Ledger, out: &mut Sink, id: AlarmId, phase: Phase) {
+pub(crate) fn log_alarm(ledger: &Ledger, out: &mut Sink, id: AlarmId, phase: Phase) {
     let text = match ledger.alarms_kept().open.get(&id) {
         Some(alarm) if phase == Phase::Raised => format!("{id}: {}", alarm.condition.text),
         _ => format!("{id} {}", phase.as_str()),
@@ -76,7 +76,7 @@ pub(crate) fn tell_alarm(ledger: &Ledger, out: &mut Sink, id: AlarmId, phase: Ph
 }
 
 /// Logs a drill's new state.
-pub(crate) fn tell_drill(ledger: &Ledger, out: &mut Sink, id: DrillId) {
+pub(crate) fn log_drill(ledger: &Ledger, out: &mut Sink, id: DrillId) {
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return };
     let Drill { kind, group, state, verdict, why, .. } = drill.as_ref();
     let word = verdict.map_or_else(|| state.to_string(), |verdict| verdict.to_string());
@@ -89,7 +89,7 @@ pub(crate) fn tell_drill(ledger: &Ledger, out: &mut Sink, id: DrillId) {
 }
 
 /// Logs a gradual shift's new state.
-pub(crate) fn tell_shift(ledger: &Ledger, out: &mut Sink, id: ShiftId) {
+pub(crate) fn log_shift(ledger: &Ledger, out: &mut Sink, id: ShiftId) {
     let Some(shift) = ledger.shifts().kept.get(&id).cloned() else { return };
     let Shift { group, state, verdict, why, to, .. } = shift.as_ref();
     let word = verdict.map_or_else(|| state.to_string(), |verdict| verdict.to_string());

@@ -43,9 +43,9 @@ pub struct ServedZones {
 /// A query to another DNS server for the serial of a zone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SerialQuestion {
-    /// The member to query.
+    /// The controller to query.
     pub member: MemberId,
-    /// The member's DNS address.
+    /// The controller's DNS address.
     pub server: Address,
     /// The zone's origin.
     pub origin: String,
@@ -183,8 +183,8 @@ impl Following {
     }
 
     fn others(&self) -> impl Iterator<Item = &Member> {
-        let members = self.own.cluster.iter().flat_map(|cluster| cluster.serving());
-        members.filter(|member| member.id != self.me)
+        let controllers = self.own.cluster.iter().flat_map(|cluster| cluster.serving());
+        controllers.filter(|controller| controller.id != self.me)
     }
 
     /// Returns whether another controller also serves DNS.
@@ -207,7 +207,9 @@ impl Following {
     pub fn followees(&self) -> Vec<(MemberId, Address)> {
         let known = self.doubts && self.own.ruleset >= WATCHED_SINCE;
         let others = self.others().filter(|_| known);
-        others.filter_map(|member| Some((member.id, member.api_address.clone()?))).collect()
+        others
+            .filter_map(|controller| Some((controller.id, controller.api_address.clone()?)))
+            .collect()
     }
 
     /// Returns the serial queries to send to the other DNS servers, all at once.
@@ -263,17 +265,17 @@ impl Following {
     }
 
     /// Records the routes from another controller that is in contact with the quorum.
-    pub fn told(&mut self, member: MemberId, names: &NameTable) {
+    pub fn told(&mut self, controller: MemberId, names: &NameTable) {
         if is_before_restore(names.revision, self.own.revision) {
             return;
         }
-        self.followees.insert(member);
+        self.followees.insert(controller);
         self.learn(names);
     }
 
     /// Records that `member` is not followed any more.
-    pub fn lost(&mut self, member: MemberId) {
-        self.followees.remove(&member);
+    pub fn lost(&mut self, controller: MemberId) {
+        self.followees.remove(&controller);
     }
 
     /// Handles a gateway's offer of a table with this revision, which it has from a controller in
@@ -334,19 +336,19 @@ impl Following {
         // Never go back to an older epoch, whatever the source.
         let newest = |group: &GroupName| {
             let own = self.own.routes.get(group);
-            let told = learned.groups.get(group);
-            let newer = |told: &&Route| own.is_none_or(|own| own.epoch <= told.epoch);
-            told.filter(newer).or(own)
+            let relayed = learned.groups.get(group);
+            let newer = |relayed: &&Route| own.is_none_or(|own| own.epoch <= relayed.epoch);
+            relayed.filter(newer).or(own)
         };
         let mut zones = BTreeMap::new();
         for (origin, settings) in &cluster.zones {
             let own = self.own.zones.get(origin).map_or(0, |zone| zone.serial);
-            let told = learned.serials.get(origin).copied().unwrap_or(own);
-            if is_newer(told, own) {
+            let relayed = learned.serials.get(origin).copied().unwrap_or(own);
+            if is_newer(relayed, own) {
                 // If this controller has a different configuration, its rendered zone may differ
                 // from the other servers'. Keep the old serial, so that a server with the correct
                 // zone takes precedence.
-                let serial = if learned.config == self.own.config { told } else { own };
+                let serial = if learned.config == self.own.config { relayed } else { own };
                 let zone = render(settings, serial, newest);
                 zones.insert(origin.clone(), Arc::new(zone));
             }

@@ -1,7 +1,4 @@
 //! Ids that match a receipt to its effect, and a response to its request.
-//!
-//! An *effect* is I/O that the kernel asks the runtime for, such as a query or a hook. Its
-//! *receipt* reports the outcome.
 
 use serde::{Deserialize, Serialize};
 

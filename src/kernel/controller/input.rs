@@ -1,8 +1,4 @@
 //! The inputs of a controller.
-//!
-//! An *effect* is I/O that the kernel asks the runtime for, such as a query or a hook. Its
-//! *receipt* reports the outcome. A *fence* is the log entry that ends a plane's right to run an
-//! exclusive group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,14 +28,14 @@ use crate::zone::EpochRecord;
 pub enum Input {
     /// The time of the last `WaitUntil` has come. Sending this early is harmless.
     TimePassed,
-    /// A frame from an authenticated member.
+    /// A frame from an authenticated controller.
     Peer {
         /// The sender, as identified by its certificate.
         from: MemberId,
         /// The bytes of one `Output::Send`.
         frame: Bytes,
     },
-    /// A frame to this member could not be delivered.
+    /// A frame to this controller could not be delivered.
     PeerUnreachable(MemberId),
     /// The outcome of sending a bulk frame.
     BulkSent {
@@ -301,7 +297,7 @@ pub enum Action {
     /// Put a newer ruleset in force immediately.
     FinishUpgrade {
         ruleset: u32,
-        /// The lost members, which cannot report whether they know the ruleset.
+        /// The lost controllers, which cannot report whether they know the ruleset.
         lost: BTreeSet<MemberName>,
     },
     /// Remove a holder, so that no process of this name gets leases any more.

@@ -1,4 +1,5 @@
-//! This member's role in consensus: becoming leader, transferring leadership and leaving consensus.
+//! This controller's role in consensus: becoming leader, transferring leadership and leaving
+//! consensus.
 
 use biplane_model::mutants::{self, Mutant};
 
@@ -48,7 +49,7 @@ impl Controller {
             }
         }
         self.leader.flush(&self.cx, &mut self.out, &mut self.soft, &mut self.consensus);
-        self.leader.change_members(&self.cx, &self.soft, &mut self.consensus);
+        self.leader.change_controllers(&self.cx, &self.soft, &mut self.consensus);
         self.hand_over_for_drills();
         self.hand_over_when_stalled();
     }
@@ -66,8 +67,8 @@ impl Controller {
         }
     }
 
-    /// Transfers leadership if a drill requires it. Retried each turn until another member takes
-    /// over.
+    /// Transfers leadership if a drill requires it. Retried each turn until another controller
+    /// takes over.
     fn hand_over_for_drills(&mut self) {
         let drills = self.cx.ledger.drills();
         let mut live = drills.running();

@@ -33,7 +33,7 @@ pub const DWELL_TICK: Duration = Duration::from_secs(3);
 pub const VOTING: Duration = Duration::from_secs(2);
 /// Longest time by which confirmation rounds about many groups delay the report of a held decision,
 /// and the handover of a leader that commits too slowly.
-pub(crate) const PATIENCE_FOR_MANY: Duration = Duration::from_secs(10);
+pub(crate) const TIMEOUT_FOR_MANY: Duration = Duration::from_secs(10);
 /// Shortest pause between two confirmation rounds about a group.
 pub const ASK_BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// Longest pause between two confirmation rounds about a group, while there is no new evidence of a
@@ -369,7 +369,7 @@ pub const FINAL_POSITION_WAIT: Duration = Duration::from_secs(2);
 pub const OBSERVATIONS_LAST: Duration = Duration::from_secs(3);
 /// Pause before the leader renews the evidence that users fail.
 pub const USER_ERRORS_AGAIN: Duration = Duration::from_secs(2);
-/// Maximum number of groups in which a member reports a slow active plane at a time.
+/// Maximum number of groups in which a controller reports a slow active plane at a time.
 pub const SLOW_GROUPS: usize = 200;
 /// Longest delay before a controller reconnects to another.
 pub const RECONNECT_MAX: Duration = Duration::from_secs(2);

@@ -12,7 +12,7 @@
 //!
 //! Each part is a small type with private state. It reads the ledger and the time from a `Context`,
 //! and writes commands and effects to a `Sink`. Its signatures name the other parts that it uses.
-//! `SoftState` holds the parts that every member runs, and `Leader` those that only the leader
+//! `SoftState` holds the parts that every controller runs, and `Leader` those that only the leader
 //! runs.
 
 mod alarm;
@@ -41,9 +41,9 @@ mod paths;
 mod peer;
 mod publish;
 mod publish_state;
-mod question;
 mod request;
 mod retry;
+mod round;
 mod saved;
 mod shift;
 mod sink;
@@ -76,7 +76,7 @@ pub use input::{
     Action, ClientRequest, ConfigRequest, DataPlaneHint, DrillRequest, GatewayReport, Input,
     Receipt, ReceiptOutcome, ShiftRequest, SwitchKind, SwitchRequest,
 };
-pub use lease::heard::HolderContacts;
+pub use lease::contacts::HolderContacts;
 pub use member::sizes::Size;
 pub use observer::machine::{Observer, ObserverBoot, ObserverInput, ObserverOutput};
 pub use output::HookOrder;
@@ -146,19 +146,19 @@ use crate::ledger::{Cluster, Ledger, SnapshotError};
 /// The parameters with which a controller starts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Boot {
-    /// This member's id.
+    /// This controller's id.
     pub me: MemberId,
     /// The cluster file. The first leader logs it as configuration 1; after that, the logged
     /// configuration applies.
     pub cluster: Arc<Cluster>,
-    /// The voters when the store was created, or an empty list if this member joined a running
-    /// cluster. `None` means the members in the cluster file.
+    /// The voters when the store was created, or an empty list if this controller joined a running
+    /// cluster. `None` means the controllers in the cluster file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub founders: Option<Vec<MemberId>>,
     /// The text of the cluster file, or empty if there is none. The first leader logs it with the
     /// settings.
     pub text: Arc<str>,
-    /// The expiry of this member's certificate, if known.
+    /// The expiry of this controller's certificate, if known.
     pub certificate_until: Option<WallTime>,
     /// The state recovered from the disk.
     #[serde(with = "packed")]
@@ -168,11 +168,11 @@ pub struct Boot {
     /// The number of entries above which the log is compacted: [`limits::LOG_ENTRIES`], or fewer in
     /// a simulation.
     pub log_entries: usize,
-    /// The newest ruleset that this member announces: [`crate::ledger::RULESET`], or a lower one to
-    /// simulate an older version.
+    /// The newest ruleset that this controller announces: [`crate::ledger::RULESET`], or a lower
+    /// one to simulate an older version.
     #[serde(default = "newest_ruleset")]
     pub ruleset: u32,
-    /// The policy for raising the ruleset when this member leads.
+    /// The policy for raising the ruleset when this controller leads.
     #[serde(default)]
     pub raise: Raise,
     /// The data that an earlier process learned from comparing the planes.
@@ -180,7 +180,7 @@ pub struct Boot {
     pub learned: Arc<Learned>,
 }
 
-/// One member of a cluster. It owns the parts, and passes each input to those that need it.
+/// One controller of a cluster. It owns the parts, and passes each input to those that need it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Controller {
     cx: Context,
@@ -296,7 +296,8 @@ impl Controller {
         self.serve_requests();
         self.run_consensus();
         self.compact();
-        // A member that is out of consensus has a stale ledger, so it must not update observers.
+        // A controller that is out of consensus has a stale ledger, so it must not update
+        // observers.
         if !self.participation.stands_apart() {
             self.briefs.send(&self.cx, &mut self.out, &self.soft.peers);
         }
@@ -321,7 +322,7 @@ impl Controller {
         &self.cx.ledger
     }
 
-    /// Returns whether this member is the Raft leader.
+    /// Returns whether this controller is the Raft leader.
     pub fn is_leader(&self) -> bool {
         self.consensus.is_leader()
     }

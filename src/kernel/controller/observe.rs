@@ -1,5 +1,5 @@
-//! The observer stage, which runs after each input: sends this member's failed probes, heartbeat,
-//! health reports and health votes to the others.
+//! The observer stage, which runs after each input: sends this controller's failed probes,
+//! heartbeat, health reports and health votes to the others.
 
 use biplane_model::reasons;
 
@@ -14,7 +14,7 @@ impl Controller {
         let suspects = self.soft.local.probe(&self.cx, &mut self.out);
         self.report_suspects(suspects);
         self.send_heartbeat_if_due();
-        if self.soft.upkeep.hears_old_controller(&self.cx) {
+        if self.soft.upkeep.is_old_controller_running(&self.cx) {
             self.soft.waits.on_old_controller(&self.cx);
         }
         let leader_at = self.leader_at();
@@ -61,16 +61,20 @@ impl Controller {
             let own = self.soft.agreement.ruleset();
             self.soft.raising.watch(&self.cx, &mut self.out, &self.soft.peers, own);
             if self.soft.cards.is_due(&self.cx) {
-                self.soft.holders.report_to_members(&self.cx, &mut self.out, &self.soft.peers);
-                self.soft.unmade.report_to_members(
+                self.soft.holders.report_to_controllers(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.unmade.report_to_controllers(
                     &self.cx,
                     &mut self.out,
                     &self.soft.peers,
                     &self.soft.local,
                 );
-                self.soft.credentials.report_to_members(&self.cx, &mut self.out, &self.soft.peers);
-                self.soft.upkeep.report_to_members(&self.cx, &mut self.out, &self.soft.peers);
-                self.soft.cards.report_to_members(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.credentials.report_to_controllers(
+                    &self.cx,
+                    &mut self.out,
+                    &self.soft.peers,
+                );
+                self.soft.upkeep.report_to_controllers(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.cards.report_to_controllers(&self.cx, &mut self.out, &self.soft.peers);
             }
         }
     }

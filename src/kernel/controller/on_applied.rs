@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
 
-use super::events::{tell_alarm, tell_ask, tell_config, tell_drill, tell_shift, tell_switchover};
+use super::events::{
+    log_alarm, log_approval_request, log_config, log_drill, log_shift, log_switchover,
+};
 use super::peer::PeerMessage;
 use super::{Controller, Level, Measure, Output, Traffic, limits};
 use crate::consensus::limits::TAIL;
@@ -78,16 +80,17 @@ impl Controller {
             self.out.push(Output::Audit(record));
         }
         if entry.kind == LogEntry::CHANGE && self.cx.ledger.index() == entry.index {
-            self.change_members(entry.index);
+            self.change_controllers(entry.index);
         }
     }
 
     /// Passes the membership to Raft after the ledger has accepted or refused a change.
-    fn change_members(&mut self, index: u64) {
+    fn change_controllers(&mut self, index: u64) {
         let ledger = &self.cx.ledger;
-        let members = ledger.config().map(|config| ledger.members().membership(config));
-        let has_learner = members.as_ref().is_some_and(|members| !members.learners.is_empty());
-        if let Err(error) = self.consensus.changed(index, members) {
+        let controllers = ledger.config().map(|config| ledger.members().membership(config));
+        let has_learner =
+            controllers.as_ref().is_some_and(|controllers| !controllers.learners.is_empty());
+        if let Err(error) = self.consensus.changed(index, controllers) {
             return self.leave_consensus("state", error.to_string());
         }
         // A learner must start from a snapshot that lists it. Raft sends one only once the log's
@@ -104,7 +107,7 @@ impl Controller {
         u64::try_from(self.log_entries / 8).unwrap_or(u64::MAX).min(TAIL)
     }
 
-    fn forget_removed_members(&mut self) {
+    fn forget_removed_controllers(&mut self) {
         let cx = &self.cx;
         let roster = self.cx.roster();
         let stays = |id| roster.get(id).is_some() || roster.config().is_observer(id) || id == cx.me;
@@ -147,15 +150,15 @@ impl Controller {
         }
     }
 
-    /// Passes a change to the components that every member runs.
+    /// Passes a change to the components that every controller runs.
     fn on_applied(&mut self, change: &Applied) {
         match change {
             Applied::Configured => {
                 self.adopt_config();
                 self.soft.losses.keep(&self.cx.ledger);
-                tell_config(&self.cx.ledger, &mut self.out);
+                log_config(&self.cx.ledger, &mut self.out);
             }
-            Applied::Members => self.forget_removed_members(),
+            Applied::Members => self.forget_removed_controllers(),
             Applied::Asked(id) => {
                 self.soft.local.on_asked(&self.cx, *id);
                 self.briefs.brief_all(&self.cx.ledger);
@@ -181,7 +184,7 @@ impl Controller {
                 }
             }
             Applied::Switchover(id) => {
-                tell_switchover(&self.cx.ledger, &mut self.out, *id);
+                log_switchover(&self.cx.ledger, &mut self.out, *id);
                 if !self.out.is_replaying() {
                     self.soft.losses.on_switchover(&self.cx, *id);
                 }
@@ -192,16 +195,16 @@ impl Controller {
                 self.soft.waits.on_lease(&self.cx.ledger, group);
             }
             Applied::Waits(group, index) => self.soft.waits.on_waits(&self.cx, group, *index),
-            Applied::Ask(id) => tell_ask(&self.cx.ledger, &mut self.out, *id),
-            Applied::Alarm(id, phase) => tell_alarm(&self.cx.ledger, &mut self.out, *id, *phase),
-            Applied::Logins(member, _) => self.logins.on_logged(&self.cx, *member),
+            Applied::Ask(id) => log_approval_request(&self.cx.ledger, &mut self.out, *id),
+            Applied::Alarm(id, phase) => log_alarm(&self.cx.ledger, &mut self.out, *id, *phase),
+            Applied::Logins(controller, _) => self.logins.on_logged(&self.cx, *controller),
             Applied::GatewayRemoved(name) => {
                 self.soft.gateways.remove(name);
                 self.soft.losses.forget(name);
                 self.soft.paths.remove(name);
             }
-            Applied::Drill(id) => tell_drill(&self.cx.ledger, &mut self.out, *id),
-            Applied::Shift(id) => tell_shift(&self.cx.ledger, &mut self.out, *id),
+            Applied::Drill(id) => log_drill(&self.cx.ledger, &mut self.out, *id),
+            Applied::Shift(id) => log_shift(&self.cx.ledger, &mut self.out, *id),
             Applied::Settled(key, outcome) => {
                 self.requests.on_settled(&self.cx.ledger, &mut self.out, *key, outcome);
             }
@@ -217,7 +220,7 @@ impl Controller {
 
     fn adopt_config(&mut self) {
         self.cx.ledger.share_config(&self.cx.file);
-        self.forget_removed_members();
+        self.forget_removed_controllers();
         self.soft.file.on_configured(&self.cx);
         self.soft.local.configure(&self.cx);
         self.soft.comparing.configure(&self.cx);

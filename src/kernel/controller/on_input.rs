@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::gateway::registry::of_known_groups;
 use super::member::distances::Distances;
 use super::observer::seen::seen_frame;
-use super::observer::unmade::UNASKED;
+use super::observer::unrunnable::UNASKED;
 use super::paths::registry::pass_on;
 use super::peer::{ObserverHeartbeat, PeerMessage};
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
@@ -31,7 +31,7 @@ impl Controller {
         match input {
             Input::TimePassed => {}
             Input::Peer { from, frame } => self.on_peer(from, &frame),
-            Input::PeerUnreachable(member) => self.consensus.unreachable(member),
+            Input::PeerUnreachable(controller) => self.consensus.unreachable(controller),
             Input::BulkSent { to, delivered } => self.consensus.snapshot_sent(to, delivered),
             Input::Persisted { number } => {
                 self.participation.on_persisted(number);
@@ -111,7 +111,7 @@ impl Controller {
 
     fn on_peer(&mut self, from: MemberId, frame: &Bytes) {
         if self.cx.roster().get(from).is_none() {
-            return self.on_non_member(from, frame);
+            return self.on_non_controller(from, frame);
         }
         if let Some(message) = PeerMessage::raft_in(frame) {
             self.record_contact(from);
@@ -179,9 +179,13 @@ impl Controller {
                     self.soft.slow.on_findings(&self.cx, from, findings);
                 }
             }
-            PeerMessage::Credentials(told) => self.soft.credentials.on_report(&self.cx, from, told),
-            PeerMessage::Upkeep(told) => self.soft.upkeep.on_report(&self.cx, from, told),
-            PeerMessage::Awaited(told) => self.soft.awaited.on_member_report(&mut self.out, told),
+            PeerMessage::Credentials(reported) => {
+                self.soft.credentials.on_report(&self.cx, from, reported)
+            }
+            PeerMessage::Upkeep(reported) => self.soft.upkeep.on_report(&self.cx, from, reported),
+            PeerMessage::Awaited(reported) => {
+                self.soft.awaited.on_controller_report(&mut self.out, reported)
+            }
             PeerMessage::CarrierPaths(json) => {
                 read_json(&json).ok().and_then(|report| self.on_carrier_paths(report));
             }
@@ -194,13 +198,13 @@ impl Controller {
         }
     }
 
-    /// Records that a message arrived from a member or an observer.
+    /// Records that a message arrived from a controller or an observer.
     fn record_contact(&mut self, from: MemberId) {
-        self.soft.peers.hear(from, self.cx.now);
-        // A member that is out of consensus receives no confirmation rounds, so it does not count
-        // as a live observer.
+        self.soft.peers.record_contact(from, self.cx.now);
+        // A controller that is out of consensus receives no confirmation rounds, so it does not
+        // count as a live observer.
         if !self.soft.peers.apart().contains(&from) {
-            self.leader.on_observer_heard(from, self.cx.now);
+            self.leader.on_observer_contact(from, self.cx.now);
         }
     }
 
@@ -240,14 +244,14 @@ impl Controller {
             && let Some(PeerMessage::Heartbeat { applied: 1.., .. }) = PeerMessage::decode(frame)
         {
             // This controller is joining, and its cluster file does not list the member that it
-            // replaces. That member may be the leader, which waits for this heartbeat.
+            // replaces. That controller may be the leader, which waits for this heartbeat.
             self.out.send(from, self.heartbeat().encode());
         }
     }
 
     /// Handles a frame from a non-member: a configured standalone observer, or an unknown
     /// controller.
-    fn on_non_member(&mut self, from: MemberId, frame: &Bytes) {
+    fn on_non_controller(&mut self, from: MemberId, frame: &Bytes) {
         if !self.briefs.knows(from) {
             return self.on_unknown_controller(from, frame);
         }
@@ -301,7 +305,7 @@ impl Controller {
 
     fn on_seen(&mut self, from: MemberId, ask: u64, seen: &str) {
         if ask == UNASKED {
-            self.soft.unmade.on_member_report(&self.cx, &mut self.out, from, seen);
+            self.soft.unmade.on_controller_report(&self.cx, &mut self.out, from, seen);
         } else if Distances::is_echo(ask) {
             if self.cx.distances.on_echo(self.cx.me, self.cx.now, from, ask) {
                 self.out.view_changed();
@@ -343,8 +347,8 @@ impl Controller {
     }
 }
 
-/// Queues the commands that another member forwarded. Accepts only those that it issues in its own
-/// name.
+/// Queues the commands that another controller forwarded. Accepts only those that it issues in its
+/// own name.
 fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
     for bytes in commands {
         let Ok(command) = read_json::<Command>(&bytes) else { continue };

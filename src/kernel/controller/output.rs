@@ -1,8 +1,5 @@
 //! The outputs of a controller. The runtime makes no decisions: it carries out each output and
 //! returns the result (a receipt) as an input.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
-//! gateway that is registered for a lease.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,7 +50,7 @@ pub enum Output {
     /// Write this batch atomically and durably, then send [`super::Input::Persisted`]. Batches must
     /// be written in order.
     Persist(PersistBatch),
-    /// Send a frame to a member. It may be lost; the runtime reports a loss if it notices one.
+    /// Send a frame to a controller. It may be lost; the runtime reports a loss if it notices one.
     Send {
         to: MemberId,
         frame: Bytes,
@@ -124,7 +121,7 @@ impl Output {
     }
 }
 
-/// The connection to a member that carries a frame.
+/// The connection to a controller that carries a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Traffic {
     /// Small, urgent messages.
@@ -146,11 +143,11 @@ pub struct EffectOrder {
 /// The external effects: verification queries, checks, programs and notifications.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Query a member's DNS server over the network for the TXT record `_biplane.NAME`.
+    /// Query a controller's DNS server over the network for the TXT record `_biplane.NAME`.
     AskDns {
-        /// The member to query.
+        /// The controller to query.
         member: MemberId,
-        /// The member's DNS address.
+        /// The controller's DNS address.
         server: Address,
         /// The `NAME` to query, without the `_biplane` label.
         name: String,

@@ -1,6 +1,6 @@
-//! Wire format of messages between members: a format byte followed by postcard. Embedded commands
-//! are JSON, so that an older leader can log a newer member's command without understanding every
-//! field.
+//! Wire format of messages between controllers: a format byte followed by postcard. Embedded
+//! commands are JSON, so that an older leader can log a newer controller's command without
+//! understanding every field.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::lease::Holder;
 use crate::ledger::{Ballot, Command, ObserverState};
 use crate::shift::Traffic;
 
-/// Format version of the frames that members exchange.
+/// Format version of the frames that controllers exchange.
 const FORMAT: u8 = 1;
 /// Maximum number of forwarded commands in one frame.
 const COMMANDS_MAX: usize = 64;
@@ -26,33 +26,33 @@ const COMMANDS_MAX: usize = 64;
 /// alone.
 const BYTES_MAX: usize = 1 << 20;
 
-/// A message between members, or between a member and a standalone observer.
+/// A message between controllers, or between a controller and a standalone observer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum PeerMessage {
     /// An encoded Raft message.
     Raft(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// A liveness message, sent to all members. `apart` is set if the sender does not take part in
-    /// consensus.
+    /// A liveness message, sent to all controllers. `apart` is set if the sender does not take part
+    /// in consensus.
     Heartbeat { incarnation: Incarnation, applied: u64, ruleset: u32, apart: bool },
     /// Commands for the leader to append to the log.
     Forward(Vec<Bytes>),
     /// The (service, plane) pairs that the sender has just begun to suspect of having failed. Sent
     /// to the leader at once.
     Suspect(Vec<(ServiceName, u8)>),
-    /// A gateway's report, relayed to all members.
+    /// A gateway's report, relayed to all controllers.
     Gateway(RelayedGatewayReport),
-    /// A gateway's hint, relayed to all members.
+    /// A gateway's hint, relayed to all controllers.
     Hint(DataPlaneHint),
-    /// Sent by a leader to a member that claimed commit index `committed` while the leader's log
-    /// ended at `last`.
+    /// Sent by a leader to a controller that claimed commit index `committed` while the leader's
+    /// log ended at `last`.
     Ahead { committed: u64, last: u64 },
-    /// The digest of the sender's state at a log index, sent to all members.
+    /// The digest of the sender's state at a log index, sent to all controllers.
     Digest { index: u64, digest: String },
     /// The sender's wall clock at the time of sending and the expiry of its certificate (0 if
-    /// unknown), in milliseconds since 1970. Sent to members that support ruleset 2.
+    /// unknown), in milliseconds since 1970. Sent to controllers that support ruleset 2.
     Card { wall: u64, certificate_until: u64 },
-    /// A request for the recipient's recent check results for a group's services. Sent to members
-    /// that support ruleset 3.
+    /// A request for the recipient's recent check results for a group's services. Sent to
+    /// controllers that support ruleset 3.
     WantSeen { ask: u64, group: GroupName },
     /// The response to `WantSeen`, as JSON.
     Seen { ask: u64, seen: String },
@@ -61,37 +61,38 @@ pub(super) enum PeerMessage {
     /// A state update for a standalone observer.
     Brief(Brief),
     /// The agents and gateways that have asked the sender for a lease renewal since its last such
-    /// message. Sent to members that support ruleset 5.
+    /// message. Sent to controllers that support ruleset 5.
     Holders(Vec<Holder>),
-    /// The number of connections that a gateway process has lost so far, by group. Sent to members
-    /// that support ruleset 5.
+    /// The number of connections that a gateway process has lost so far, by group. Sent to
+    /// controllers that support ruleset 5.
     Losses(GatewayName, Incarnation, BTreeMap<GroupName, u64>),
-    /// A gateway's traffic counters, by group. Sent to members that support ruleset 5.
+    /// A gateway's traffic counters, by group. Sent to controllers that support ruleset 5.
     Traffic(GatewayName, BTreeMap<GroupName, Traffic>),
-    /// The sender's report on certificates and tokens. Sent to members that support ruleset 9.
+    /// The sender's report on certificates and tokens. Sent to controllers that support ruleset 9.
     Credentials(CredentialReport),
-    /// The sender's report on its backups and on old controllers. Sent to members that support
+    /// The sender's report on its backups and on old controllers. Sent to controllers that support
     /// ruleset 9.
     Upkeep(UpkeepReport),
     /// Sent by the leader: the DNS servers, gateways and public endpoints that each switchover's
     /// verification is waiting for. Requires ruleset 10.
     Awaited(BTreeMap<SwitchoverId, Vec<String>>),
-    /// The path report of a gateway or driver, as JSON. Sent to members that support ruleset 12.
+    /// The path report of a gateway or driver, as JSON. Sent to controllers that support ruleset
+    /// 12.
     CarrierPaths(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// The sender's own path report, as JSON. Sent to members that support ruleset 12.
+    /// The sender's own path report, as JSON. Sent to controllers that support ruleset 12.
     OwnPaths(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// The round-trip time from the sender to each other member and observer, in milliseconds.
+    /// The round-trip time from the sender to each other controller and observer, in milliseconds.
     /// Requires ruleset 12.
     RoundTrips(BTreeMap<MemberId, u64>),
     /// A gateway's observations of users. Requires ruleset 12.
     Users(GatewayName, Observations),
-    /// The sender's findings against active planes, by group, as JSON. Sent to members that support
-    /// ruleset 12.
+    /// The sender's findings against active planes, by group, as JSON. Sent to controllers that
+    /// support ruleset 12.
     Slow(#[serde(with = "serde_bytes")] Vec<u8>),
 }
 
-/// The part of a [`GatewayReport`] that members relay in one message. Loss and traffic counters are
-/// sent separately, so that older members can decode this one.
+/// The part of a [`GatewayReport`] that controllers relay in one message. Loss and traffic counters
+/// are sent separately, so that older controllers can decode this one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RelayedGatewayReport {
     gateway: GatewayName,
@@ -122,8 +123,8 @@ impl From<RelayedGatewayReport> for GatewayReport {
     }
 }
 
-/// A part of a gateway's report that another member has relayed. The sender comes first, and then
-/// the counts, if there are any.
+/// A part of a gateway's report that another controller has relayed. The sender comes first, and
+/// then the counts, if there are any.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RelayedReportPart {
     /// The process that made the report.
@@ -167,7 +168,8 @@ pub(super) struct ObserverHeartbeat {
     pub(super) certificate_until: u64,
 }
 
-/// A state update (brief) that a member sends to a standalone observer after applying log entries.
+/// A state update (brief) that a controller sends to a standalone observer after applying log
+/// entries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Brief {
     /// The log index that this brief reflects.
@@ -273,14 +275,14 @@ mod tests {
         let seq = 5;
         let isolated = false;
         let lost = true;
-        let ballot = Ballot { incarnation, seq, isolated, states: states.clone() };
+        let vote = Ballot { incarnation, seq, isolated, states: states.clone() };
         let held = ObserverState { incarnation, seq, lost, isolated, states: Arc::new(states) };
         Brief {
             index: 401,
             config: 3,
             settings: Some("{}".into()),
             held: Some(Some(held)),
-            questions: vec![(QuestionId { term: 2, index: 300 }, vec![web], Some(ballot))],
+            questions: vec![(QuestionId { term: 2, index: 300 }, vec![web], Some(vote))],
         }
     }
 
@@ -346,7 +348,7 @@ mod tests {
         }
     }
 
-    /// Members of different versions exchange these frames during an upgrade.
+    /// Controllers of different versions exchange these frames during an upgrade.
     #[test]
     fn frame_encoding_matches_golden_file() {
         let mut now = String::new();

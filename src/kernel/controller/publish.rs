@@ -37,7 +37,8 @@ impl Controller {
     pub(super) fn make_view(&self, details: Option<Arc<ReadDetails>>) -> View {
         let mut warnings = Vec::new();
         if self.soft.file.differs() {
-            let name = self.cx.file.members.get(&self.cx.me).map(|member| member.name.to_string());
+            let name =
+                self.cx.file.members.get(&self.cx.me).map(|controller| controller.name.to_string());
             warnings.push(format!(
                 "the cluster file of controller {} differs from the active configuration {}, and is ignored: `biplane \
                  config show > FILE` writes the active one; or `config diff FILE` shows the differences, and `config apply \
@@ -46,9 +47,9 @@ impl Controller {
                 self.cx.ledger.config_version()
             ));
         }
-        let twins = self.soft.gateways.heard().iter().filter(|(_, heard)| {
-            heard.twin_at.is_some_and(|at| self.cx.now.since(at) < limits::GATEWAY_SILENCE)
-                || heard.twins.any_confirmed()
+        let twins = self.soft.gateways.last_reports().iter().filter(|(_, last_report)| {
+            last_report.twin_at.is_some_and(|at| self.cx.now.since(at) < limits::GATEWAY_SILENCE)
+                || last_report.twins.any_confirmed()
         });
         warnings.extend(twins.map(|(name, _)| {
             format!("two processes use the gateway name `{name}`: give each its own name")
@@ -75,7 +76,7 @@ impl Controller {
             leader: self.consensus.leader(),
             in_quorum: self.publishing.in_quorum(),
             cut_off_since: self.publishing.cut_off_since(),
-            heard: self.soft.peers.heard().clone(),
+            heard: self.soft.peers.last_contact().clone(),
             started: self.cx.started,
             made: self.cx.now,
             wall: self.cx.wall_now(),
@@ -88,7 +89,7 @@ impl Controller {
             gateways: self.soft.gateways.shown(),
             paths: Arc::clone(self.soft.paths.reports()),
             wiring: self.soft.paths.wiring(&self.cx.ledger),
-            holders: Arc::clone(self.soft.holders.heard()),
+            holders: Arc::clone(self.soft.holders.contacts()),
             details,
             seen: BTreeMap::new(),
             apart: self

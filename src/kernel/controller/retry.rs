@@ -1,8 +1,5 @@
 //! Retries an effect, one attempt at a time. An attempt whose receipt is lost expires at a
 //! deadline.
-//!
-//! An *effect* is external work that the controller asks the runtime to do, such as a DNS query.
-//! Its *receipt* is the input that reports the result.
 
 use std::time::Duration;
 

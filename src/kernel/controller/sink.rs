@@ -1,9 +1,8 @@
 //! Collects the work that a controller's components produce: outputs for the runtime and commands
 //! for the log.
 //!
-//! A *turn* is one pass through the controller's stages, which follows each input. The *outbox*
-//! holds the commands that the leader has yet to hand to consensus, and a command's *weight* is its
-//! approximate size.
+//! The *outbox* holds the commands that the leader has yet to hand to consensus, and a command's
+//! *weight* is its approximate size.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -87,7 +86,7 @@ impl Sink {
         self.push(Output::Send { to, frame, traffic: Traffic::Normal });
     }
 
-    /// Sends to every other member.
+    /// Sends to every other controller.
     pub(super) fn broadcast(&mut self, cx: &Context, message: &PeerMessage) {
         let frame = message.encode();
         cx.others().for_each(|to| self.send(to, frame.clone()));
@@ -108,7 +107,7 @@ impl Sink {
         if self.outbox.len() < limits::OUTBOX && weight <= limits::OUTBOX_WEIGHT {
             self.foreign_weight = weight;
             if let Command::Upgrade(upgrade) = &command {
-                // Log `Raise`, which activates the new ruleset, first, so that an older member
+                // Log `Raise`, which activates the new ruleset, first, so that an older controller
                 // halts there instead of skipping an unknown command.
                 self.outbox.push(Command::Raise { ruleset: upgrade.ruleset });
             }

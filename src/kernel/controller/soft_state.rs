@@ -1,5 +1,5 @@
-//! State that every member keeps outside the ledger. It is not replicated, and it survives a change
-//! of leader.
+//! State that every controller keeps outside the ledger. It is not replicated, and it survives a
+//! change of leader.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use super::member::peers::Peers;
 use super::member::raising::Raising;
 use super::member::upkeep::Upkeep;
 use super::observer::turn::LocalObserver;
-use super::observer::unmade::UnrunnableChecks;
+use super::observer::unrunnable::UnrunnableChecks;
 use super::paths::readiness::Inspector;
 use super::paths::registry::Paths;
 use super::paths::survey::Survey;
@@ -30,7 +30,7 @@ use super::users::errors::UserReports;
 use super::users::slow::SlowPlanes;
 use crate::ledger::RULESET;
 
-/// The components that every member keeps current, because any member may lead next.
+/// The components that every controller keeps current, because any controller may lead next.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SoftState {
     pub(crate) peers: Peers,

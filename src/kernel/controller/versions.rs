@@ -1,4 +1,5 @@
-//! The rulesets that members support, and the setting that controls when a newer one is activated.
+//! The rulesets that controllers support, and the setting that controls when a newer one is
+//! activated.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,10 +7,10 @@ use std::time::Duration;
 use biplane_model::{MemberId, Moment};
 use serde::{Deserialize, Serialize};
 
-/// Controls when the leader activates (raises) a ruleset that all members support.
+/// Controls when the leader activates (raises) a ruleset that all controllers support.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Raise {
-    /// As soon as the last member reports support.
+    /// As soon as the last controller reports support.
     #[default]
     AtOnce,
     /// After this delay, or earlier at an operator's request.
@@ -18,14 +19,14 @@ pub enum Raise {
     ByHand,
 }
 
-/// A node's view of the members' versions.
+/// A node's view of the controllers' versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpgradeShown {
-    /// The newest ruleset that each member has reported.
+    /// The newest ruleset that each controller has reported.
     pub known: BTreeMap<MemberId, u32>,
     /// This node's setting for activating a newer ruleset.
     pub raise: Raise,
-    /// A ruleset newer than the active one that all members support, and the time since which they
-    /// have.
+    /// A ruleset newer than the active one that all controllers support, and the time since which
+    /// they have.
     pub ready: Option<(u32, Moment)>,
 }

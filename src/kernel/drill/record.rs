@@ -1,7 +1,4 @@
 //! The record of a drill, which the ledger stores and the API returns.
-//!
-//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
-//! move.
 
 use std::collections::BTreeSet;
 

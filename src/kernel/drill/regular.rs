@@ -1,7 +1,4 @@
 //! Settings of scheduled drills.
-//!
-//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
-//! move.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,7 +1,4 @@
 //! Schedules the probes of one observer and evaluates their results.
-//!
-//! A *reference target* is an address that an observer connects to in order to check its own
-//! network. The observer is *isolated* if it reaches none.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -155,12 +155,12 @@ mod tests {
             silent in prop::collection::vec(any::<bool>(), 9),
         ) {
             let quorum = Quorum::of(votes.len());
-            let heard: Vec<HealthState> = votes
+            let received: Vec<HealthState> = votes
                 .iter()
                 .zip(&silent)
                 .map(|(vote, silent)| if *silent { Unknown } else { *vote })
                 .collect();
-            let pair = (verdict(quorum, votes), verdict(quorum, heard));
+            let pair = (verdict(quorum, votes), verdict(quorum, received));
             prop_assert!(!matches!(pair, (Verdict::Up, Verdict::Down) | (Verdict::Down, Verdict::Up)));
         }
     }

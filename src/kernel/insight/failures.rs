@@ -4,8 +4,8 @@
 //! therefore needs a cumulative sum (CUSUM) to which each window adds a limited amount, and a χ²
 //! test over all counts since that sum was last zero.
 //!
-//! The plane comparison measures in fixed periods, called *windows*. A *finding* is a problem that
-//! it has confirmed. A *place* is one plane, or both.
+//! The plane comparison measures in fixed periods, called *windows*. A *place* is one plane, or
+//! both.
 
 use serde::{Deserialize, Serialize};
 

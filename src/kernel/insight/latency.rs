@@ -1,9 +1,7 @@
 //! Tracks the latency of one service: learns its usual values, and decides when a problem is
 //! confirmed.
 //!
-//! The plane comparison measures in fixed periods, called *windows*. A *finding* is a problem that
-//! it has confirmed. A *load class* is a range of request rates, each with its own usual latency. A
-//! *place* is one plane, or both.
+//! The plane comparison measures in fixed periods, called *windows*.
 
 use serde::{Deserialize, Serialize};
 

@@ -4,8 +4,7 @@
 //! explains it, and it is currently slower than the other plane. If a plane gets faster or
 //! recovers, only the first condition holds.
 //!
-//! The plane comparison measures in fixed periods, called *windows*. A *finding* is a problem that
-//! it has confirmed. A *load class* is a range of request rates, each with its own usual latency.
+//! The plane comparison measures in fixed periods, called *windows*.
 
 use serde::{Deserialize, Serialize};
 

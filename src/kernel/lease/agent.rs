@@ -26,7 +26,7 @@ use held::AgentGroup;
 use serde::{Deserialize, Serialize};
 use watch::WatchdogState;
 
-use super::hold::{Phase, RunPermit};
+use super::held_lease::{Phase, RunPermit};
 use super::limits::MARKS;
 use super::renewal::{Holder, Refusal, RenewalReply, Unwell};
 
@@ -81,10 +81,10 @@ impl Agent {
         holder: &Holder,
         plane: &PlaneName,
         fenced: BTreeMap<GroupName, Option<Epoch>>,
-        patience: Duration,
+        time_limit: Duration,
         now: Moment,
     ) -> Self {
-        Self::with_databases(holder, plane, fenced, BTreeMap::new(), patience, now)
+        Self::with_databases(holder, plane, fenced, BTreeMap::new(), time_limit, now)
     }
 
     /// Like [`Self::new`], for an agent on which some of the groups have a database.
@@ -129,8 +129,8 @@ impl Agent {
     /// `handle`. Does nothing if the agent already has the group.
     pub fn take_up(&mut self, group: &GroupName) {
         let own = (self.holder.clone(), group.clone(), self.plane.clone());
-        let patience = self.patience;
-        self.groups.entry(group.clone()).or_insert_with(|| AgentGroup::new(own, patience, None));
+        let time_limit = self.patience;
+        self.groups.entry(group.clone()).or_insert_with(|| AgentGroup::new(own, time_limit, None));
     }
 
     /// Enables the `check` hook for the running services of these groups.
@@ -259,8 +259,8 @@ impl Agent {
                     self.on_answer(&answer);
                 }
             }
-            AgentInput::StartedTold { told, unseated } => {
-                for (group, epoch) in told {
+            AgentInput::StartedTold { told: reported, unseated } => {
+                for (group, epoch) in reported {
                     let held = self.on_report_reply(
                         &group,
                         unseated.contains(&group),
@@ -271,15 +271,15 @@ impl Agent {
                     }
                 }
             }
-            AgentInput::UnwellTold { told, unseated } => {
-                for (group, said) in told {
+            AgentInput::UnwellTold { told: reported, unseated } => {
+                for (group, sent) in reported {
                     let held = self.on_report_reply(
                         &group,
                         unseated.contains(&group),
                         ServiceReportKind::Unwell,
                     );
                     if let Some(held) = held {
-                        held.unwell = held.unwell.take().filter(|unwell| *unwell != said);
+                        held.unwell = held.unwell.take().filter(|unwell| *unwell != sent);
                     }
                 }
             }
@@ -460,10 +460,11 @@ impl Agent {
 
     fn send_unhealthy(&mut self) {
         let seated = self.groups.iter().filter(|(_, held)| held.seated);
-        let said = seated.filter_map(|(group, held)| Some((group.clone(), held.unwell.clone()?)));
-        let said: BTreeMap<GroupName, Unwell> = said.collect();
-        if self.ailing.is_due(&said.keys().cloned().collect(), self.now) {
-            self.outputs.push_back(AgentOutput::Unwell(said));
+        let reports =
+            seated.filter_map(|(group, held)| Some((group.clone(), held.unwell.clone()?)));
+        let reports: BTreeMap<GroupName, Unwell> = reports.collect();
+        if self.ailing.is_due(&reports.keys().cloned().collect(), self.now) {
+            self.outputs.push_back(AgentOutput::Unwell(reports));
         }
     }
 

@@ -1,8 +1,5 @@
 //! The entry of the lease table that holders follow for a group: the active plane, the epoch and
 //! any fence.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
-//! gateway that is registered for a lease.
 
 use std::time::Duration;
 
@@ -10,7 +7,7 @@ use biplane_model::{Epoch, PlaneName, millis};
 use serde::{Deserialize, Serialize};
 
 use super::database::DatabaseEntry;
-use super::tenure::GroupLease;
+use super::group_lease::GroupLease;
 use super::terms::Terms;
 
 /// The lease of one exclusive group, as agents and gateways see it.
@@ -69,20 +66,20 @@ pub struct FenceEntry {
 impl LeaseEntry {
     /// Builds the entry for a group's lease. `timeout` is the time that a controller may take to
     /// respond.
-    pub fn new(tenure: &GroupLease, timeout: Duration) -> Self {
-        let Terms { lease, stop, renew, keep, .. } = *tenure.terms();
-        let fence = tenure.fence_standing();
-        let active = tenure.active();
+    pub fn new(group_lease: &GroupLease, timeout: Duration) -> Self {
+        let Terms { lease, stop, renew, keep, .. } = *group_lease.terms();
+        let fence = group_lease.fence_standing();
+        let active = group_lease.active();
         Self {
             plane: active.map(|(plane, _)| plane.clone()),
-            epoch: active.map_or_else(|| tenure.last(), |(_, epoch)| epoch),
+            epoch: active.map_or_else(|| group_lease.last(), |(_, epoch)| epoch),
             fence: fence.map(|fence| FenceEntry { index: fence.index, plane: fence.plane.clone() }),
             length: lease,
             stop,
             renew,
             timeout,
             keep,
-            since: tenure.began(),
+            since: group_lease.began(),
             database: None,
         }
     }

@@ -1,6 +1,4 @@
 //! Requests to fencing devices, and the source of a confirmation that a host is cut off.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry.
 
 use biplane_model::DeviceName;
 use serde::{Deserialize, Serialize};

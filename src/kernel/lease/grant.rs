@@ -4,18 +4,18 @@
 
 use biplane_model::GroupName;
 
+use super::group_lease::GroupLease;
 use super::renewal::{Refusal, Renewal, RenewalReply};
-use super::tenure::GroupLease;
 
 /// Grants or refuses each renewal. `tenure` must look up leases in a state that includes everything
 /// committed before the renewals arrived.
 pub fn answer<'a>(
     renewals: impl IntoIterator<Item = Renewal>,
-    mut tenure: impl FnMut(&GroupName) -> Option<&'a GroupLease>,
+    mut lease: impl FnMut(&GroupName) -> Option<&'a GroupLease>,
 ) -> Vec<RenewalReply> {
     let mut judge = |renewal: Renewal| {
-        let judged = tenure(&renewal.group).ok_or(Refusal::NoGroup {});
-        match judged.and_then(|tenure| tenure.judge(&renewal)) {
+        let judged = lease(&renewal.group).ok_or(Refusal::NoGroup {});
+        match judged.and_then(|lease| lease.judge(&renewal)) {
             Ok(()) => RenewalReply::Granted(renewal),
             Err(why) => RenewalReply::Refused(renewal, why),
         }

@@ -13,10 +13,10 @@
 //!
 //! - `terms`: the durations.
 //! - `renewal`: the messages.
-//! - `tenure`: the replicated lease state of a group.
+//! - `group_lease`: the replicated lease state of a group.
 //! - `grant`: the controller's reply to a renewal.
-//! - `notes`: the times at which a controller applied the entries that it waits for.
-//! - `hold`: when a holder may run the service and when it must stop.
+//! - `fence_times`: the times at which a controller applied the entries that it waits for.
+//! - `held_lease`: when a holder may run the service and when it must stop.
 //! - `database`: roles, positions and the bound on lost writes, for a replicated database.
 
 mod fenced_by;
@@ -25,15 +25,15 @@ pub mod limits;
 mod agent;
 mod database;
 mod entry;
+mod fence_times;
 mod grant;
-mod hold;
-mod notes;
+mod group_lease;
+mod held_lease;
+mod lease_error;
 mod renewal;
 mod settings;
-mod tenure;
-mod tenure_error;
 mod terms;
-mod unwell;
+mod unhealthy;
 
 #[cfg(test)]
 mod tests;
@@ -43,17 +43,17 @@ pub use database::{
     Database, DatabaseEntry, DatabaseReport, PeerReply, PeerRequest, Rejoin, ReplicationReport,
 };
 pub use entry::{FenceEntry, LeaseEntry};
+pub use fence_times::FenceTimes;
 pub use fenced_by::{DeviceRequestId, FencedBy};
 pub use grant::answer;
-pub use hold::{HeldLease, HolderAction, Phase, RunPermit};
-pub use notes::FenceTimes;
+pub use group_lease::{
+    Fence, GroupLease, Proof, RegisteredHolder, Registration, RegistrationState, RestoredFence,
+};
+pub use held_lease::{HeldLease, HolderAction, Phase, RunPermit};
+pub use lease_error::TenureError;
 pub use renewal::Unwell;
 pub use renewal::{Holder, ParseRunError, Refusal, Renewal, RenewalReply, Run};
 pub use settings::{Enforcement, Exclusive};
-pub use tenure::{
-    Fence, GroupLease, Proof, RegisteredHolder, Registration, RegistrationState, RestoredFence,
-};
-pub use tenure_error::TenureError;
 pub use terms::{RenewalTimeouts, Terms, TermsError};
 
 /// The reason for the fence with which a holder begins.

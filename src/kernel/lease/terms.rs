@@ -181,10 +181,10 @@ mod tests {
         let short = Terms { lease: least.lease - Duration::from_micros(1), ..least };
         let faults = short.check(&PACE).expect_err("too short by a microsecond");
         assert_eq!(faults.len(), 1);
-        let said = faults[0].to_string();
+        let output = faults[0].to_string();
         assert!(
-            said.contains("= 3.999999s is less than") && said.contains("raise length to 5s"),
-            "{said}"
+            output.contains("= 3.999999s is less than") && output.contains("raise length to 5s"),
+            "{output}"
         );
         let none = Terms { stop: ms(5_000), drift_ppm: DRIFT_PPM + 1, ..terms() };
         let faults = none.check(&PACE).expect_err("nothing holds");

@@ -1,9 +1,5 @@
 //! Tests of a lease from its first renewal to the handover to the other plane, including late,
 //! duplicate and mismatched messages.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
-//! gateway that is registered for a lease. A *tombstone* is the registration of a removed process
-//! whose last lease may not have ended.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -65,16 +61,16 @@ fn seat(name: &str, run: u128, on: &str) -> RegisteredHolder {
 
 /// Returns a lease with east active at epoch 1, and one agent registered on each plane.
 fn tenure() -> GroupLease {
-    let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
+    let mut lease = GroupLease::new(plane("east"), epoch(1), terms());
     assert_eq!(
-        tenure.register(seat("agent-e", 1, "east"), without_predecessors("east-1"), 2),
+        lease.register(seat("agent-e", 1, "east"), without_predecessors("east-1"), 2),
         Ok(())
     );
     assert_eq!(
-        tenure.register(seat("agent-w", 2, "west"), without_predecessors("west-1"), 3),
+        lease.register(seat("agent-w", 2, "west"), without_predecessors("west-1"), 3),
         Ok(())
     );
-    tenure
+    lease
 }
 
 fn hold(name: &str, run: u128, on: &str) -> HeldLease {
@@ -463,14 +459,14 @@ fn new_process_confirms_the_stop_only_of_listed_predecessors_on_the_same_host() 
 fn registrations_and_outstanding_renewals_are_limited() {
     let mut east = hold("agent-e", 1, "east");
     let renewal = east.renew(epoch(1), at(0)).expect("nothing is fenced");
-    let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
-    let next = |tenure: &mut GroupLease, run| {
-        tenure.register(seat("agent-e", run, "east"), without_predecessors("east-1"), 2)
+    let mut lease = GroupLease::new(plane("east"), epoch(1), terms());
+    let next = |lease: &mut GroupLease, run| {
+        lease.register(seat("agent-e", run, "east"), without_predecessors("east-1"), 2)
     };
     for run in 0..limits::REGISTERED as u128 {
-        assert_eq!(next(&mut tenure, run), Ok(()));
+        assert_eq!(next(&mut lease, run), Ok(()));
     }
-    assert_eq!(next(&mut tenure, limits::REGISTERED as u128), Err(TenureError::Full {}));
+    assert_eq!(next(&mut lease, limits::REGISTERED as u128), Err(TenureError::Full {}));
     // Beyond `RENEWALS_SENT`, the oldest renewal is forgotten and its grant is ignored.
     let first = renewal;
     for n in 1..=limits::RENEWALS_SENT as u64 {

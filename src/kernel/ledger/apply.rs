@@ -5,22 +5,22 @@ use std::sync::Arc;
 
 use biplane_model::{JsonError, LedgerTime, whole_ms};
 
-use super::alarm::failover::tell_failovers;
+use super::alarm::failover::update_failover_alarms;
 use super::approval::apply::expire_asks;
 use super::dispatch::apply_command;
 use super::drill::apply::follow_drills;
 use super::evacuation::apply::follow_evacuation;
 use super::freeze::apply::thaw_the_expired;
-use super::freeze::drain::expire_drains;
+use super::freeze::exclusion::expire_drains;
 use super::outage::faults::forget_faults;
 use super::outage::track::look_at_planes;
-use super::question::apply::close_questions;
-use super::question::changes::note_verdicts;
 use super::rewind::end_rewinds;
+use super::round::apply::close_rounds;
+use super::round::changes::note_verdicts;
 use super::shift::apply::follow_shifts;
 use super::split::comeback::follow_splits;
 use super::state::{Entry, Ledger};
-use super::switchover::failback::send_home;
+use super::switchover::failback::start_due_failbacks;
 use super::switchover::follows::follow_leaders;
 use super::switchover::wake::{expire_wakings, follow_wakings};
 use super::users::errors::expire_user_errors;
@@ -40,7 +40,7 @@ impl Ledger {
         self.index = index;
         if term > self.term {
             self.term = term;
-            close_questions(self, &mut entry, |_, _| true);
+            close_rounds(self, &mut entry, |_, _| true);
             self.switchovers.mark_change_of_leader(self.time, self.wall, term);
         }
         if data.is_empty() {
@@ -74,7 +74,7 @@ fn apply_envelope(
     end_rewinds(ledger, entry, jump_ms);
     let now = ledger.time;
     let more = ledger.time_for_many();
-    close_questions(ledger, entry, |_, question| question.until + more <= now);
+    close_rounds(ledger, entry, |_, round| round.until + more <= now);
     fire_due_timers(ledger, entry);
     for (_, error) in unknown {
         entry.refuse(Refused::Command, RefusalReason::Unknown(error.to_string().into()));
@@ -97,7 +97,7 @@ fn apply_envelope(
     }
     follow_splits(ledger, entry);
     look_at_planes(ledger, entry);
-    tell_failovers(ledger, entry);
+    update_failover_alarms(ledger, entry);
 }
 
 /// Handles the timers that have expired.
@@ -109,7 +109,7 @@ fn fire_due_timers(ledger: &mut Ledger, entry: &mut Entry) {
     expire_user_errors(ledger, entry);
     thaw_the_expired(ledger, entry);
     expire_wakings(ledger, entry);
-    send_home(ledger, entry);
+    start_due_failbacks(ledger, entry);
     expire_drains(ledger, entry);
     ledger.set_timers();
 }

@@ -13,7 +13,7 @@ use super::drill::apply::{abort_drill, cut_drill_short, start_drill};
 use super::drill::schedule::run_schedule;
 use super::evacuation::apply::{abort_evacuation, begin_evacuation};
 use super::freeze::apply::{freeze, freeze_window};
-use super::freeze::drain::drain;
+use super::freeze::exclusion::drain;
 use super::gateway::{outrank, remove_gateway};
 use super::lease::device::{DeviceReport, ask_device, certify, confirm, device_failed};
 use super::lease::fence::{
@@ -21,9 +21,9 @@ use super::lease::fence::{
 };
 use super::member::apply::{advance_replacement, grant, release};
 use super::outage::records::note_faults;
-use super::question::apply::{open_question, vote};
-use super::question::reports::{observer_lost, report};
 use super::rewind::rewind_time;
+use super::round::apply::{open_round, vote};
+use super::round::reports::{observer_lost, report};
 use super::settings::apply::{configure, keep_text, reconfigure};
 use super::shift::apply::{begin_shift, shift_compared, steer_shift};
 use super::shift::relief::relieve;
@@ -61,7 +61,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Configure(cluster) => configure(l, e, *cluster),
         Command::Reconfigure(it) => once(l, e, it.request, |l, e| reconfigure(l, e, it)),
         Command::ConfigText { version, text } => keep_text(l, e, version, text),
-        Command::Members(MemberCommand::Request { request, by, reason, wish }) => once(l, e, request, |l, e| grant(l, e, by, reason, wish)),
+        Command::Members(MemberCommand::Request { request, by, reason, wish: operation }) => once(l, e, request, |l, e| grant(l, e, by, reason, operation)),
         Command::Members(MemberCommand::Step { plan, step }) => advance_replacement(l, e, plan, step),
         Command::Members(MemberCommand::Release { member }) => release(l, member),
         Command::Token { request, by, name, change } => once(l, e, request, |l, e| change_token(l, e, by, name, change)),
@@ -71,7 +71,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Faults { observer, faults } => note_faults(l, observer, faults),
         Command::ObserverLost { observer, incarnation } => observer_lost(l, e, observer, incarnation),
         Command::UsersFail { group, plane, gateways } => users_fail(l, e, &group, plane, &gateways),
-        Command::Question { groups, config, why } => open_question(l, e, groups, config, why),
+        Command::Question { groups, config, why } => open_round(l, e, groups, config, why),
         Command::Ballot { question, observer, incarnation, seq, isolated, states } =>
             vote(l, e, question, observer, (incarnation, seq), isolated, states),
 
@@ -124,9 +124,9 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::ForgetSeats { group, seats } => forget_seats(l, e, &group, &seats),
         Command::Dissolve { group, proof } => dissolve(l, e, &group, proof),
         Command::AskDevice { device, host, fences } => ask_device(l, e, device, host, fences),
-        Command::Confirm { device, host, asked, fences, said } => confirm(l, e, DeviceReport { device, host, asked, fences, said: said.into() }),
-        Command::DeviceFailed { device, host, asked, fences, why: said } =>
-            device_failed(l, e, DeviceReport { device, host, asked, fences, said }),
+        Command::Confirm { device, host, asked, fences, said: output } => confirm(l, e, DeviceReport { device, host, asked, fences, said: output.into() }),
+        Command::DeviceFailed { device, host, asked, fences, why: output } =>
+            device_failed(l, e, DeviceReport { device, host, asked, fences, said: output }),
         Command::Certify { request, by, group, plane, fence, reason } =>
             once(l, e, request, |l, e| certify(l, e, &by, &group, &plane, fence, reason).map(Outcome::Asked)),
     }

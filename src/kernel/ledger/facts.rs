@@ -1,8 +1,7 @@
 //! Collects, from all parts of the ledger, the facts on which the policy decides about a group.
 //! This module only reads the ledger.
 //!
-//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
-//! move. The *flap limit* is the number of failures within a set time after which a plane is not a
+//! The *flap limit* is the number of failures within a set time after which a plane is not a
 //! target.
 
 use std::collections::BTreeSet;
@@ -10,8 +9,8 @@ use std::collections::BTreeSet;
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName};
 
-use super::question::verdicts::Evidence;
-use super::since::{DATABASES_SINCE, OWN_DWELL_SINCE};
+use super::round::verdicts::Evidence;
+use super::since::{DATABASES_SINCE, OWN_COOLDOWN_SINCE};
 use super::{AskState, Ledger};
 use crate::health::Verdict;
 use crate::policy::{Decision, Facts, decide};
@@ -71,7 +70,7 @@ impl Ledger {
             target_asleep: self.why_asleep(group, &target.name),
             now: self.time,
             changed_at: state.changed_at,
-            left_at_once: self.ruleset() >= OWN_DWELL_SINCE,
+            left_at_once: self.ruleset() >= OWN_COOLDOWN_SINCE,
             automatic: &state.automatic,
             frozen: state.frozen.as_ref(),
             target_drained: self.drained().get(&target.name),
@@ -103,7 +102,7 @@ impl Ledger {
     /// start. It then continues by itself, and another failover would only stop that target.
     pub(crate) fn is_starting_late(&self, group: &GroupName) -> bool {
         let stuck = self.last_switchover(group).filter(|it| it.stuck_in == Some(State::Activating));
-        let active = self.tenure(group).and_then(|tenure| tenure.active());
+        let active = self.tenure(group).and_then(|lease| lease.active());
         self.ruleset() >= DATABASES_SINCE
             && stuck.zip(active).is_some_and(|(stuck, (_, epoch))| stuck.epoch == Some(epoch))
     }
@@ -191,7 +190,7 @@ pub(super) fn is_out(ledger: &Ledger, group: &GroupName) -> bool {
 
 /// Returns the safety rules that a manual switchover would break. The observers' reports determine
 /// whether the group has failed.
-pub(super) fn rules_against_a_wish<'a>(
+pub(super) fn rules_against_manual_move<'a>(
     ledger: &'a Ledger,
     group: &GroupName,
     to: &PlaneName,
@@ -213,9 +212,7 @@ fn approved(ledger: &Ledger, group: &GroupName, to: &PlaneName, evidence: Eviden
     // A split can fail over either way, and an approval is for one of them.
     let ask = ask.filter(|ask| ask.to == *to || !ledger.is_split(group));
     match (ask.map(|ask| &ask.state), evidence) {
-        (Some(AskState::Approved { index, .. }), Evidence::Ballots(question)) => {
-            *index < question.index
-        }
+        (Some(AskState::Approved { index, .. }), Evidence::Ballots(round)) => *index < round.index,
         (state, Evidence::Reports) => matches!(state, Some(AskState::Approved { .. })),
         _ => false,
     }

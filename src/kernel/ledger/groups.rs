@@ -13,9 +13,9 @@ use super::Cluster;
 use super::approval::ask::ApprovalKey;
 use super::database::state::{DatabaseKey, DatabaseStatus};
 use super::drill::state::DrillKey;
-use super::freeze::placed::{FreezeKey, Restriction};
+use super::freeze::restriction::{FreezeKey, Restriction};
 use super::outage::month::{Downtime, OutageKey};
-use super::question::state::QuestionKey;
+use super::round::state::RoundKey;
 use super::shift::state::ShiftKey;
 use super::split::comeback::{SplitKey, SplitReturn};
 use super::store::store;
@@ -161,7 +161,7 @@ macro_rules! owners {
 }
 
 owners! {
-    question_mut(QuestionKey) -> QuestionFields { question: Option<QuestionId> }
+    round_mut(RoundKey) -> QuestionFields { question: Option<QuestionId> }
     switchover_mut(SwitchoverKey) -> SwitchoverFields {
         switchover: Option<SwitchoverId>, changed_at: Option<LedgerTime>, automatic: Vec<LedgerTime>,
         lag: Option<KnownLag>, delays: Vec<FailoverDelay>, home_well: Option<FailbackWait>,

@@ -28,7 +28,7 @@ pub(super) const ALL_TIMES_SINCE: u32 = 3;
 
 /// First ruleset in which only an automatic switchover starts a cooldown, and a group may leave a
 /// failed plane during it (see `policy::dwell`).
-pub(super) const OWN_DWELL_SINCE: u32 = 8;
+pub(super) const OWN_COOLDOWN_SINCE: u32 = 8;
 
 /// First ruleset with failback, and in which a group can change between shared and exclusive.
 pub const KINDS_SINCE: u32 = 6;

@@ -26,7 +26,7 @@ impl Ledger {
         let (config, config_version, configs, removed, unproven, _group_of, _sends_home, _, _, _) =
             self.settings.parts();
         let (generation, revision, routes, serials, restores) = self.routing.parts();
-        let (members,) = self.members.parts();
+        let (controllers,) = self.members.parts();
         let (tokens, logins) = self.access.parts();
         let (events,) = self.events.parts();
         let (asks,) = self.approvals.parts();
@@ -35,19 +35,19 @@ impl Ledger {
         let (evacuations,) = self.evacuations.parts();
         let (months, outages, faults) = self.outages.parts();
         let (alarms,) = self.alarms.parts();
-        let (freeze_windows, drains, drained) = self.freezes.parts();
-        let (observers, flaps, verdicts, questions, _open) = self.votes.parts();
+        let (freeze_windows, drains, excluded) = self.freezes.parts();
+        let (observers, flaps, verdicts, rounds, _open) = self.votes.parts();
         let (switchovers,) = self.switchovers.parts();
         let (tenures, unreturned) = self.leases.parts();
         let (groups,) = self.groups.parts();
 
         at.own(&(index, term, time, wall, generation, ruleset, config_version, revision));
-        at.own(&(freeze_windows, drains, logins, observers, drained, serials, audit));
+        at.own(&(freeze_windows, drains, logins, observers, excluded, serials, audit));
         restores.iter().for_each(|restored| at.own(restored));
         self.rewind.iter().for_each(|rewind| at.own(rewind));
         at.own(&config.is_some());
-        if !members.is_empty() {
-            at.own(members);
+        if !controllers.is_empty() {
+            at.own(controllers);
         }
         if let Some(config) = config {
             at.shared(0, config);
@@ -62,7 +62,7 @@ impl Ledger {
         at.shared(8, alarms);
         at.shared(9, routes);
         at.shared(10, groups);
-        at.shared(11, questions);
+        at.shared(11, rounds);
         at.shared(12, switchovers);
         at.shared(13, tenures);
         at.shared(14, unreturned);

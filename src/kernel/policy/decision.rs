@@ -4,7 +4,7 @@ use std::fmt;
 
 use biplane_model::labelled;
 
-use super::guard::{Facts, holds, source_holds};
+use super::conditions::{Facts, holds, source_holds};
 use super::hold::{Hold, MoveKind};
 use super::settings::Mode;
 
@@ -73,7 +73,7 @@ impl fmt::Display for Decision {
     }
 }
 
-/// Returns the decision for these facts. The function is pure, so every member gets the same
+/// Returns the decision for these facts. The function is pure, so every controller gets the same
 /// result.
 pub fn decide(facts: &Facts<'_>) -> Decision {
     if facts.source.good() {

@@ -109,9 +109,9 @@ pub struct Policy {
 impl Policy {
     /// Returns the mode in effect. `Auto` becomes `Ask` unless the drill requirement is met
     /// (`licensed`).
-    pub const fn decides(&self, licensed: bool) -> Mode {
+    pub const fn decides(&self, is_drilled: bool) -> Mode {
         match self.mode {
-            Mode::Auto if !licensed => Mode::Ask,
+            Mode::Auto if !is_drilled => Mode::Ask,
             mode => mode,
         }
     }

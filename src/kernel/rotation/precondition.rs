@@ -73,7 +73,7 @@ mod tests {
         digit.to_string().repeat(16).try_into().unwrap()
     }
 
-    fn heard(kind: PartyKind, age_ms: u64, trusts: &str, signer: Option<char>) -> Party {
+    fn party_with(kind: PartyKind, age_ms: u64, trusts: &str, signer: Option<char>) -> Party {
         Party {
             age_ms: Some(age_ms),
             trusts: (!trusts.is_empty()).then(|| trusts.chars().map(authority).collect()),
@@ -100,18 +100,18 @@ mod tests {
     fn rotation_step_is_refused_if_it_would_lock_party_out() {
         use PartyKind::{Agent, Client, Controller, Gateway};
         assert_eq!(refused(&[Party::unheard(Agent, "x")]), [true; 3]);
-        assert_eq!(refused(&[heard(Controller, 0, "", Some('1'))]), [true; 3]);
-        assert_eq!(refused(&[heard(Controller, 0, "1", Some('1'))]), [false, true, true]);
-        assert_eq!(refused(&[heard(Controller, 0, "12", Some('1'))]), [true, false, true]);
-        assert_eq!(refused(&[heard(Gateway, 0, "12", None)]), [true, false, false]);
-        assert_eq!(refused(&[heard(Client, 0, "", None)]), [false; 3]);
-        assert_eq!(refused(&[heard(Client, 0, "", Some('1'))]), [false, false, true]);
-        assert_eq!(refused(&[heard(Client, 0, "01", None)]), [false, true, true]);
+        assert_eq!(refused(&[party_with(Controller, 0, "", Some('1'))]), [true; 3]);
+        assert_eq!(refused(&[party_with(Controller, 0, "1", Some('1'))]), [false, true, true]);
+        assert_eq!(refused(&[party_with(Controller, 0, "12", Some('1'))]), [true, false, true]);
+        assert_eq!(refused(&[party_with(Gateway, 0, "12", None)]), [true, false, false]);
+        assert_eq!(refused(&[party_with(Client, 0, "", None)]), [false; 3]);
+        assert_eq!(refused(&[party_with(Client, 0, "", Some('1'))]), [false, false, true]);
+        assert_eq!(refused(&[party_with(Client, 0, "01", None)]), [false, true, true]);
     }
 
     #[test]
     fn newest_report_counts_and_worst_wins_ties() {
-        let gateway = |age_ms, trusts| heard(PartyKind::Gateway, age_ms, trusts, None);
+        let gateway = |age_ms, trusts| party_with(PartyKind::Gateway, age_ms, trusts, None);
         let unheard = Party::unheard(PartyKind::Gateway, "x");
         assert!(!refused(&[gateway(9, "1"), gateway(5, "12"), unheard])[1]);
         assert!(refused(&[gateway(5, "1"), gateway(9, "12")])[1]);

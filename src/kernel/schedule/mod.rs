@@ -1,7 +1,7 @@
 //! Schedules: cron expressions evaluated in a time zone.
 //!
 //! The bundled time zone rules differ between versions of this program. So the leader decides when
-//! a schedule is due and logs that time. Members never compute it while they apply an entry.
+//! a schedule is due and logs that time. Controllers never compute it while they apply an entry.
 
 mod cron;
 
@@ -46,7 +46,7 @@ pub struct ScheduleSpec {
 }
 
 /// Expands a short form such as `@weekly` to its five fields, and returns any other text unchanged.
-/// Members of every version can read the five fields.
+/// Controllers of every version can read the five fields.
 pub fn in_full(at: &str) -> &str {
     cron::in_full(at)
 }

@@ -105,11 +105,11 @@ fn date_ranges_use_local_time_of_schedule() {
     };
     let schedule = Schedule::read(&written).expect("it is right");
     assert_eq!(schedule.barred(wall("2026-12-19T22:59:59Z")), None);
-    let said = schedule.barred(wall("2026-12-19T23:00:00Z")).expect("it is the 20th there");
-    assert_eq!(said, "`except` has 2026-12-20 to 2027-01-07T12:00");
+    let output = schedule.barred(wall("2026-12-19T23:00:00Z")).expect("it is the 20th there");
+    assert_eq!(output, "`except` has 2026-12-20 to 2027-01-07T12:00");
     assert_eq!(schedule.barred(wall("2027-01-07T11:00:00Z")), None);
-    let said = schedule.barred(wall("2027-02-01T02:00:00Z")).expect("only until then");
-    assert!(said.legacy().contains("`only`"), "{said}");
+    let output = schedule.barred(wall("2027-02-01T02:00:00Z")).expect("only until then");
+    assert!(output.legacy().contains("`only`"), "{output}");
     assert_eq!(schedule.local(wall("2026-12-22T02:00:00Z")), "Tue 2026-12-22 03:00 CET");
 }
 

@@ -55,9 +55,9 @@ pub fn judge_relief(
     let enough = target.all() >= shift.answers && (is_load_step || home.all() >= shift.answers);
     if !enough {
         let is_hopeless = target.all() == 0 || home.all() == 0;
-        let patience = if is_hopeless { limits::RELIEF_PATIENCE } else { limits::RELIEF_WAIT };
+        let time_limit = if is_hopeless { limits::RELIEF_PATIENCE } else { limits::RELIEF_WAIT };
         let why = || reasons::relief_too_few(&home.all(), &target.all(), &shift.answers);
-        return (now >= until + patience).then(|| (StepComparisonResult::Unsure, why()));
+        return (now >= until + time_limit).then(|| (StepComparisonResult::Unsure, why()));
     }
     if let Some(why) = worse(source, target, windows, ComparisonStage::Last) {
         return Some((StepComparisonResult::Worse, why));

@@ -1,7 +1,5 @@
 //! The state machine of a gradual shift. `docs/reference/shift.dot` is generated from the table,
 //! and a test keeps it current.
-//!
-//! The verdict of a shift is its result, such as `succeeded`, and not the health of a service.
 
 use biplane_model::{named, transitions};
 use serde::{Deserialize, Serialize};

@@ -1,9 +1,9 @@
 //! Switchovers: the plan, steps and verification that follow a decision. A switchover is a saga
 //! whose state machine is a table.
 
+mod conditions;
 mod data_loss;
 mod failed_check;
-mod guards;
 mod hooks;
 mod plan;
 mod record;
@@ -11,9 +11,9 @@ mod step;
 mod table;
 mod wake;
 
+pub use conditions::Guards;
 pub use data_loss::DataLoss;
 pub use failed_check::FailedCheck;
-pub use guards::Guards;
 pub use hooks::{
     AcceptedLoss, Hook, HookNote, HookNotes, HookProgram, Hooks, Intervention, KnownLag,
     Replication, Wake, parse_lag,

@@ -10,9 +10,9 @@ use biplane_model::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::conditions::Guards;
 use super::data_loss::DataLoss;
 use super::failed_check::FailedCheck;
-use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
 use super::step::Step;
 use super::table::{Event, IllegalEvent, State};

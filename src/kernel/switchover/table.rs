@@ -1,8 +1,6 @@
 //! The state machine of a switchover. A shared group goes from its prechecks straight to routing,
 //! and an exclusive group is fenced in between. `docs/reference/switchover.dot` is generated from
 //! the transition table, and a test keeps it current.
-//!
-//! Holders are the agents and gateways that hold the lease of an exclusive group.
 
 use biplane_model::{named, transitions};
 use serde::{Deserialize, Serialize};

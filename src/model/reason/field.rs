@@ -1,7 +1,4 @@
 //! The types that a field of a reason can hold.
-//!
-//! A *reason* is an explanation in a record, event, refusal or alarm, stored as a kind with named
-//! fields.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

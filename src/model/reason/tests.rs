@@ -1,7 +1,4 @@
 //! Tests of the reason catalogue, rendering, comparison and serialisation.
-//!
-//! A *reason* is an explanation in a record, event, refusal or alarm, stored as a kind with named
-//! fields. Its *legacy sentence* is the fixed text that rulesets below 9 store instead.
 
 use std::collections::BTreeSet;
 
@@ -79,13 +76,13 @@ fn unknown_kind_is_displayed_and_round_trips_unchanged() {
 
 #[test]
 fn comparisons_work_in_legacy_and_structured_form() {
-    let dwell = |ms: u64| reasons::hold_dwell(&ms);
+    let cooldown = |ms: u64| reasons::hold_dwell(&ms);
     for form in [Form::Legacy, Form::Structured] {
-        let stored = form.of(dwell(900));
-        assert!(stored.is(&dwell(900)) && !stored.is(&dwell(800)));
-        assert!(stored.is_like(&dwell(800)) && !stored.is_like(&reasons::lag(&900_u64)));
+        let stored = form.of(cooldown(900));
+        assert!(stored.is(&cooldown(900)) && !stored.is(&cooldown(800)));
+        assert!(stored.is_like(&cooldown(800)) && !stored.is_like(&reasons::lag(&900_u64)));
     }
-    assert!(dwell(60_000).is_like(&dwell(900)), "the unit is wording");
+    assert!(cooldown(60_000).is_like(&cooldown(900)), "the unit is wording");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The cluster's certificate authority. `init` creates it, and its key signs the members'
+//! The cluster's certificate authority. `init` creates it, and its key signs the controllers'
 //! certificates.
 
 use std::path::Path;
@@ -48,14 +48,14 @@ impl std::fmt::Debug for SigningRequest {
 }
 
 impl SigningRequest {
-    /// Asks for the names and usages that [`Authority::issue_member`] gives a member.
+    /// Asks for the names and usages that [`Authority::issue_member`] gives a controller.
     pub fn for_member(
         cluster: &str,
-        member: &str,
+        controller: &str,
         hosts: &[String],
     ) -> Result<Self, IdentityError> {
         let key = KeyPair::generate().map_err(issue)?;
-        let request = member_params(cluster, member, hosts)?.serialize_request(&key);
+        let request = controller_params(cluster, controller, hosts)?.serialize_request(&key);
         Ok(Self {
             request: request.and_then(|it| it.pem()).map_err(issue)?,
             key: key.serialize_pem(),
@@ -63,14 +63,14 @@ impl SigningRequest {
     }
 }
 
-fn member_params(
+fn controller_params(
     cluster: &str,
-    member: &str,
+    controller: &str,
     hosts: &[String],
 ) -> Result<CertificateParams, IdentityError> {
-    let name = member_server_name(member, cluster);
+    let name = member_server_name(controller, cluster);
     // A host that is an IP address becomes an IP entry in the certificate.
-    let names = [&[name.clone(), member.to_owned()], hosts].concat();
+    let names = [&[name.clone(), controller.to_owned()], hosts].concat();
     let mut params = CertificateParams::new(names).map_err(issue)?;
     params.distinguished_name.push(DnType::CommonName, name);
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -98,9 +98,9 @@ impl std::fmt::Debug for Authority {
     }
 }
 
-/// Returns the DNS name in a member's certificate: `MEMBER.CLUSTER.biplane`.
-pub fn member_server_name(member: &str, cluster: &str) -> String {
-    format!("{member}.{cluster}.biplane")
+/// Returns the DNS name in a controller's certificate: `MEMBER.CLUSTER.biplane`.
+pub fn member_server_name(controller: &str, cluster: &str) -> String {
+    format!("{controller}.{cluster}.biplane")
 }
 
 /// Returns the DNS name in an observer's certificate: `NAME.observer.CLUSTER.biplane`.
@@ -229,7 +229,7 @@ impl Authority {
         self.issue_caller(client_name(name, role, cluster), until)
     }
 
-    /// Issues the certificate with which a standalone observer connects to members.
+    /// Issues the certificate with which a standalone observer connects to controllers.
     pub fn issue_observer(
         &self,
         cluster: &str,
@@ -248,17 +248,17 @@ impl Authority {
         self.sign(params, until)
     }
 
-    /// Issues a member's certificate, for use as server and as client. It covers the member's full
-    /// name, the bare name that members connect to, and `hosts` (IP addresses and DNS names). It
-    /// expires at the start of the day `until`.
+    /// Issues a controller's certificate, for use as server and as client. It covers the
+    /// controller's full name, the bare name that controllers connect to, and `hosts` (IP addresses
+    /// and DNS names). It expires at the start of the day `until`.
     pub fn issue_member(
         &self,
         cluster: &str,
-        member: &str,
+        controller: &str,
         hosts: &[String],
         until: (i32, u8, u8),
     ) -> Result<Issued, IdentityError> {
-        self.sign(member_params(cluster, member, hosts)?, until)
+        self.sign(controller_params(cluster, controller, hosts)?, until)
     }
 }
 

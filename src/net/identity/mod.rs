@@ -1,8 +1,8 @@
-//! Identity: members' certificates, TLS settings, and clients' tokens.
+//! Identity: controllers' certificates, TLS settings, and clients' tokens.
 //!
-//! Members identify each other by certificate. A member's certificate has the DNS name
+//! Controllers identify each other by certificate. A controller's certificate has the DNS name
 //! `MEMBER.CLUSTER.biplane` and is signed by the cluster's own authority, so one of another cluster
-//! or another member is rejected.
+//! or another controller is rejected.
 
 mod authority;
 mod chain;
@@ -64,13 +64,13 @@ pub enum IdentityError {
         "TLS: {0}: the certificate, its key and ca.crt must belong together: copy them again, or run `biplane certificate renew`"
     )]
     Tls(String),
-    /// The certificate is another member's, or another cluster's.
+    /// The certificate is another controller's, or another cluster's.
     #[error(
         "{file} is not the certificate of member {member} of cluster {cluster}: the other members would reject this node. In node.toml, name the certificate and key that `biplane init` made for this member"
     )]
     NotMine {
         file: String,
-        /// The expected member.
+        /// The expected controller.
         member: String,
         /// The expected cluster.
         cluster: String,

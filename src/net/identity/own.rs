@@ -24,7 +24,7 @@ pub struct OwnCertificate {
 /// Every TLS setting of a controller or an observer.
 #[derive(Clone, Debug)]
 pub struct OwnTls {
-    /// For connections between members.
+    /// For connections between controllers.
     pub member: MemberTls,
     /// For serving the API.
     pub api: ApiTls,

@@ -43,9 +43,9 @@ fn client_certificate_identifies_client_only_in_its_cluster() {
     assert_eq!(peer_client(std::slice::from_ref(&der), "shop"), Some(known));
     assert_eq!(peer_client(&[der], "other"), None);
     assert_eq!(whose(&issued.certificate, "shop"), None, "it is no member");
-    let member = authority.issue_member("shop", "a", &[], (2099, 1, 1)).unwrap();
-    let member = CertificateDer::from_pem_slice(member.certificate.as_bytes()).unwrap();
-    assert_eq!(peer_client(&[member], "shop"), None, "a member is no client");
+    let controller = authority.issue_member("shop", "a", &[], (2099, 1, 1)).unwrap();
+    let controller = CertificateDer::from_pem_slice(controller.certificate.as_bytes()).unwrap();
+    assert_eq!(peer_client(&[controller], "shop"), None, "a member is no client");
 }
 
 #[test]
@@ -299,7 +299,7 @@ fn certificate_for_servers_only_is_rejected_in_plain_words() {
     };
     let own = OwnCertificate::read(&files).unwrap();
     let error = own.check(&files, true, WallTime(1_800_000_000_000)).unwrap_err();
-    for said in [error.to_string(), error.without_advice()] {
-        assert!(said.contains("must include clientAuth") && !said.contains("Eku"), "{said}");
+    for output in [error.to_string(), error.without_advice()] {
+        assert!(output.contains("must include clientAuth") && !output.contains("Eku"), "{output}");
     }
 }

@@ -17,21 +17,21 @@ use super::{IdentityError, OwnCertificate, Trust, system};
 /// Minimum size of a signing secret, in bytes.
 const SECRET_BYTES_MIN: usize = 16;
 
-/// The ALPN name of the protocol between members.
+/// The ALPN name of the protocol between controllers.
 pub const ALPN: &[u8] = b"biplane-member/1";
 
-/// A member's certificate files.
+/// A controller's certificate files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
     /// The cluster's authority.
     pub ca: PathBuf,
-    /// The member's certificate.
+    /// The controller's certificate.
     pub certificate: PathBuf,
-    /// The member's private key.
+    /// The controller's private key.
     pub key: PathBuf,
 }
 
-/// Mutual TLS between members.
+/// Mutual TLS between controllers.
 #[derive(Clone, Debug)]
 pub struct MemberTls {
     /// For incoming connections.
@@ -42,8 +42,8 @@ pub struct MemberTls {
     pub trust: Trust,
 }
 
-/// The API's TLS settings. The server presents the member's certificate. Clients present a token,
-/// or a certificate from the cluster's authority.
+/// The API's TLS settings. The server presents the controller's certificate. Clients present a
+/// token, or a certificate from the cluster's authority.
 #[derive(Clone, Debug)]
 pub struct ApiTls {
     /// For incoming connections.
@@ -64,7 +64,7 @@ pub(super) fn provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Builds the settings for mutual TLS 1.3 between members of one authority.
+/// Builds the settings for mutual TLS 1.3 between controllers of one authority.
 pub fn member_tls(files: &TlsFiles) -> Result<MemberTls, IdentityError> {
     member(&OwnCertificate::read(files)?)
 }
@@ -187,8 +187,8 @@ pub fn key_is_exposed(key: &Path) -> bool {
     std::fs::metadata(key).is_ok_and(|found| found.permissions().mode() & 0o007 != 0)
 }
 
-/// Returns the client that a verified certificate identifies. `None` for a member's certificate, or
-/// another cluster's.
+/// Returns the client that a verified certificate identifies. `None` for a controller's
+/// certificate, or another cluster's.
 pub fn peer_client(certificates: &[CertificateDer<'_>], cluster: &str) -> Option<Principal> {
     let leaf = certificates.first()?;
     let leaf = webpki::EndEntityCert::try_from(leaf).ok()?;
@@ -201,8 +201,8 @@ pub fn peer_client(certificates: &[CertificateDer<'_>], cluster: &str) -> Option
     })
 }
 
-/// Returns the observer that a verified certificate identifies. `None` for a member's certificate,
-/// or one of another cluster or name.
+/// Returns the observer that a verified certificate identifies. `None` for a controller's
+/// certificate, or one of another cluster or name.
 pub fn peer_observer<'a>(
     certificates: &[CertificateDer<'_>],
     observers: impl IntoIterator<Item = (MemberId, &'a MemberName)>,
@@ -211,14 +211,14 @@ pub fn peer_observer<'a>(
     known_by(certificates, observers, |name| observer_name(name, cluster))
 }
 
-/// Returns the member that a verified certificate identifies. `None` for one of another cluster or
-/// name.
+/// Returns the controller that a verified certificate identifies. `None` for one of another cluster
+/// or name.
 pub fn peer_member<'a>(
     certificates: &[CertificateDer<'_>],
-    members: impl IntoIterator<Item = (MemberId, &'a MemberName)>,
+    controllers: impl IntoIterator<Item = (MemberId, &'a MemberName)>,
     cluster: &str,
 ) -> Option<MemberId> {
-    known_by(certificates, members, |member| member_server_name(member, cluster))
+    known_by(certificates, controllers, |member| member_server_name(member, cluster))
 }
 
 fn known_by<'a>(

@@ -191,8 +191,8 @@ mod tests {
             format!("ann viewer {hash} groups={token}"),
             format!("ann viewer {hash} until={token}"),
         ] {
-            let said = Tokens::parse(&format!("\n{line}")).unwrap_err().to_string();
-            assert!(said.starts_with("line 2: ") && !said.contains(&token), "{said}");
+            let output = Tokens::parse(&format!("\n{line}")).unwrap_err().to_string();
+            assert!(output.starts_with("line 2: ") && !output.contains(&token), "{output}");
         }
     }
 }

@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn error_names_mistake_without_leaking_secret() {
-        for (text, says) in [
+        for (text, expected) in [
             (String::new(), "has no key"),
             (SECRET.replace('/', "A"), "has no key"),
             (bind("hmac-md5", SECRET), "unsupported algorithm"),
@@ -192,7 +192,7 @@ mod tests {
             (bind("hmac-sha256", SECRET).repeat(2), "more than one key"),
         ] {
             let why = TsigKey::parse(&text).unwrap_err();
-            assert!(why.contains(says) && !why.contains(&SECRET[2..]), "{text}: {why}");
+            assert!(why.contains(expected) && !why.contains(&SECRET[2..]), "{text}: {why}");
         }
     }
 

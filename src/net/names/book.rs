@@ -27,7 +27,7 @@ pub(super) type Awaited = watch::Receiver<Option<Outcome>>;
 pub(super) struct AddressCache {
     names: HashMap<String, Entry>,
     /// The time of the last warning that stale addresses are in use.
-    told: Option<Instant>,
+    last_warning: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -205,10 +205,12 @@ impl AddressCache {
     }
 
     fn warn_stale(&mut self, name: &str, age: Duration, answer: &Resolution, now: Instant) {
-        if self.told.is_some_and(|told| now.duration_since(told) < limits::STALE_WARNING_INTERVAL) {
+        if self.last_warning.is_some_and(|last_warning| {
+            now.duration_since(last_warning) < limits::STALE_WARNING_INTERVAL
+        }) {
             return;
         }
-        self.told = Some(now);
+        self.last_warning = Some(now);
         let names = self.names.values().filter(|entry| entry.failed.is_some()).count();
         let why = match answer {
             Resolution::No { why, .. } | Resolution::Unknown(why) => why.as_str(),

@@ -112,12 +112,12 @@ async fn both(
 
 /// Combines the replies for the two families. `six` is `None` if its reply was not awaited.
 fn joined(four: ServerReply, six: Option<ServerReply>) -> CandidateResult {
-    let good_for = |said: &ServerReply| match said {
+    let good_for = |reply: &ServerReply| match reply {
         ServerReply::Found(_, good_for) => Some(*good_for),
         _ => None,
     };
     let good_for = good_for(&four).into_iter().chain(six.as_ref().and_then(good_for)).min();
-    let addresses = |said: ServerReply| match said {
+    let addresses = |reply: ServerReply| match reply {
         ServerReply::Found(found, _) => Some(found),
         ServerReply::No { .. } => Some(Vec::new()),
         ServerReply::Unknown { .. } => None,

@@ -224,8 +224,8 @@ impl Names {
                 Next::Take(last) => return Ok(last.addresses),
                 Next::Wait(awaited, last) => (awaited, last),
             };
-            let patience = deadline.saturating_duration_since(called);
-            let until = if last.is_some() { called + patience / 4 } else { deadline };
+            let time_limit = deadline.saturating_duration_since(called);
+            let until = if last.is_some() { called + time_limit / 4 } else { deadline };
             let outcome = match timeout_at(until, awaited.wait_for(Option::is_some)).await {
                 Ok(Ok(outcome)) => outcome.clone(),
                 Ok(Err(_)) => return or_last(last, "this node is stopping".to_owned()),
@@ -249,16 +249,16 @@ impl Names {
 
     /// Starts a lookup, which continues even if no caller waits for it.
     fn start(&self, setup: Arc<Setup>, name: String) -> Awaited {
-        let (told, awaited) = watch::channel(None);
+        let (sender, awaited) = watch::channel(None);
         let shared = Arc::clone(&self.0);
         tokio::spawn(async move {
             // The semaphore is never closed.
             let Ok(place) = Arc::clone(&shared.places).acquire_owned().await else { return };
             let asked = Instant::now();
-            let tell = |answer| told.send_replace(Some(Outcome { asked, answer }));
+            let publish = |answer| sender.send_replace(Some(Outcome { asked, answer }));
             let early = |found| {
                 let found = shared.book().learn(&name, setup.number, found);
-                tell(Ok(found));
+                publish(Ok(found));
             };
             let mut answer = look_up(&setup, &name, &Arc::new(place), &early).await;
             if matches!(
@@ -268,7 +268,7 @@ impl Names {
                 answer = sources::ask(&name).await.map_or(answer, Resolution::Found);
             }
             let answer = shared.book().settle(&name, setup.number, answer);
-            tell(answer);
+            publish(answer);
         });
         awaited
     }

@@ -63,10 +63,10 @@ impl Servers {
             // responds.
             let place = Arc::clone(place);
             let asked = tokio::spawn(async move {
-                let said = server.client.query(name, record).await;
-                server.answered(!matches!(said, ServerReply::Unknown { silent: true, .. }));
+                let reply = server.client.query(name, record).await;
+                server.answered(!matches!(reply, ServerReply::Unknown { silent: true, .. }));
                 drop(place);
-                said
+                reply
             });
             let lost =
                 || ServerReply::Unknown { silent: false, why: "this node is stopping".to_owned() };
@@ -79,8 +79,8 @@ impl Servers {
         }
         let mut next = Instant::now();
         loop {
-            if let Some(said) = round.settled() {
-                return said;
+            if let Some(reply) = round.settled() {
+                return reply;
             }
             let waiting = round.waiting();
             if let Some(rank) = waiting.filter(|_| next <= Instant::now()) {
@@ -92,11 +92,11 @@ impl Servers {
             let wake = wake.unwrap_or_else(|| Instant::now() + limits::SERVER);
             tokio::select! {
                 biased;
-                Some((rank, said)) = under_way.next(), if !under_way.is_empty() => {
-                    if let ServerReply::Found(..) = said {
-                        return said;
+                Some((rank, reply)) = under_way.next(), if !under_way.is_empty() => {
+                    if let ServerReply::Found(..) = reply {
+                        return reply;
                     }
-                    round.said.insert(rank, said);
+                    round.replies.insert(rank, reply);
                     next = Instant::now();
                 }
                 () = sleep_until(wake) => {}
@@ -124,7 +124,7 @@ struct Round {
     /// IPv6 addresses, which most names do not have, that would only cost time.
     thorough: bool,
     asked: BTreeMap<usize, Instant>,
-    said: BTreeMap<usize, ServerReply>,
+    replies: BTreeMap<usize, ServerReply>,
 }
 
 impl Round {
@@ -134,8 +134,8 @@ impl Round {
             (server, away)
         });
         let asked = BTreeMap::new();
-        let said = BTreeMap::new();
-        Self { servers: servers.collect(), thorough, asked, said }
+        let replies = BTreeMap::new();
+        Self { servers: servers.collect(), thorough, asked, replies }
     }
 
     /// Returns the silent servers to query alongside the first one, to see whether they have
@@ -153,9 +153,9 @@ impl Round {
     /// Returns the rank of the first server that gave a negative answer. That answer is final
     /// unless an earlier server answers differently.
     fn no(&self) -> Option<usize> {
-        self.said
+        self.replies
             .iter()
-            .find(|(_, said)| matches!(said, ServerReply::No { .. }))
+            .find(|(_, reply)| matches!(reply, ServerReply::No { .. }))
             .map(|(rank, _)| *rank)
     }
 
@@ -173,7 +173,8 @@ impl Round {
     /// the list.
     fn silent_deadline(&self) -> Option<Instant> {
         let above = 0..self.no()?;
-        let awaited = above.filter(|rank| self.servers[*rank].1 && !self.said.contains_key(rank));
+        let awaited =
+            above.filter(|rank| self.servers[*rank].1 && !self.replies.contains_key(rank));
         awaited.filter_map(|rank| self.asked.get(&rank)).map(|at| *at + limits::NEXT_SERVER).max()
     }
 
@@ -187,7 +188,7 @@ impl Round {
         let mut silence = false;
         let mut reasons = Vec::new();
         for (rank, (_, away)) in self.servers.iter().enumerate() {
-            match self.said.get(&rank) {
+            match self.replies.get(&rank) {
                 Some(ServerReply::No { whole, .. }) => {
                     return Some(ServerReply::No { whole: *whole, sure });
                 }

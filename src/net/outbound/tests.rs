@@ -57,15 +57,15 @@ async fn each_refusal_names_the_proxy_and_its_cause() {
         ("HTTP/1.1 503 X\r\n\r\n", "status 503"),
         ("SSH-2.0-server\r\n", "no HTTP answer"),
     ] {
-        let said = connect(answer, Duration::from_secs(30)).await.err().unwrap();
-        assert!(said.starts_with("the proxy 127.0.0.1:") && said.contains(cause), "{said}");
+        let output = connect(answer, Duration::from_secs(30)).await.err().unwrap();
+        assert!(output.starts_with("the proxy 127.0.0.1:") && output.contains(cause), "{output}");
     }
 }
 
 #[tokio::test]
 async fn silent_proxy_ends_at_the_deadline() {
-    let said = connect("", Duration::from_millis(300)).await.err().unwrap();
-    assert!(said.contains("in time"), "{said}");
+    let output = connect("", Duration::from_millis(300)).await.err().unwrap();
+    assert!(output.contains("in time"), "{output}");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! What-if replay: feeds the health checks of a journal to a simulated cluster with another policy.
 //!
-//! A policy is a whole cluster configuration here. A hold is a reason that keeps a group on an
-//! unhealthy plane, such as a freeze. A stretch is a part of the journal without a long gap.
+//! A policy is a whole cluster configuration here. A stretch is a part of the journal without a
+//! long gap.
 //!
 //! `recording` reads the journal, `sight` infers what each observer saw, and `rerun` runs the
 //! simulator. `history` extracts moves and holds from the ledger (the replicated state) of both the

@@ -1,7 +1,6 @@
 //! The results of the recording controller's own probes.
 //!
-//! A what-if replay simulates the events of a controller's journal (the recording) again. The
-//! recording controller is the one that wrote the journal.
+//! A what-if replay simulates the events of a controller's journal (the recording) again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Reads the inputs of a what-if replay from a journal, in one pass.
 //!
 //! A what-if replay feeds the health checks of a controller's journal (the recording) to a
-//! simulated cluster with another configuration (the policy). A segment is one file of the journal.
+//! simulated cluster with another configuration (the policy).
 
 use std::collections::BTreeMap;
 use std::io;

@@ -38,12 +38,13 @@ pub(super) fn note_reports(reports: &mut Reports, at: u64, ledger: &Ledger, conf
         let noticed_after = if state.lost { whole_ms(config.timing.observer_silence) } else { 0 };
         reported.silent.set(at.saturating_sub(noticed_after), state.lost);
         let is_down = |service: &ServiceName, plane: &PlaneName| {
-            let said = state.states.get(service).zip(config.plane_index(plane));
-            !state.lost && said.is_some_and(|(pair, plane)| pair.0[plane] == HealthState::Down)
+            let last_reported = state.states.get(service).zip(config.plane_index(plane));
+            !state.lost
+                && last_reported.is_some_and(|(pair, plane)| pair.0[plane] == HealthState::Down)
         };
         for (service, pair) in state.states.iter() {
-            for (said, plane) in pair.0.iter().zip(&config.planes) {
-                if *said == HealthState::Down {
+            for (last_reported, plane) in pair.0.iter().zip(&config.planes) {
+                if *last_reported == HealthState::Down {
                     reported.down.entry((service.clone(), plane.name.clone())).or_default();
                 }
             }

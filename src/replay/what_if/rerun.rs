@@ -48,7 +48,10 @@ fn simulated(policy: &Cluster, recorded: &Settings) -> Arc<Cluster> {
         // operator's approval.
         (group.drill, group.two_persons) = (None, false);
         let age = recorded.drilled.get(name).map(|drilled| recorded.at.saturating_sub(drilled.0));
-        group.policy.license.take_if(|license| age.is_some_and(|age| age <= whole_ms(*license)));
+        group
+            .policy
+            .license
+            .take_if(|requirement| age.is_some_and(|age| age <= whole_ms(*requirement)));
     }
     Arc::new(cluster)
 }

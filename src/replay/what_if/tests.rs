@@ -2,8 +2,7 @@
 //! recording of real processes.
 //!
 //! A what-if replay feeds the health checks of a controller's journal (the recording) to a
-//! simulated cluster with another configuration (the policy). The recording controller is the one
-//! that wrote the journal.
+//! simulated cluster with another configuration (the policy).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

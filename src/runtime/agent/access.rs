@@ -28,7 +28,7 @@ pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiCl
     if token.is_empty() {
         return Err(no_token("it is empty".to_owned()));
     }
-    let told = credential(&settings.token, "agent.toml", settings.name.as_str());
+    let advice = credential(&settings.token, "agent.toml", settings.name.as_str());
     let trust = Trust::read(&settings.ca)?;
     let tls = trusting_client_tls(&trust)?;
     let connect = REPORT_CONNECT;
@@ -36,7 +36,7 @@ pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiCl
     let times = ClientTimes { connect, answer, silence, ..ClientTimes::default() };
     let client = ApiClient::new(settings.controllers.clone(), Some(tls), token.to_owned());
     let client = client.acting_as(PartyKind::Agent, settings.name.as_str());
-    Ok(client.with_times(times).with_credential(told).trusting(trust))
+    Ok(client.with_times(times).with_credential(advice).trusting(trust))
 }
 
 /// Passes changed credentials to the clients. Runs until the future is dropped.

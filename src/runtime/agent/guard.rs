@@ -120,16 +120,16 @@ impl Guard<'_> {
         let lease = database.files.lease().unwrap_or(Some(seen));
         let Some(lease) = lease.filter(|lease| self.is_due(lease)) else { return };
         RunningHooks::kill_activation(&self.settings.data_dir, group);
-        let patience = self.settings.first_fence;
+        let time_limit = self.settings.first_fence;
         let order = HookOrder {
             group: group.clone(),
             hook: HookKind::Fence,
             epoch: None,
             reason: "no agent has renewed its lease",
-            by: Clock.now() + patience,
+            by: Clock.now() + time_limit,
         };
         let kill = CancellationToken::new();
-        let fenced = super::within(patience, &kill, database.run(order, kill.clone())).await;
+        let fenced = super::within(time_limit, &kill, database.run(order, kill.clone())).await;
         if !fenced {
             sleep(AGENT_ANSWER).await;
         } else if let Err(error) = database.files.note_fenced(&lease) {

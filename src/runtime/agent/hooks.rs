@@ -112,13 +112,13 @@ impl HookRunner {
         }
         let end = self.execute(order, Vec::new(), kill).await;
         let name = hook.as_str();
-        let said = &end.said;
+        let output = &end.said;
         if end.well && often {
-            tracing::debug!(%group, hook = name, said, "ended well");
+            tracing::debug!(%group, hook = name, said = output, "ended well");
         } else if end.well {
-            tracing::info!(%group, hook = name, said, "ended well");
+            tracing::info!(%group, hook = name, said = output, "ended well");
         } else {
-            tracing::error!(%group, hook = name, said, "the hook failed: {}", end.how);
+            tracing::error!(%group, hook = name, said = output, "the hook failed: {}", end.how);
             let group = group.to_string();
             metrics::counter!(AGENT_HOOK_FAILURES, "group" => group, "hook" => name).increment(1);
         }

@@ -12,11 +12,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::AgentError;
-use super::teller::AgentResponder;
+use super::responder::AgentResponder;
 
 pub(super) async fn listen(
     settings: &AgentSettings,
-    told: Arc<AgentResponder>,
+    responder: Arc<AgentResponder>,
     tasks: &TaskTracker,
     end: &CancellationToken,
 ) -> Result<(), AgentError> {
@@ -27,7 +27,7 @@ pub(super) async fn listen(
             AgentError::Listen { at, why, next }
         })?;
         tasks.spawn(serve_tcp(
-            Arc::clone(&told) as Arc<dyn AgentStatusSource>,
+            Arc::clone(&responder) as Arc<dyn AgentStatusSource>,
             listener,
             end.clone(),
         ));
@@ -38,7 +38,7 @@ pub(super) async fn listen(
             let next = next_for_socket(path, &why);
             AgentError::Listen { at, why, next }
         })?;
-        tasks.spawn(serve_unix(told, listener, end.clone()));
+        tasks.spawn(serve_unix(responder, listener, end.clone()));
     }
     Ok(())
 }

@@ -73,11 +73,11 @@ impl UnholdableGroups {
         known.retain(|group, _| machine.barred(group).is_some());
         for group in machine.groups() {
             let Some(epochs) = machine.barred(group) else { continue };
-            let (since, said) = known.entry(group.clone()).or_insert((now, None));
-            if said.is_none() && now.since(*since) >= NEWER_EPOCH_GRACE {
+            let (since, last_logged) = known.entry(group.clone()).or_insert((now, None));
+            if last_logged.is_none() && now.since(*since) >= NEWER_EPOCH_GRACE {
                 let why = barred(group, data_dir, epochs);
                 tracing::error!(%group, "{why}");
-                *said = Some(why);
+                *last_logged = Some(why);
             }
         }
     }
@@ -95,9 +95,9 @@ fn reason(group: &GroupName, table: &RouteTable) -> String {
 }
 
 /// Returns the message for a group whose fenced epoch on disk is newer than the controllers' epoch.
-fn barred(group: &GroupName, data_dir: &Path, (fenced, says): (Epoch, Epoch)) -> String {
+fn barred(group: &GroupName, data_dir: &Path, (fenced, offered): (Epoch, Epoch)) -> String {
     format!(
-        "{group}: this host has seen epoch {fenced}, but the controllers are at the older {says}. The cluster is new or was restored. Make sure that {group} runs nowhere under the old cluster, then delete fenced.json in {} and restart this agent",
+        "{group}: this host has seen epoch {fenced}, but the controllers are at the older {offered}. The cluster is new or was restored. Make sure that {group} runs nowhere under the old cluster, then delete fenced.json in {} and restart this agent",
         data_dir.display()
     )
 }

@@ -283,7 +283,7 @@ mod tests {
         assert_eq!(all.watchdog, Some((PathBuf::from("/dev/watchdog0"), Duration::from_secs(7))));
         let rule = CheckRule { every: Duration::from_secs(10), stops: true, fall: 3 };
         assert_eq!(all.groups.values().next().and_then(|hooks| hooks.check_rule), Some(rule));
-        for (top, group, says) in [
+        for (top, group, expected) in [
             ("watchdog = \"/dev/watchdog0\"", "", "the timeout of the device"),
             ("watchdog_timeout = \"7s\"", "", "has no effect without `watchdog`"),
             ("", "check_interval = \"1s\"", "has no effect without `check`"),
@@ -295,8 +295,8 @@ mod tests {
                 "x is not a group of this agent",
             ),
         ] {
-            let faults = parsed(top, group).expect_err(says);
-            assert!(faults.contains(says), "{faults}");
+            let faults = parsed(top, group).expect_err(expected);
+            assert!(faults.contains(expected), "{faults}");
         }
     }
 }

@@ -175,7 +175,7 @@ const GATEWAY_ADMIN: SocketAddr =
 pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
     let at = |section: &Section<'_>, key, write| path(file, section, key, write);
     Reader::read(&file.display().to_string(), text, |top| {
-        let member = top.parsed(
+        let controller = top.parsed(
             top.key(CONTROLLER),
             "the controller's name under [controllers] in the cluster file",
             MemberName::new,
@@ -214,7 +214,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
         let oidc = read_oidc(file, top);
         let secondaries = read_secondaries(file, top);
         Some(NodeSettings {
-            member: member?,
+            member: controller?,
             cluster: cluster?,
             data_dir: data_dir?,
             ca: ca?,

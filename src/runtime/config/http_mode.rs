@@ -273,7 +273,7 @@ mod tests {
         let rule = |keys: &str| format!("mode = 'http'\nrules = [{{ route = 'api', {keys} }}]");
         let listener = |keys: &str| format!("mode = 'http'\n{keys}");
         let upstream = |keys: &str| format!("mode = 'http'\n[upstreams.web]\n{keys}");
-        for (text, line, says) in [
+        for (text, line, expected) in [
             ("idle_timeout = '1s'".to_owned(), 8, "only for a listener in `http` mode"),
             ("[upstreams.web]".to_owned(), 8, "no listener in `http` mode uses"),
             ("mode = 'http'\ncertificates = []".to_owned(), 9, "is empty"),
@@ -308,7 +308,7 @@ mod tests {
             (upstream("retry_statuses = [200]"), 10, "`200` is not an error status"),
         ] {
             let faults = read(&text).expect_err(&text);
-            assert!(faults.contains(says) && faults.contains(&format!(":{line}")), "{faults}");
+            assert!(faults.contains(expected) && faults.contains(&format!(":{line}")), "{faults}");
         }
     }
 }

@@ -82,14 +82,14 @@ mod tests {
         let all = "proxies = [\"10.0.0.0/8\", \"::1\"]\nproxy_protocol = \"v1\"\nfree_bind = true";
         let all = read(all).expect("it is whole");
         assert!(all.proxies.len() == 2 && all.proxy_protocol.is_some() && all.free_bind);
-        for (text, says) in [
+        for (text, expected) in [
             ("proxies = []", "no client could connect"),
             ("proxies = [\"10.0.0.0/33\"]", "`/33`"),
             ("proxies = [\"balancer\"]", "`balancer` is not an IP address"),
             ("proxy_protocol = \"v3\"", "`v3`"),
         ] {
             let faults = read(text).expect_err(text);
-            assert!(faults.contains(says) && faults.contains(":8"), "{faults}");
+            assert!(faults.contains(expected) && faults.contains(":8"), "{faults}");
         }
     }
 }

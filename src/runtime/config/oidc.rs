@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn unsafe_or_useless_settings_are_refused() {
-        for (old, new, says) in [
+        for (old, new, expected) in [
             ("https://id", "http://id", "must begin with https://"),
             (".com'", ".com/.well-known/openid-configuration'", "discovery document"),
             ("https://", "https://ann:secret@", "no login"),
@@ -162,8 +162,8 @@ mod tests {
             ("roles =", "consoles.a = 'https://a;b'\nroles =", "no valid host name"),
             ("roles =", "consoles.a = 'https://a/biplane'\nroles =", "only a host and a port"),
         ] {
-            let said = read(&KEYS.replace(old, new)).unwrap_err();
-            assert!(said.contains(says), "{new}: {said}");
+            let output = read(&KEYS.replace(old, new)).unwrap_err();
+            assert!(output.contains(expected), "{new}: {output}");
         }
     }
 }

@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn incomplete_or_overlapping_passes_are_rejected() {
-        for (text, plane, says) in [
+        for (text, plane, expected) in [
             (
                 "[kernel_gate]\n",
                 Some("east"),
@@ -181,8 +181,8 @@ mod tests {
                 "group a already has a pass",
             ),
         ] {
-            let faults = read(text, plane).expect_err(says);
-            assert!(faults.contains(says), "{faults}");
+            let faults = read(text, plane).expect_err(expected);
+            assert!(faults.contains(expected), "{faults}");
         }
     }
 

@@ -93,8 +93,8 @@ mod tests {
             ("url = 'p:1'\nexcept = ['a.test,b.test']", "is not one domain"),
             ("url = 'p:1'\nbasic_auth = { user = 'u', password = 's3cret' }", "is a secret"),
         ] {
-            let said = read(keys).unwrap_err();
-            assert!(said.contains(fault) && !said.contains("s3cret"), "{said}");
+            let output = read(keys).unwrap_err();
+            assert!(output.contains(fault) && !output.contains("s3cret"), "{output}");
         }
     }
 }

@@ -89,7 +89,7 @@ mod tests {
         assert_eq!(read(""), Ok(None));
         let pull = read("[pull]\nagent_check = '[::1]:7431'\nallow = ['::1']").unwrap().unwrap();
         assert!(pull.http.is_none() && pull.agent_check.is_some() && pull.allow.len() == 1);
-        for (keys, says) in [
+        for (keys, expected) in [
             ("", "has no listener"),
             ("http = '127.0.0.1:53'", "`dns_listen`"),
             ("http = '127.0.0.1:1'\nagent_check = '127.0.0.1:1'", "is `http` too"),
@@ -97,7 +97,7 @@ mod tests {
             ("http = '127.0.0.1:1'\nallow = ['proxy']", "`proxy` is not an IP address"),
         ] {
             let faults = read(&format!("[pull]\n{keys}")).unwrap_err();
-            assert!(faults.contains(says), "{keys}: {faults}");
+            assert!(faults.contains(expected), "{keys}: {faults}");
         }
     }
 }

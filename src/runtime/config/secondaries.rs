@@ -124,7 +124,7 @@ mod tests {
             (found.key, found.zones),
             (Some("/etc/ns.key".into()), ["shop.test".to_owned()].into())
         );
-        for (keys, says) in [
+        for (keys, expected) in [
             ("notify = ['192.0.2.1']", "would let anybody"),
             ("allow = []", "no client could connect"),
             ("key = 'k'\nzones = []", "is empty"),
@@ -132,7 +132,7 @@ mod tests {
             ("key = 'k'\nnotify = ['0.0.0.0']", "is not the address of a server"),
         ] {
             let faults = read(keys).unwrap_err();
-            assert!(faults.contains(says), "{keys}: {faults}");
+            assert!(faults.contains(expected), "{keys}: {faults}");
         }
     }
 }

@@ -169,13 +169,13 @@ fn device_program_needs_an_absolute_path() {
     };
     let own = read("program = [\"/usr/local/sbin/fence\", \"-v\"]\n").unwrap();
     assert_eq!(own.devices[&DeviceName::new("rack").unwrap()], ["/usr/local/sbin/fence", "-v"]);
-    for (lines, told) in [
+    for (lines, expected) in [
         ("program = [\"fence\"]\n", "`fence` is not an absolute path"),
         ("", "`devices.rack.program`: has no program"),
         ("program = []\n", "has no program"),
     ] {
         let shown = read(lines).unwrap_err();
-        assert!(shown.contains(told), "{lines}: {shown}");
+        assert!(shown.contains(expected), "{lines}: {shown}");
     }
 }
 
@@ -198,14 +198,14 @@ fn agent_has_a_database_by_an_engine_or_by_hooks() {
     );
     assert_eq!(settings.groups["shop"], Hooks::default());
     assert_eq!(settings.listen.unwrap().to_string(), "0.0.0.0:7470");
-    for (text, says) in [
+    for (text, expected) in [
         (hooks.to_owned(), "needs both `state` and `follow`"),
         (format!("{built_in}login.password = 'sesame'"), "must name a file"),
         (built_in.replace("mysql", "hooks"), "write [groups.NAME] with"),
         (format!("{built_in}[groups.shop]\nactivate = ['/a']\nfence = ['/f']"), "keep one table"),
     ] {
-        let shown = agent(&text).expect_err(says);
-        assert!(shown.contains(says) && !shown.contains("sesame"), "{says}: {shown}");
+        let shown = agent(&text).expect_err(expected);
+        assert!(shown.contains(expected) && !shown.contains("sesame"), "{expected}: {shown}");
     }
 }
 

@@ -16,12 +16,12 @@ use crate::reload::{Reload, off_thread};
 
 /// Reads the files and returns a client.
 pub(super) fn client(settings: &DriverSettings) -> Result<ApiClient, String> {
-    let told = credential(&settings.token, "driver.toml", settings.name.as_str());
+    let advice = credential(&settings.token, "driver.toml", settings.name.as_str());
     let text =
-        std::fs::read_to_string(&settings.token).map_err(|error| format!("{error}: {told}"))?;
+        std::fs::read_to_string(&settings.token).map_err(|error| format!("{error}: {advice}"))?;
     let token = text.trim_start_matches('\u{feff}').trim();
     if token.is_empty() {
-        return Err(format!("the file is empty: {told}"));
+        return Err(format!("the file is empty: {advice}"));
     }
     let trust = Trust::read(&settings.ca).map_err(|error| error.to_string())?;
     let tls = trusting_client_tls(&trust).map_err(|error| error.to_string())?;
@@ -30,7 +30,7 @@ pub(super) fn client(settings: &DriverSettings) -> Result<ApiClient, String> {
     let silence = WATCH_SILENCE;
     let times = ClientTimes { connect, answer, silence, ..ClientTimes::default() };
     let client = ApiClient::new(settings.controllers.clone(), Some(tls), token.to_owned());
-    Ok(client.with_times(times).with_credential(told).trusting(trust))
+    Ok(client.with_times(times).with_credential(advice).trusting(trust))
 }
 
 /// Returns the controllers' addresses from the file, and those that the driver has learned.

@@ -91,7 +91,7 @@ impl GatewayLeases {
         let tasks = TaskTracker::new();
         let unheard = LastRequestError::default();
         let gate = gate.map(|settings| kernel_gate::new_gate(settings, &holder));
-        let patience = HolderClient::default_retry_after();
+        let time_limit = HolderClient::default_retry_after();
         let requests = Mutex::default();
         let speaker = HolderClient {
             client,
@@ -102,7 +102,7 @@ impl GatewayLeases {
             gate,
             last_error: unheard,
             occupied: Arc::default(),
-            retry_after_ms: patience,
+            retry_after_ms: time_limit,
             requests,
         };
         Ok(Self {
@@ -247,7 +247,7 @@ impl GatewayLeases {
             AgentOutput::Keep { group, epoch } => {
                 self.queue_input(plane.clone(), AgentInput::Kept { group, epoch });
             }
-            said => self.send_to_controllers(plane.clone(), said),
+            request => self.send_to_controllers(plane.clone(), request),
         }
     }
 
@@ -302,13 +302,13 @@ impl GatewayLeases {
     }
 
     /// Sends a request to the controllers. The state machine repeats requests that get no response.
-    fn send_to_controllers(&self, plane: PlaneName, said: AgentOutput) {
+    fn send_to_controllers(&self, plane: PlaneName, request: AgentOutput) {
         let speaker = Arc::clone(&self.holder_client);
         let into = self.into.clone();
         let earlier = self.earlier.clone();
         let seats = self.seats();
         self.tasks.spawn(async move {
-            if let Some(input) = speaker.send_request(&plane, said).await {
+            if let Some(input) = speaker.send_request(&plane, request).await {
                 if let Some(earlier) = earlier {
                     earlier.handle_response(&plane, &input, &seats).await;
                 }

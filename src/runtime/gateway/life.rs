@@ -149,13 +149,14 @@ async fn wait_for_routes(gateway: &Gateway) {
 /// returned its leases.
 async fn hold_leases_after(running: &mut RunningGateway) -> Result<(), GatewayStartError> {
     let began = Instant::now();
-    let mut told = false;
+    let mut has_logged = false;
     loop {
         match running.hold_leases() {
             // The old process still holds the lock. Until it unlocks the directory, this process
             // serves only shared groups.
             Err(GatewayStartError::Kept(error @ AgentStoreError::Taken { .. })) => {
-                if began.elapsed() > TAKEOVER_DIRECTORY && !std::mem::replace(&mut told, true) {
+                if began.elapsed() > TAKEOVER_DIRECTORY && !std::mem::replace(&mut has_logged, true)
+                {
                     tracing::error!(
                         "gets no leases until the earlier process releases them: {error}"
                     );
@@ -377,9 +378,9 @@ impl GatewayProcess {
 
     /// Reloads the configuration. An invalid file changes nothing.
     async fn reload(&mut self) {
-        let told = std::mem::take(&mut self.retries);
+        let earlier_retries = std::mem::take(&mut self.retries);
         let changed = self.load().await;
-        if told && self.retries {
+        if earlier_retries && self.retries {
             return;
         }
         let file = self.file.display();

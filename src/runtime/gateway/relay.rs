@@ -94,6 +94,6 @@ async fn offer(
         let body = NamesBody { revision, table };
         client.put_json_for::<_, NamesWanted>(path, &body, std::time::Duration::MAX).await
     };
-    let said = put(None).await?;
-    if said.wanted { put(Some(names.as_ref().clone())).await } else { Ok(said) }
+    let reply = put(None).await?;
+    if reply.wanted { put(Some(names.as_ref().clone())).await } else { Ok(reply) }
 }

@@ -1,6 +1,4 @@
 //! The controller's implementation of the admin API's backend.
-//!
-//! A view is the copy of its state that the kernel publishes.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -111,9 +109,9 @@ impl Backend for NodeBackend {
         if !self.inbox.request(ClientRequest { id: awaited.id, principal, action, key }) {
             return Box::pin(async { busy() });
         }
-        let patience = self.patience;
+        let time_limit = self.patience;
         Box::pin(async move {
-            match tokio::time::timeout(patience, awaited.reply()).await {
+            match tokio::time::timeout(time_limit, awaited.reply()).await {
                 Ok(Some(response)) => response,
                 // The kernel accepted the request but did not reply, so it may have taken effect.
                 Ok(None) | Err(_) => Response::Unknown { settle },
@@ -137,13 +135,13 @@ impl Backend for NodeBackend {
         let asked = self.ask(String::new(), Action::Read);
         let mut view = self.view.clone();
         let known = Arc::clone(&self.caught_up);
-        let patience = self.patience;
+        let time_limit = self.patience;
         let asked: BoxFuture<'static, bool> = Box::pin(async move {
             let Response::Read(seen) = asked.await else { return false };
             // A reply can arrive before the view that the kernel publishes for the same input.
             let shown = view
                 .wait_for(|view| view.as_ref().is_some_and(|view| view.applied >= seen.applied));
-            let shown = tokio::time::timeout(patience, shown).await;
+            let shown = tokio::time::timeout(time_limit, shown).await;
             let there = shown.is_ok_and(|view| view.is_ok());
             if there {
                 known.done.store(true, Ordering::Release);

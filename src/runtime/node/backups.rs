@@ -41,8 +41,8 @@ struct LastBackup {
 }
 
 impl Backups {
-    pub(crate) fn new(settings: BackupSettings, cluster: &str, member: &str) -> Self {
-        let prefix = format!("{cluster}-{member}-");
+    pub(crate) fn new(settings: BackupSettings, cluster: &str, controller: &str) -> Self {
+        let prefix = format!("{cluster}-{controller}-");
         Self { settings, prefix, started: Instant::now(), last: Mutex::default() }
     }
 
@@ -156,18 +156,19 @@ impl Backups {
 mod tests {
     use super::*;
 
-    fn backups(directory: PathBuf, member: &str) -> Backups {
+    fn backups(directory: PathBuf, controller: &str) -> Backups {
         Backups::new(
             BackupSettings { directory, interval: Duration::from_secs(5), keep: 2 },
             "x",
-            member,
+            controller,
         )
     }
 
     #[test]
     fn only_the_oldest_backups_of_this_controller_are_deleted() {
         let temp = tempfile::tempdir().unwrap();
-        let [own, other] = ["a", "a-2"].map(|member| backups(temp.path().join("new"), member));
+        let [own, other] =
+            ["a", "a-2"].map(|controller| backups(temp.path().join("new"), controller));
         other.write(b"", WallTime(0)).unwrap();
         for second in [2, 3, 4, 1] {
             own.write(b"", WallTime(second * 1000)).unwrap();

@@ -13,7 +13,7 @@ use crate::clock::Clock;
 use crate::node::parts::NodeParts;
 use crate::node::{NodeError, learned};
 
-/// Opens the store, and returns it with its recovered contents and the founding members.
+/// Opens the store, and returns it with its recovered contents and the founding controllers.
 pub(crate) async fn open_store(
     parts: &NodeParts,
 ) -> Result<(RedbStore, Recovered, Vec<MemberId>), NodeError> {
@@ -28,8 +28,8 @@ pub(crate) async fn open_store(
         let mut store = open_dir(&dir, &identity)?;
         let recovered = store.recover()?;
         let founders = store.founders()?;
-        // Until the first entry is committed, a leader would log the members in its own cluster
-        // file as those of the cluster. So they must match the founding members in the store.
+        // Until the first entry is committed, a leader would log the controllers in its own cluster
+        // file as those of the cluster. So they must match the founding controllers in the store.
         if recovered.hard_state.commit == 0 && !founders.is_empty() {
             identity.check_members(&founders)?;
         }

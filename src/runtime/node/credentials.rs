@@ -61,12 +61,12 @@ impl Reloaded {
             let own = self.certificates.own.get();
             let mut chains = report.borrow().member_chains.clone();
             if let Some(view) = view {
-                let members = view.cluster.iter().flat_map(|config| config.all_observers());
+                let controllers = view.cluster.iter().flat_map(|config| config.all_observers());
                 let joining = view.ledger.members().change.as_ref().map(|change| change.new.id);
-                let ids: Vec<_> = members.map(|(id, ..)| id).chain(joining).collect();
+                let ids: Vec<_> = controllers.map(|(id, ..)| id).chain(joining).collect();
                 chains.retain(|id, _| ids.contains(id));
-                // Keep the last chain of a member that is not connected, because the expiry of that
-                // chain may be the cause.
+                // Keep the last chain of a controller that is not connected, because the expiry of
+                // that chain may be the cause.
                 for id in ids {
                     let shown = peers.shown_by(id);
                     chains.extend(shown.map(|shown| (id, own.trust().expiries(&shown.chain))));
@@ -88,18 +88,22 @@ impl Reloaded {
 }
 
 /// Polls for changes and reports each to the kernel. Runs until the future is dropped.
-pub(crate) async fn tell_kernel(reloaded: Reloaded, parties: Arc<Parties>, kernel: NodeBackend) {
+pub(crate) async fn report_to_kernel(
+    reloaded: Reloaded,
+    parties: Arc<Parties>,
+    kernel: NodeBackend,
+) {
     let certificates = &reloaded.certificates;
-    let mut told = (certificates.own.get().until(), CredentialReport::default());
+    let mut last_report = (certificates.own.get().until(), CredentialReport::default());
     loop {
         tokio::time::sleep(CERTIFICATE_FILES_EVERY).await;
         let view = kernel.view.borrow().clone();
         let logins = view.map(|view| parties.logins(&view)).unwrap_or_default();
         let report = CredentialReport { fault: reloaded.fault(), logins };
         let now = (certificates.own.get().until(), report);
-        if now != told {
+        if now != last_report {
             kernel.inbox.credentials(now.0, now.1.clone());
-            told = now;
+            last_report = now;
         }
     }
 }

@@ -78,12 +78,12 @@ mod tests {
     #[tokio::test]
     async fn wait_ends_only_after_full_disk_has_space_again() {
         let dir = tempfile::tempdir().unwrap();
-        let (told, full) = watch::channel(false);
+        let (reported, full) = watch::channel(false);
         let short = Duration::from_millis(20);
         assert!(
             tokio::time::timeout(short, wait_for_space_after_full(dir.path(), full)).await.is_err()
         );
-        drop(told);
+        drop(reported);
         let path = dir.path().to_owned();
         let waits = tokio::spawn(async move { wait(&path, Duration::from_millis(5)).await });
         tokio::time::sleep(short).await;

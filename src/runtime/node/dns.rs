@@ -42,7 +42,7 @@ pub fn transfers(settings: &NodeSettings) -> Result<Option<Arc<Transfers>>, Seco
     Ok((!all.is_empty()).then(|| Transfers::new(all).map(Arc::new)).transpose()?)
 }
 
-/// Starts the DNS server. Returns `None` if this member serves no DNS.
+/// Starts the DNS server. Returns `None` if this controller serves no DNS.
 pub(crate) fn start_dns(
     parts: &NodeParts,
     published: Arc<ArcSwap<Published>>,

@@ -50,7 +50,7 @@ pub type RunQuery = Arc<
 /// The services with which a controller carries out effects.
 #[derive(Clone)]
 pub struct Tools {
-    /// Resolves the host names of members.
+    /// Resolves the host names of controllers.
     pub names: Names,
     pub ask_dns: AskDns,
     /// Runs one-off checks, outside the prober's schedule.
@@ -205,8 +205,9 @@ async fn perform(
             (tools.query)(target, labels).await.map(ReceiptOutcome::Samples)
         }
         Effect::CutOff { device, host, orders } => {
-            let said = tools.devices.cut_off((&device, &host), &orders, timeout).await;
-            said.map(|said| ReceiptOutcome::CutOff { host, said })
+            let result = tools.devices.cut_off((&device, &host), &orders, timeout).await;
+            result
+                .map(|result| ReceiptOutcome::CutOff { host, said: result })
                 .map_err(|error| error.to_string())
         }
         Effect::KnockFrontDoor { checks, .. } => {

@@ -18,10 +18,10 @@ pub struct Events {
 impl Events {
     /// Starts a thread that logs and counts events until every clone of this value is dropped.
     pub fn start() -> io::Result<Self> {
-        let (events, told) = Self::channel();
+        let (events, receiver) = Self::channel();
         std::thread::Builder::new()
             .name("events".to_owned())
-            .spawn(move || told.iter().for_each(|event| record_event(&event)))?;
+            .spawn(move || receiver.iter().for_each(|event| record_event(&event)))?;
         Ok(events)
     }
 
@@ -33,8 +33,8 @@ impl Events {
     }
 
     fn channel() -> (Self, Receiver<Event>) {
-        let (sender, told) = sync_channel(EVENTS);
-        (Self { sender }, told)
+        let (sender, receiver) = sync_channel(EVENTS);
+        (Self { sender }, receiver)
     }
 }
 
@@ -46,11 +46,11 @@ mod tests {
 
     #[test]
     fn full_event_queue_drops_events_without_blocking() {
-        let (events, told) = Events::channel();
+        let (events, reported) = Events::channel();
         for _ in 0..2 * EVENTS {
             let text = "a change".to_owned();
             events.tell(Event { level: Level::Info, kind: "leader", text, group: None });
         }
-        assert_eq!(told.try_iter().count(), EVENTS);
+        assert_eq!(reported.try_iter().count(), EVENTS);
     }
 }

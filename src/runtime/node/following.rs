@@ -2,8 +2,7 @@
 //! controller may be behind. It watches the other controllers' routes, queries their DNS servers
 //! for serials, and publishes the resulting zones to the local DNS server.
 //!
-//! A view is the copy of its state that the kernel publishes. For a withheld zone the server
-//! answers SERVFAIL, so that resolvers ask another controller.
+//! For a withheld zone the server answers SERVFAIL, so that resolvers ask another controller.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -144,7 +143,7 @@ impl Follower {
         let mut turn = interval(FOLLOW_POLL_EVERY);
         turn.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut looked, mut ask_at) = (Clock.now(), Clock.now());
-        let mut told = false;
+        let mut has_logged = false;
         let mut asking: Option<AbortOnDropHandle<()>> = None;
         let mut followed: Vec<((MemberId, Address), AbortOnDropHandle<()>)> = Vec::new();
         let mut reloads = self.tls.changes();
@@ -152,20 +151,20 @@ impl Follower {
             tokio::select! {
                 _ = turn.tick() => {}
                 _ = reloads.next() => {
-                    for ((member, _), _) in followed.drain(..) {
-                        self.desk.lock().lost(member);
+                    for ((controller, _), _) in followed.drain(..) {
+                        self.desk.lock().lost(controller);
                     }
                 }
                 () = self.desk.wake_task.notified() => {}
-                heard = news.recv() => match heard {
-                    Some(heard) => self.handle_message(heard),
+                message = news.recv() => match message {
+                    Some(message) => self.handle_message(message),
                     None => return,
                 }
             }
             let now = Clock.now();
             self.look(now, now.since(looked));
             looked = now;
-            self.log_withheld_zones(&mut told);
+            self.log_withheld_zones(&mut has_logged);
             let (followees, questions) = {
                 let following = self.desk.lock();
                 (following.followees(), following.questions())
@@ -208,19 +207,19 @@ impl Follower {
 
     /// Logs once when zones are withheld, and once when they are served again. Withholding right
     /// after startup is not logged.
-    fn log_withheld_zones(&self, told: &mut bool) {
+    fn log_withheld_zones(&self, has_logged: &mut bool) {
         let withheld = Arc::clone(&self.desk.published.load().withheld.zones);
         let late = !withheld.is_empty() && !self.desk.lock().is_blank();
-        if late && !*told {
+        if late && !*has_logged {
             let zones = withheld.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
             tracing::warn!(
                 zones,
                 "DNS: this node may have old routes and answers SERVFAIL for now; resolvers ask the other controllers"
             );
-        } else if *told && withheld.is_empty() {
+        } else if *has_logged && withheld.is_empty() {
             tracing::info!("DNS: this node answers for all zones again");
         }
-        *told = late || (*told && !withheld.is_empty());
+        *has_logged = late || (*has_logged && !withheld.is_empty());
     }
 
     fn handle_message(&self, news: FollowerMessage) {
@@ -247,7 +246,7 @@ impl Follower {
     /// silent one delays no other.
     fn follow(
         &self,
-        (member, api): (MemberId, Address),
+        (controller, api): (MemberId, Address),
         news: mpsc::Sender<FollowerMessage>,
     ) -> AbortOnDropHandle<()> {
         let times = ClientTimes {
@@ -261,7 +260,7 @@ impl Follower {
         AbortOnDropHandle::new(tokio::spawn(async move {
             let mut watch = client.watch();
             while let Some(event) = watch.next().await {
-                if news.send(FollowerMessage::ControllerEvent(member, event)).await.is_err() {
+                if news.send(FollowerMessage::ControllerEvent(controller, event)).await.is_err() {
                     return;
                 }
             }

@@ -21,7 +21,7 @@ use crate::node::inbox::Inbox;
 pub struct Gauges {
     /// The copy of its state (view) that the kernel published last.
     pub view: watch::Receiver<Option<Arc<View>>>,
-    /// Connections to the other members.
+    /// Connections to the other controllers.
     pub transport: Arc<Transport>,
     /// The kernel's queue.
     pub inbox: Inbox,

@@ -204,7 +204,7 @@ impl Inbox {
         self.put(|waiting| waiting.stopping = true);
     }
 
-    /// Enqueues an input from or about a member, waiting for space.
+    /// Enqueues an input from or about a controller, waiting for space.
     pub async fn peer(&self, input: Input) {
         let bytes = frame_bytes(&input);
         let has_room = |waiting: &PendingInputs| {
@@ -301,11 +301,11 @@ impl Inbox {
     }
 
     /// Returns the next input, waiting at most `patience` for one.
-    pub fn take(&self, patience: Duration) -> InboxPoll {
+    pub fn take(&self, time_limit: Duration) -> InboxPoll {
         let mut waiting = self.lock();
-        if waiting.is_empty() && !patience.is_zero() {
+        if waiting.is_empty() && !time_limit.is_zero() {
             let empty = |waiting: &mut PendingInputs| waiting.is_empty();
-            let wait = self.shared.filled.wait_timeout_while(waiting, patience, empty);
+            let wait = self.shared.filled.wait_timeout_while(waiting, time_limit, empty);
             waiting = wait.unwrap_or_else(PoisonError::into_inner).0;
         }
         let taken = waiting.take();

@@ -1,8 +1,7 @@
 //! The thread that writes the replay journal from the recorder's notes. Its failures never stop the
 //! controller.
 //!
-//! A note is a message from the kernel's thread, such as one recorded input. The journal is a
-//! series of files called segments, each of which begins with the kernel's state.
+//! A note is a message from the kernel's thread, such as one recorded input.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,8 +1,5 @@
 //! The kernel's thread. It takes an input, reads the clock, runs the state machine and dispatches
 //! its outputs.
-//!
-//! A turn is the handling of one input, or of the timer. A view is the copy of its state that the
-//! kernel publishes.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -259,9 +256,9 @@ mod tests {
     impl Machine for ReplyFirstMachine {
         fn handle(&mut self, now: Moment, input: Input) {
             let text = input.kind().to_owned();
-            let said = Event { level: Level::Debug, kind: "turn", text, group: None };
+            let output = Event { level: Level::Debug, kind: "turn", text, group: None };
             self.0.push_back(Output::Reply { id: RequestId(1), response: Response::Done });
-            self.0.push_back(Output::Event(said));
+            self.0.push_back(Output::Event(output));
             self.0.push_back(Output::WaitUntil(now + PATIENCE, Timer::Probe));
         }
 
@@ -285,41 +282,41 @@ mod tests {
 
     #[test]
     fn replies_are_sent_after_other_outputs_of_the_turn() {
-        let (sender, heard) = mpsc::channel();
+        let (sender, received) = mpsc::channel();
         let inbox = Inbox::new();
         let hasty = ReplyFirstMachine(VecDeque::new());
         let thread = KernelThread::start(inbox.clone(), Clock, hasty, InOrder(sender), None);
         let thread = thread.unwrap();
         inbox.persisted(1);
-        let order = [(); 2].map(|()| heard.recv_timeout(PATIENCE).expect("a turn in time"));
+        let order = [(); 2].map(|()| received.recv_timeout(PATIENCE).expect("a turn in time"));
         assert_eq!(order, ["shown", "answered"]);
         thread.stop();
     }
 
     fn parrot(every: Duration) -> (Inbox, KernelThread, mpsc::Receiver<String>) {
-        let (sender, heard) = mpsc::channel();
+        let (sender, received) = mpsc::channel();
         let inbox = Inbox::new();
         let parrot = EchoMachine { every, wake: Moment::ZERO, outputs: VecDeque::new() };
         let thread =
             KernelThread::start(inbox.clone(), Clock, parrot, EventCollector(sender), None)
                 .unwrap();
-        (inbox, thread, heard)
+        (inbox, thread, received)
     }
 
-    fn next(heard: &mpsc::Receiver<String>) -> (u64, String) {
-        let text = heard.recv_timeout(PATIENCE).expect("a turn in time");
+    fn next(received: &mpsc::Receiver<String>) -> (u64, String) {
+        let text = received.recv_timeout(PATIENCE).expect("a turn in time");
         let (micros, kind) = text.split_once(' ').unwrap();
         (micros.parse().unwrap(), kind.to_owned())
     }
 
     #[test]
     fn flood_of_inputs_does_not_starve_timer() {
-        let (inbox, thread, heard) = parrot(OFTEN);
+        let (inbox, thread, received) = parrot(OFTEN);
         let mut kinds = Vec::new();
         let mut last = 0;
         while kinds.iter().filter(|kind| *kind == "time").count() < 5 {
             inbox.persisted(1);
-            let (now, kind) = next(&heard);
+            let (now, kind) = next(&received);
             assert!(now >= last, "the clock is read anew for each input");
             last = now;
             kinds.push(kind);
@@ -356,10 +353,10 @@ mod tests {
 
     #[test]
     fn busy_timer_does_not_starve_inputs() {
-        let (inbox, thread, heard) = parrot(Duration::ZERO);
+        let (inbox, thread, received) = parrot(Duration::ZERO);
         inbox.stopping();
         let end = Clock.now() + PATIENCE;
-        while next(&heard).1 != "stopping" {
+        while next(&received).1 != "stopping" {
             assert!(Clock.now() < end, "the input starves");
         }
         thread.stop();
@@ -367,11 +364,12 @@ mod tests {
 
     #[test]
     fn clock_is_read_after_the_input_was_taken() {
-        let (inbox, thread, heard) = parrot(OFTEN);
+        let (inbox, thread, received) = parrot(OFTEN);
         for _ in 0..200 {
             let sent = Clock.now().as_micros();
             inbox.stopping();
-            let handled = std::iter::repeat_with(|| next(&heard)).find(|turn| turn.1 == "stopping");
+            let handled =
+                std::iter::repeat_with(|| next(&received)).find(|turn| turn.1 == "stopping");
             assert!(handled.unwrap().0 >= sent);
         }
         thread.stop();

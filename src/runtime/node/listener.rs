@@ -2,8 +2,8 @@
 
 use std::io;
 
-/// A listener's description, its key in the member's table of `cluster.toml` if it has one, and its
-/// key in `node.toml`.
+/// A listener's description, its key in the controller's table of `cluster.toml` if it has one, and
+/// its key in `node.toml`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listener(pub(crate) &'static str, Option<&'static str>, &'static str);
 

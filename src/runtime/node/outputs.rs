@@ -1,6 +1,4 @@
 //! Dispatches the kernel's outputs. This runs on the kernel's thread, so nothing here blocks.
-//!
-//! A view is the copy of its state that the kernel publishes.
 
 use std::sync::Arc;
 
@@ -27,7 +25,7 @@ pub type Prober = Box<dyn Fn(ProbeOrder) + Send>;
 pub struct NodeOutputs {
     /// The queue of disk writes.
     pub persist: PersistQueue,
-    /// The links to the other members.
+    /// The links to the other controllers.
     pub transport: Arc<Transport>,
     pub prober: Prober,
     pub effects: Effects,

@@ -1,5 +1,4 @@
 //! Tracks the certificates and tokens of all parties that this controller knows, including itself.
-//! A party is a controller, observer, gateway, agent or client.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -60,14 +59,14 @@ impl Parties {
                 all.insert(key, Party { age_ms, expires, ..visit.party });
             }
         }
-        let members = view.cluster.iter().flat_map(|cluster| {
+        let controllers = view.cluster.iter().flat_map(|cluster| {
             cluster.all_observers().map(|(id, name, _)| {
                 let votes = cluster.members.contains_key(&id);
                 let kind = if votes { PartyKind::Controller } else { PartyKind::Observer };
                 self.member(id, view.member, Party::unheard(kind, name.as_str()))
             })
         });
-        members.chain(all.into_values()).collect()
+        controllers.chain(all.into_values()).collect()
     }
 
     fn member(&self, id: MemberId, me: MemberId, party: Party) -> Party {
@@ -94,15 +93,15 @@ impl Parties {
     fn visits(&self, view: &View) -> Vec<(Duration, Visit)> {
         let current = view.cluster.iter().flat_map(|cluster| cluster.members.values());
         let retired = view.ledger.members().retired.values().map(|retired| retired.name.as_str());
-        let members: BTreeSet<&str> =
-            current.map(|member| member.name.as_str()).chain(retired).collect();
+        let controllers: BTreeSet<&str> =
+            current.map(|controller| controller.name.as_str()).chain(retired).collect();
         let mut visits = self.visitors.recent(Clock.now());
         visits.retain(|(_, Visit { login, .. })| {
-            let member = login.as_str().strip_prefix("member-");
+            let controller = login.as_str().strip_prefix("member-");
             let token = view.ledger.tokens().get(login);
             // A person can log in again after a revocation.
             let is_person = PersonId::in_name(login.as_str()).is_some();
-            member.is_none_or(|name| !members.contains(name))
+            controller.is_none_or(|name| !controllers.contains(name))
                 && (is_person || token.is_none_or(|token| token.revoked.is_none()))
         });
         visits
@@ -161,7 +160,7 @@ fn notice_ms(visit: &Visit, until: WallTime, ledger: &Ledger) -> Option<u64> {
 fn registered(view: &View) -> impl Iterator<Item = Party> + '_ {
     let gateways =
         view.gateways.keys().map(|name| Party::unheard(PartyKind::Gateway, name.as_str()));
-    let seats = view.ledger.tenures().values().flat_map(|tenure| tenure.seats());
+    let seats = view.ledger.tenures().values().flat_map(|lease| lease.seats());
     let agents =
         seats.filter(|(_, seat)| !seat.gateway && seat.standing == RegistrationState::Live {});
     gateways

@@ -44,7 +44,7 @@ pub struct NodeParts {
     /// The directory of the store. Before the first start it holds the birth token, a file that
     /// permits creating an empty store.
     pub data_dir: PathBuf,
-    /// The listen address for other members.
+    /// The listen address for other controllers.
     pub member_listen: SocketAddr,
     /// The listen address of the API, or `None` for a witness.
     pub api_listen: Option<SocketAddr>,
@@ -54,7 +54,7 @@ pub struct NodeParts {
     pub certificates: Certificates,
     /// A separate certificate for browsers, if configured.
     pub console: Option<ConsoleCertificate>,
-    /// Maps a certificate to its member.
+    /// Maps a certificate to its controller.
     pub identify: Identify,
     /// The tokens from the local token file, and the secrets for receivers of alarms.
     pub secrets: Secrets,
@@ -98,7 +98,7 @@ impl NodeParts {
     ///
     /// # Errors
     ///
-    /// Fails if the member is not in the cluster file, or if a file cannot be used.
+    /// Fails if the controller is not in the cluster file, or if a file cannot be used.
     pub fn read(
         settings: &NodeSettings,
         cluster: Arc<Cluster>,
@@ -203,7 +203,7 @@ pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
     Ok(Notifier::new(all).with_tls(system).with_proxy(settings.proxy.clone()))
 }
 
-/// Reads the certificates and checks that they are this member's. With another member's, the
+/// Reads the certificates and checks that they are this controller's. With another member's, the
 /// controller would start, but every peer would reject it.
 fn certificates(
     files: TlsFiles,
@@ -223,20 +223,21 @@ fn certificates(
     Err(IdentityError::NotMine { file, member, cluster }.into())
 }
 
-/// Authenticates API clients by the name in their certificate. Other members get read-only access,
-/// so that they can follow the routes while they are out of contact.
+/// Authenticates API clients by the name in their certificate. Other controllers get read-only
+/// access, so that they can follow the routes while they are out of contact.
 fn check_certificate(cluster: &Arc<Cluster>) -> CheckCertificate {
     let cluster = Arc::clone(cluster);
     Arc::new(move |shown| {
         let until = chain_ends(shown);
         let of = cluster.name.as_str();
-        let member = || {
-            let members = cluster.members.values().map(|member| (member.id, &member.name));
-            let name = cluster.name_of(peer_member(shown, members, of)?)?;
+        let controller = || {
+            let controllers =
+                cluster.members.values().map(|controller| (controller.id, &controller.name));
+            let name = cluster.name_of(peer_member(shown, controllers, of)?)?;
             let name = PrincipalName::new(&format!("member-{name}")).ok()?;
             Some(Principal { name, role: AccessRole::Viewer, groups: BTreeSet::new() })
         };
-        Some((peer_client(shown, of).or_else(member)?, until))
+        Some((peer_client(shown, of).or_else(controller)?, until))
     })
 }
 
@@ -252,10 +253,11 @@ pub(crate) fn check_certificate_against_log(
     })
 }
 
-/// Identifies a member by the name in its certificate, according to the cluster file.
+/// Identifies a controller by the name in its certificate, according to the cluster file.
 fn identify(cluster: Arc<Cluster>) -> Identify {
     Arc::new(move |chain| {
-        let members = cluster.members.values().map(|member| (member.id, &member.name));
-        peer_member(chain, members, cluster.name.as_str())
+        let controllers =
+            cluster.members.values().map(|controller| (controller.id, &controller.name));
+        peer_member(chain, controllers, cluster.name.as_str())
     })
 }

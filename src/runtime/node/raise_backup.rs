@@ -10,8 +10,8 @@ use biplane_model::WallTime;
 use biplane_storage::{read_backup, write_whole};
 use tokio::sync::watch;
 
-/// Writes the backup into the data directory once every member supports a newer ruleset, and again
-/// with the last state before the raise. Runs until the controller stops.
+/// Writes the backup into the data directory once every controller supports a newer ruleset, and
+/// again with the last state before the raise. Runs until the controller stops.
 pub(crate) async fn keep(data_dir: PathBuf, mut views: watch::Receiver<Option<Arc<View>>>) {
     let mut before: Option<Arc<View>> = None;
     while views.changed().await.is_ok() {

@@ -19,22 +19,23 @@ use crate::limits::ROSTER_EVERY;
 /// A marker file in the data directory of a replaced controller.
 const REPLACED_FILE: &str = "replaced";
 
-/// Returns the address and TLS name of a member.
-pub(crate) fn peer(member: &Member, cluster: &MemberName) -> (MemberId, Peer) {
-    let server_name = member_server_name(member.name.as_str(), cluster.as_str());
-    (member.id, Peer { address: member.member_address.clone(), server_name })
+/// Returns the address and TLS name of a controller.
+pub(crate) fn peer(controller: &Member, cluster: &MemberName) -> (MemberId, Peer) {
+    let server_name = member_server_name(controller.name.as_str(), cluster.as_str());
+    (controller.id, Peer { address: controller.member_address.clone(), server_name })
 }
 
 fn roster(ledger: &Ledger, file: &Cluster, joins: bool) -> Roster {
     let known = ledger::Roster { ledger, file };
-    let peers = known.ids().filter_map(|id| known.get(id)).map(|member| peer(member, &file.name));
+    let peers =
+        known.ids().filter_map(|id| known.get(id)).map(|controller| peer(controller, &file.name));
     let gone = ledger.members().retired.iter().map(|(id, retired)| {
         let server_name = member_server_name(retired.name.as_str(), file.name.as_str());
         (*id, Gone { server_name, released: retired.released })
     });
     // A new controller's cluster file lacks the member that it replaces, which may be the leader.
     // So until the log provides a configuration, set `highest_id` to 0: the transport then treats
-    // every unknown id as a member that joined recently.
+    // every unknown id as a controller that joined recently.
     let blank = joins && ledger.config().is_none();
     let highest_id = if blank { MemberId(0) } else { known.highest_id() };
     Roster { peers: peers.collect(), gone: gone.collect(), highest_id }

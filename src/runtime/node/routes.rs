@@ -3,8 +3,7 @@
 //! After a start, a suspension or a time outside the quorum, a linearizable read must confirm the
 //! controller's own state. Until then, it reads the routes from the other controllers.
 //!
-//! A view is the copy of its state that the kernel publishes. A revision is the log index of the
-//! last change of a route or the configuration.
+//! A revision is the log index of the last change of a route or the configuration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -150,8 +149,8 @@ impl RouteFeed {
         tls: &Tls,
         to: &mpsc::Sender<Confirmation>,
     ) -> Readers {
-        let others = cluster.serving().filter(|member| member.id != view.member);
-        let others = others.filter_map(|member| member.api_address.clone());
+        let others = cluster.serving().filter(|controller| controller.id != view.member);
+        let others = others.filter_map(|controller| controller.api_address.clone());
         let others =
             others.map(|api| tokio::spawn(read_elsewhere(api, Arc::clone(tls), to.clone())));
         let own = tokio::spawn(read_here(Arc::clone(&self.backend), to.clone()));
@@ -271,12 +270,12 @@ impl Tables {
             return Some(Arc::clone(table));
         }
         let mut groups = own_groups(own, cluster);
-        for (name, told) in &self.learned.groups {
+        for (name, relayed) in &self.learned.groups {
             let is_newer = |group: &&mut Placement| {
-                (told.route.epoch, revisions.1) > (group.route.epoch, revisions.0)
+                (relayed.route.epoch, revisions.1) > (group.route.epoch, revisions.0)
             };
             if let Some(group) = groups.get_mut(name).filter(is_newer) {
-                group.clone_from(told);
+                group.clone_from(relayed);
             }
         }
         let planes = cluster.planes.each_ref().map(|plane| plane.name.clone());

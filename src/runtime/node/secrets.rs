@@ -254,8 +254,8 @@ mod tests {
         write(&dir, "tokens", "# nobody\n");
         secrets.load_tokens().unwrap_err();
         assert!(admits_ann(&secrets), "the file may be in the middle of a copy");
-        let said = secrets.load_tokens().unwrap_err();
-        assert!(!admits_ann(&secrets) && said.contains("a restart would fail"), "{said}");
+        let output = secrets.load_tokens().unwrap_err();
+        assert!(!admits_ann(&secrets) && output.contains("a restart would fail"), "{output}");
     }
 
     #[test]
@@ -264,8 +264,8 @@ mod tests {
         let file = write(&dir, "tokens", "bob admin\n");
         let invalid = secrets.load_tokens().unwrap_err();
         std::fs::remove_file(file).unwrap();
-        for said in [invalid, secrets.load_tokens().unwrap_err()] {
-            assert!(said.ends_with("its old tokens stay valid"), "{said}");
+        for output in [invalid, secrets.load_tokens().unwrap_err()] {
+            assert!(output.ends_with("its old tokens stay valid"), "{output}");
         }
         assert!(admits_ann(&secrets));
     }
@@ -284,9 +284,9 @@ mod tests {
             ("`x-key`", "headers = { x-key = { file = 'PASTED' } }"),
         ] {
             let file = write(&dir, "node.toml", &format!("{NODE}[notify.pager]\n{line}\n"));
-            let said = secrets.load_receivers(Some(&file)).unwrap_err();
+            let output = secrets.load_receivers(Some(&file)).unwrap_err();
             let named = format!("{key} in [notify.pager]");
-            assert!(said.contains(&named) && !said.contains("PASTED"), "{said}");
+            assert!(output.contains(&named) && !output.contains("PASTED"), "{output}");
         }
     }
 
@@ -295,11 +295,11 @@ mod tests {
         let (dir, secrets) = started();
         write(&dir, "pager.token", "");
         let text = format!("{NODE}[notify.pager]\ntoken = 'pager.token'\n");
-        let said = secrets.load_receivers(Some(&write(&dir, "node.toml", &text))).unwrap_err();
+        let output = secrets.load_receivers(Some(&write(&dir, "node.toml", &text))).unwrap_err();
         let at_start =
             Secrets::read(&parse_node(&dir.path().join("node.toml"), &text).unwrap(), true);
-        for said in [said, at_start.unwrap_err().to_string()] {
-            assert!(said.contains("pager.token") && !said.contains("urandom"), "{said}");
+        for output in [output, at_start.unwrap_err().to_string()] {
+            assert!(output.contains("pager.token") && !output.contains("urandom"), "{output}");
         }
     }
 

@@ -1,8 +1,5 @@
 //! The runtime around a controller's kernel (the shell): its thread, disk, peer links, health
 //! checks and effects. `node` adds the servers.
-//!
-//! Effects are the external actions that the kernel orders, such as hooks and notifications. A view
-//! is the copy of its state that the kernel publishes.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -47,9 +44,9 @@ pub struct ShellParts {
     pub clock: Clock,
     /// Writes to the store.
     pub write: WriteBatch,
-    /// Connections to the other members.
+    /// Connections to the other controllers.
     pub transport: Transport,
-    /// Messages from the other members.
+    /// Messages from the other controllers.
     pub incoming: mpsc::Receiver<Incoming>,
     /// Starts health checks.
     pub prober: Prober,
@@ -246,12 +243,12 @@ impl Shell {
     }
 }
 
-/// Forwards messages from other members to the kernel, with back-pressure (see `limits`).
+/// Forwards messages from other controllers to the kernel, with back-pressure (see `limits`).
 async fn forward_peer_messages(mut incoming: mpsc::Receiver<Incoming>, inbox: Inbox) {
     while let Some(news) = incoming.recv().await {
         let input = match news {
             Incoming::Frame { from, frame } => Input::Peer { from, frame },
-            Incoming::Unreachable(member) => Input::PeerUnreachable(member),
+            Incoming::Unreachable(controller) => Input::PeerUnreachable(controller),
             Incoming::BulkSent { to, delivered } => Input::BulkSent { to, delivered },
         };
         inbox.peer(input).await;

@@ -88,9 +88,9 @@ impl Plane {
 /// Returns what the server at `address` sends, or `None` if the connection fails.
 async fn greeting(address: SocketAddr) -> Option<String> {
     let mut door = TcpStream::connect(address).await.ok()?;
-    let mut said = String::new();
-    timeout(PATIENCE, door.read_to_string(&mut said)).await.unwrap().ok()?;
-    Some(said)
+    let mut output = String::new();
+    timeout(PATIENCE, door.read_to_string(&mut output)).await.unwrap().ok()?;
+    Some(output)
 }
 
 async fn planes() -> (Plane, Plane) {
@@ -109,8 +109,8 @@ fn write_files(cluster: &Cluster) -> TempDir {
     write("ca.crt", &authority.issued.certificate);
     write("token", &format!("{TOKEN}\n"));
     write("tokens", &format!("ann admin {}\n", token_hash(TOKEN)));
-    for member in cluster.members.values() {
-        let name = member.name.as_str();
+    for controller in cluster.members.values() {
+        let name = controller.name.as_str();
         let issued = authority
             .issue_member(cluster.name.as_str(), name, &["127.0.0.1".to_owned()], (2099, 1, 1))
             .unwrap();
@@ -123,7 +123,11 @@ fn write_files(cluster: &Cluster) -> TempDir {
 }
 
 fn addresses_of(cluster: &Cluster) -> Vec<SocketAddr> {
-    cluster.members.values().filter_map(|member| member.api_address.as_ref()?.socket()).collect()
+    cluster
+        .members
+        .values()
+        .filter_map(|controller| controller.api_address.as_ref()?.socket())
+        .collect()
 }
 
 /// The files that `init` would create for the whole cluster, and an API client.
@@ -137,8 +141,8 @@ struct World {
 impl World {
     fn new(east: &Plane, west: &Plane) -> Self {
         let mut cluster = cluster(&[free_address(), free_address(), free_address()]);
-        for member in cluster.members.values_mut() {
-            (member.api_address, member.dns_address) =
+        for controller in cluster.members.values_mut() {
+            (controller.api_address, controller.dns_address) =
                 (Some(free_address().into()), Some(free_address().into()));
         }
         for check in cluster.services.values_mut().flat_map(|service| service.checks.values_mut()) {
@@ -243,7 +247,7 @@ impl World {
         }
     }
 
-    /// Polls the status until `is_so` holds. One member may show a change slightly later than
+    /// Polls the status until `is_so` holds. One controller may show a change slightly later than
     /// another.
     async fn status(&self, wanted: &str, is_so: impl Fn(&Status) -> bool) -> Status {
         let end = Instant::now() + PATIENCE;
@@ -296,7 +300,7 @@ async fn cluster_serves_dns_and_api_through_plane_and_leader_loss() {
     assert_eq!((record.kind.as_str(), record.state.as_str()), ("automatic", "done"), "{record:?}");
     assert_eq!(record.to.as_str(), "west");
     // Verification waits for the gateway and the public endpoint, but only for a majority of the
-    // members. So only one member may be late.
+    // controllers. So only one controller may be late.
     let late = record.converging.iter();
     assert!(
         late.clone().count() <= 1 && late.clone().all(|who| who.starts_with("member")),

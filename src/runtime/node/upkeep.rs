@@ -17,17 +17,17 @@ use crate::node::{learned, raise_backup};
 /// Starts the tasks. They end when the handles are dropped.
 pub(crate) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<()>> {
     let cluster = parts.cluster.name.as_str();
-    let member = parts.member.name.as_str();
-    let backups = parts.backup.clone().map(|it| Arc::new(Backups::new(it, cluster, member)));
+    let controller = parts.member.name.as_str();
+    let backups = parts.backup.clone().map(|it| Arc::new(Backups::new(it, cluster, controller)));
     let schedule = backups.clone().map(|backups| tokio::spawn(backups.run(shell.backend())));
     let before_raise = tokio::spawn(raise_backup::keep(parts.data_dir.clone(), shell.view()));
     let compared = tokio::spawn(learned::keep(parts.data_dir.clone(), shell.view()));
     let inbox = shell.inbox();
     let views = shell.view();
     let lineages = shell.transport().lineages();
-    let tell = tokio::spawn(async move {
+    let reporter = tokio::spawn(async move {
         metrics::gauge!(RULESET_KNOWN).set(RULESET);
-        let mut told = UpkeepReport::default();
+        let mut last_report = UpkeepReport::default();
         loop {
             tokio::time::sleep(UPKEEP_EVERY).await;
             if let Some(view) = views.borrow().as_ref() {
@@ -35,11 +35,15 @@ pub(crate) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<(
             }
             let backup = backups.as_ref().and_then(|backups| backups.trouble());
             let report = UpkeepReport { backup, old_controllers: lineages.old_controllers() };
-            if report != told {
+            if report != last_report {
                 inbox.upkeep(report.clone());
-                told = report;
+                last_report = report;
             }
         }
     });
-    schedule.into_iter().chain([before_raise, compared, tell]).map(AbortOnDropHandle::new).collect()
+    schedule
+        .into_iter()
+        .chain([before_raise, compared, reporter])
+        .map(AbortOnDropHandle::new)
+        .collect()
 }

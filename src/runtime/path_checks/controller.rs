@@ -60,7 +60,7 @@ impl ControllerChecks {
     /// Runs all checks and reports to the kernel until the future is dropped.
     pub(crate) async fn run(self, inbox: Inbox) {
         tokio::join!(
-            self.tell_kernel(inbox),
+            self.report_to_kernel(inbox),
             self.addresses(),
             self.host_names(),
             self.public_endpoints(),
@@ -72,7 +72,7 @@ impl ControllerChecks {
         );
     }
 
-    async fn tell_kernel(&self, inbox: Inbox) {
+    async fn report_to_kernel(&self, inbox: Inbox) {
         let mut report = self.report.subscribe();
         loop {
             inbox.own_paths(report.borrow_and_update().clone());
@@ -247,12 +247,12 @@ impl ControllerChecks {
     async fn controllers(&self) {
         loop {
             let (view, config) = self.configured().await;
-            let others = config.members.values().filter(|member| member.id != view.member);
-            let each = others.map(|member| async {
-                let endpoint = member.member_address.endpoint();
+            let others = config.members.values().filter(|controller| controller.id != view.member);
+            let each = others.map(|controller| async {
+                let endpoint = controller.member_address.endpoint();
                 let knocked = confirmed(|| knock(&self.tools.names, &endpoint, PATH_QUERY)).await;
                 let fault = knocked.err().filter(|error| !error.is_own());
-                (member.id, fault.map(|error| unconnected(&error).to_string()))
+                (controller.id, fault.map(|error| unconnected(&error).to_string()))
             });
             let faults: BTreeMap<_, _> = join_all(each).await.into_iter().collect();
             let pause = pause_after(faults.values());
@@ -387,7 +387,7 @@ fn at_ports(failure: PathResult, ports: &[u16]) -> PathResult {
 /// zone to query.
 fn name_servers(config: &Cluster) -> BTreeMap<Address, String> {
     let mut servers = BTreeMap::new();
-    let own = || config.serving().filter_map(|member| member.dns_address.clone());
+    let own = || config.serving().filter_map(|controller| controller.dns_address.clone());
     // Resolvers query only port 53. Controllers on other ports are behind a forwarder that a check
     // cannot know about.
     let public = own().all(|address| address.to_string().ends_with(":53"));

@@ -1,7 +1,6 @@
 //! Scores the comparison's results against the injected faults.
 //!
-//! The comparison gives one result for each *window* of ten seconds. An *episode* is a range of
-//! windows in which one kind of fault is injected.
+//! The comparison gives one result for each *window* of ten seconds.
 
 use std::collections::BTreeMap;
 

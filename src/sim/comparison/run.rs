@@ -1,8 +1,7 @@
 //! Runs the plane comparison for one seed: feeds it the health checks of simulated services, and
 //! lets the oracle score its results.
 //!
-//! Time advances in *windows* of ten seconds. An *episode* is a range of windows in which faults
-//! are injected.
+//! Time advances in *windows* of ten seconds.
 
 use biplane_kernel::insight::{Assessment, Comparison, LEARNING_WINDOWS};
 

@@ -2,8 +2,7 @@
 //! entries with their true times, the sequence of committed entries (the chain) and the health
 //! checks. It is built from observations only, never from the kernel's decisions.
 //!
-//! True time is the simulator's clock, from which the nodes' clocks drift. A node orders a write
-//! when its kernel requests it, and the write becomes durable later.
+//! A node orders a write when its kernel requests it, and the write becomes durable later.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -128,7 +127,7 @@ pub type ProbeHistoryKey = (MemberId, Incarnation, usize, usize);
 /// One node's ordered log, durable log and published progress.
 #[derive(Clone, Debug, Default)]
 pub struct NodeBook {
-    /// The member id that belongs to the disk, or 0 if there is none.
+    /// The controller id that belongs to the disk, or 0 if there is none.
     pub id: u64,
     /// The log including all ordered writes, durable or not.
     pub ordered: Terms,
@@ -154,7 +153,7 @@ pub struct Book {
     pub settings: Settings,
     /// The memberships in the chain.
     pub memberships: Memberships,
-    /// The node index of each member that joined later.
+    /// The node index of each controller that joined later.
     pub seats: BTreeMap<MemberId, usize>,
     /// The observers' reports in the chain.
     pub reports: Reports,
@@ -167,9 +166,10 @@ pub struct Book {
     pub probes: BTreeMap<ProbeHistoryKey, VecDeque<FinishedProbe>>,
     /// The start and end times of the checks by which each observer process reached another site.
     pub outside: BTreeMap<(MemberId, Incarnation), VecDeque<(Micros, Micros)>>,
-    /// Since when all members have been running, on a network without cuts, loss or added delay.
+    /// Since when all controllers have been running, on a network without cuts, loss or added
+    /// delay.
     pub calm_since: Option<Micros>,
-    /// Since when the gateways' reports have also reached all members promptly.
+    /// Since when the gateways' reports have also reached all controllers promptly.
     pub heard_since: Option<Micros>,
     /// Since when a critical service has really been failing, by group, plane and service.
     pub bad_since: BTreeMap<(GroupName, usize, usize), Micros>,
@@ -178,9 +178,9 @@ pub struct Book {
     pub well_since: Option<Micros>,
     /// How well each plane has served the HTTP users, in order of time. Empty without such users.
     pub service: Vec<ServiceLevel>,
-    /// The largest drift of any member's clock, in parts per million.
+    /// The largest drift of any controller's clock, in parts per million.
     pub worst_ppm: u64,
-    /// The periods in which a member's machine was suspended with its clock, or its process was
+    /// The periods in which a controller's machine was suspended with its clock, or its process was
     /// paused after reading the clock.
     pub sleeps: Vec<(Micros, Micros)>,
 }
@@ -237,13 +237,13 @@ impl Book {
             NodeBook { id, ordered: terms.clone(), durable: terms, commit, applied: 0 };
     }
 
-    /// Returns the node that has this member's disk.
+    /// Returns the node that has this controller's disk.
     pub fn of(&self, id: u64) -> Option<&NodeBook> {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// Returns the node index of a member: the one in `seats` if it joined later, and otherwise its
-    /// id minus one.
+    /// Returns the node index of a controller: the one in `seats` if it joined later, and otherwise
+    /// its id minus one.
     pub fn seat_of(&self, id: MemberId) -> usize {
         let founded = || usize::try_from(id.0).unwrap_or(0).saturating_sub(1);
         self.seats.get(&id).copied().unwrap_or_else(founded)
@@ -336,8 +336,8 @@ impl Book {
         Some((self.settings.number_at(index), self.settings.at(index)?))
     }
 
-    /// Returns the total time for which a majority of the members were in `sleeps` at once. Their
-    /// clocks cannot account for that time.
+    /// Returns the total time for which a majority of the controllers were in `sleeps` at once.
+    /// Their clocks cannot account for that time.
     pub fn slept(&self) -> Micros {
         let falls = self.sleeps.iter().map(|(from, _)| (*from, 1_i32));
         let wakes = self.sleeps.iter().map(|(_, until)| (*until, -1));

@@ -4,8 +4,6 @@
 //!
 //! From ruleset 8 on, only an automatic switchover starts a cooldown, and a group may leave a dead
 //! plane once within it. A plane is dead if all critical services of the group are down there.
-//!
-//! True time is the simulator's clock, from which the nodes' clocks drift.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -38,7 +36,7 @@ pub(super) struct Bounded {
 
 /// From this ruleset on, a manual switchover starts no cooldown, and a group may leave a dead plane
 /// during the cooldown.
-const OWN_DWELL_SINCE: u32 = 8;
+const OWN_COOLDOWN_SINCE: u32 = 8;
 
 /// Returns whether a majority of the observers voted each critical service down on the source
 /// plane.
@@ -49,8 +47,8 @@ fn was_dead(cluster: &Cluster, s: &Switchover) -> bool {
     };
     let all = cluster.all_observers().count();
     let down = |service: &ServiceName| {
-        let said = s.ballots.values().filter_map(|ballot| ballot.get(service));
-        2 * said.filter(|pair| pair.0[plane] == HealthState::Down).count() > all
+        let votes = s.ballots.values().filter_map(|vote| vote.get(service));
+        2 * votes.filter(|pair| pair.0[plane] == HealthState::Down).count() > all
     };
     let critical = |name: &&ServiceName| cluster.services.get(*name).is_some_and(|it| it.critical);
     group.services.iter().filter(critical).all(down)
@@ -111,7 +109,7 @@ impl Bounded {
             return Ok(());
         };
         let ruleset = self.raised.range(..id.index).next_back().map_or(1, |(_, ruleset)| *ruleset);
-        let own = ruleset >= OWN_DWELL_SINCE;
+        let own = ruleset >= OWN_COOLDOWN_SINCE;
         // Find the last route change: the newest step of an earlier switchover that moved the
         // group.
         let began = book.settings.began(group, id.index);
@@ -138,11 +136,11 @@ impl Bounded {
             .filter(|at| *at <= decided)
             .max();
         let times = self.decided.entry(group.clone()).or_default();
-        let dwell = min_true_duration(policy.dwell, book.worst_ppm);
-        let of_late = times.iter().filter(|(index, at)| *index >= began && at + dwell > decided);
+        let cooldown = min_true_duration(policy.dwell, book.worst_ppm);
+        let of_late = times.iter().filter(|(index, at)| *index >= began && at + cooldown > decided);
         let free = own && of_late.count() < 2 && was_dead(cluster, s);
         if let Some(changed) = changed
-            && decided - changed < dwell
+            && decided - changed < cooldown
             && !free
         {
             return Err(format!(

@@ -1,7 +1,5 @@
 //! Oracle for cluster time: wrong wall clocks of a minority of the controllers never reach the log,
 //! and after the clocks of a majority have jumped, the log returns to their time.
-//!
-//! True time is the simulator's clock, from which the nodes' clocks drift.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +13,7 @@ use crate::queue::{MS, Micros, SECOND};
 /// The error that late messages may cause.
 const TOLERANCE: Micros = 5 * SECOND;
 /// Time without faults after which every controller has heard all clocks.
-const CLOCKS_HEARD: Micros = 12 * SECOND;
+const CLOCKS_KNOWN: Micros = 12 * SECOND;
 /// How far the log's wall time may stay ahead of the clocks without being set back.
 const SMALL_LEAD: Micros = 30 * SECOND;
 /// Time after the last jump within which the log must have been set back.
@@ -91,8 +89,9 @@ impl Oracle for ClusterTime {
         let Some(envelope) = &entry.envelope else { return Ok(()) };
         let lead_ms = book.wall_clocks.lead_ms(envelope.wall, entry.born);
         // Late messages, and a process that has heard no other clock yet, make the time lag.
-        let heard = book.calm_since.is_some_and(|since| since + CLOCKS_HEARD <= entry.born);
-        let error_ms = if heard { lead_ms.abs() } else { lead_ms };
+        let knows_all_clocks =
+            book.calm_since.is_some_and(|since| since + CLOCKS_KNOWN <= entry.born);
+        let error_ms = if knows_all_clocks { lead_ms.abs() } else { lead_ms };
         if error_ms > tolerance_ms(book, entry.born) && book.has_true_time() {
             return Err(format!(
                 "entry {} is dated {}, {lead_ms} ms from the true time, although a majority of the clocks is right",

@@ -1,6 +1,6 @@
-//! Convergence oracle: at the end of a run, members with the same applied index hold byte-identical
-//! state. If the faults have ended and the cluster has finished all work in progress, no member of
-//! the quorum lags far behind.
+//! Convergence oracle: at the end of a run, controllers with the same applied index hold
+//! byte-identical state. If the faults have ended and the cluster has finished all work in
+//! progress, no controller of the quorum lags far behind.
 
 use std::collections::BTreeMap;
 

@@ -102,11 +102,11 @@ impl Oracle for Databases {
         }
         self.shown = view.applied;
         let ledger = &view.ledger;
-        for (group, tenure) in ledger.tenures().iter() {
+        for (group, lease) in ledger.tenures().iter() {
             let Some((settings, _)) = ledger.database(group) else { continue };
             self.settings.get_or_insert_with(|| settings.clone());
-            self.drift_ppm = tenure.terms().drift_ppm.into();
-            let active = tenure.active().filter(|_| ledger.config_version() <= 1);
+            self.drift_ppm = lease.terms().drift_ppm.into();
+            let active = lease.active().filter(|_| ledger.config_version() <= 1);
             self.steady = active.map(|(_, epoch)| epoch);
             for switchover in ledger.switchovers().values().filter(|it| it.group == *group) {
                 if let Some(epoch) = switchover.epoch {

@@ -43,9 +43,9 @@ impl Oracle for Delivered {
         let new: Vec<EventId> = new.map(|notice| notice.id).collect();
         self.newest = new.first().copied().unwrap_or(self.newest);
         self.waiting.extend(new);
-        for (target, told) in &kept.told {
+        for (target, delivered) in &kept.told {
             let handed = |notice: &EventId| self.handed.contains(&(target.clone(), *notice));
-            if let Some(lost) = self.waiting.range(..=*told).find(|notice| !handed(notice)) {
+            if let Some(lost) = self.waiting.range(..=*delivered).find(|notice| !handed(notice)) {
                 return Err(format!(
                     "{target} counts as notified of {lost}, but it never received the notification"
                 ));

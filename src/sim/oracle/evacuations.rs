@@ -40,14 +40,14 @@ fn was_moved(view: &View, it: &Evacuation, group: &GroupName) -> bool {
 
 impl Evacuations {
     fn judge(&mut self, view: &View, it: &Evacuation) -> Finding {
-        let says = |group: &GroupName| {
+        let claims = |group: &GroupName| {
             it.waiting.contains(group)
                 || it.moving.contains_key(group)
                 || it.moved.contains(group)
                 || it.left.contains_key(group)
         };
         let listed = self.listed.entry(it.id).or_default();
-        if let Some(group) = listed.iter().find(|group| !says(group)) {
+        if let Some(group) = listed.iter().find(|group| !claims(group)) {
             return Err(format!("{} has forgotten {group}", it.id));
         }
         let all = it.waiting.iter().chain(it.moving.keys()).chain(&it.moved).chain(it.left.keys());

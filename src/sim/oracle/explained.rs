@@ -32,24 +32,25 @@ fn record_defect(book: &Book, s: &Switchover, ruleset: u32) -> Option<String> {
     if by_quorum && (s.question.is_none() || s.ballots.is_empty()) {
         return Some("does not say by which question and ballots".to_owned());
     }
-    let Some(guards) = &s.guards else {
+    let Some(conditions) = &s.guards else {
         return (ruleset >= GUARDS_SINCE).then(|| "does not say what the guards said".to_owned());
     };
     let (number, in_force) = book.decided_by(s)?;
     let policy = &in_force.groups.get(&s.group)?.policy;
     let mode = policy.mode.as_str();
     // If the drill requirement (`license`) is not met, the mode falls back to `ask`.
-    let asks = policy.license.is_some() && guards.mode == Mode::Ask.as_str();
-    if guards.config != number || !(guards.mode == mode || asks) {
+    let asks = policy.license.is_some() && conditions.mode == Mode::Ask.as_str();
+    if conditions.config != number || !(conditions.mode == mode || asks) {
         return Some(format!(
             "says that it was made by configuration {} in mode {}, and the log says {number} and {mode}",
-            guards.config, guards.mode
+            conditions.config, conditions.mode
         ));
     }
     // An operator's approval overrides freezes and drains, but not the health votes.
-    let free = s.kind == Kind::Approved || (guards.frozen.is_none() && guards.drained.is_none());
-    if by_quorum && !(guards.source_out && guards.target_good && free) {
-        return Some(format!("was made though its own guards spoke against it: {guards:?}"));
+    let free =
+        s.kind == Kind::Approved || (conditions.frozen.is_none() && conditions.drained.is_none());
+    if by_quorum && !(conditions.source_out && conditions.target_good && free) {
+        return Some(format!("was made though its own guards spoke against it: {conditions:?}"));
     }
     None
 }

@@ -32,11 +32,11 @@ pub(super) struct FailStatic {
 }
 
 impl FailStatic {
-    fn is_newer(&self, last: &PublishedRoutes, group: &GroupName, said: &PlaneName) -> bool {
+    fn is_newer(&self, last: &PublishedRoutes, group: &GroupName, answered: &PlaneName) -> bool {
         let own = last.routes.get(group).map(|route| route.epoch);
         let mut newer =
             self.leads.iter().filter(|((of, epoch), _)| of == group && Some(*epoch) > own);
-        newer.any(|(_, plane)| plane == said)
+        newer.any(|(_, plane)| plane == answered)
     }
 }
 
@@ -72,10 +72,12 @@ impl Oracle for FailStatic {
         let Some(shown) = last.routes.get(group).map(|route| &route.plane) else { return Ok(()) };
         match plane.and_then(|place| last.planes.get(place)) {
             // While its node is cut off, a DNS server may follow a newer route from another node.
-            Some(said) if said != shown && !self.is_newer(last, group, said) => Err(format!(
-                "the DNS server of node {} sends {group} to {said}, and its node shows {shown}",
-                node + 1
-            )),
+            Some(answered) if answered != shown && !self.is_newer(last, group, answered) => {
+                Err(format!(
+                    "the DNS server of node {} sends {group} to {answered}, and its node shows {shown}",
+                    node + 1
+                ))
+            }
             _ => Ok(()),
         }
     }

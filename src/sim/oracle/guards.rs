@@ -70,9 +70,9 @@ impl Oracle for Guards {
         }
         let none = Default::default();
         let last = self.after.range(..=view.applied).next_back();
-        let (said, left) = last.map_or(&none, |(_, said)| said);
+        let (claimed, left) = last.map_or(&none, |(_, claimed)| claimed);
         for (group, state) in view.ledger.groups() {
-            if state.frozen.is_some() != said.0.contains(group) {
+            if state.frozen.is_some() != claimed.0.contains(group) {
                 return Err(format!(
                     "node {} shows {group} {} at index {}, and the log says otherwise",
                     node + 1,
@@ -81,15 +81,15 @@ impl Oracle for Guards {
                 ));
             }
         }
-        let drained = view.ledger.drained();
+        let excluded = view.ledger.drained();
         let known = |plane: &&PlaneName| !left.contains(*plane);
-        if !drained.keys().filter(known).eq(said.1.iter().filter(known)) {
+        if !excluded.keys().filter(known).eq(claimed.1.iter().filter(known)) {
             return Err(format!(
                 "node {} shows {:?} drained at index {}, and the log says {:?}",
                 node + 1,
-                drained.keys(),
+                excluded.keys(),
                 view.applied,
-                said.1
+                claimed.1
             ));
         }
         Ok(())

@@ -53,7 +53,7 @@ impl Hold {
     /// Checks that no step has fenced the source, opened the target or changed the route while the
     /// target was drained.
     fn check_steps(&self, view: &View) -> Finding {
-        for ((id, event), drained) in self.drained_at_step.iter().filter(|it| !it.1.is_empty()) {
+        for ((id, event), excluded) in self.drained_at_step.iter().filter(|it| !it.1.is_empty()) {
             let Some(s) = view.ledger.switchovers().get(id) else { continue };
             let has = |name: &str| s.steps.iter().any(|step| step.step == name);
             let is_taken = match event {
@@ -64,7 +64,7 @@ impl Hold {
                 _ => false,
             };
             let is_new = s.guards.as_ref().is_some_and(|it| it.ruleset >= SAFE_CHANGES_SINCE);
-            if is_taken && is_new && s.kind != Kind::Forced && drained.contains(&s.to) {
+            if is_taken && is_new && s.kind != Kind::Forced && excluded.contains(&s.to) {
                 return Err(format!("{id} took the step `{event}`, although {} is drained", s.to));
             }
         }
@@ -77,11 +77,11 @@ impl Hold {
         // dependencies, but not from the health checks below.
         let seen = s.kind == Kind::Automatic && !book.settings.blind();
         let guarded = self.at_decision.get(&id.index).filter(|_| seen);
-        if let Some((frozen, drained)) = guarded {
+        if let Some((frozen, excluded)) = guarded {
             if frozen.contains(group) {
                 return Err(format!("{id} moves {group} automatically, although it is frozen"));
             }
-            if drained.contains(to) {
+            if excluded.contains(to) {
                 return Err(format!("{id} moves {group} automatically to {to}, which is drained"));
             }
         }
@@ -117,22 +117,22 @@ impl Oracle for Hold {
 
     fn committed(&mut self, book: &Book, entry: &Committed) -> Finding {
         let at_decision = &mut self.at_decision;
-        let mut drained = self.fold.now.1.clone();
+        let mut excluded = self.fold.now.1.clone();
         self.fold.take(book, entry, |command, guarded| {
-            drained.retain(|plane| guarded.1.contains(plane));
+            excluded.retain(|plane| guarded.1.contains(plane));
             if matches!(command, Command::Decide { .. }) {
                 at_decision.insert(entry.index, guarded.clone());
             }
         });
-        drained.retain(|plane| self.fold.now.1.contains(plane));
+        excluded.retain(|plane| self.fold.now.1.contains(plane));
         for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
             if let Command::Advance { switchover, event, .. } = command {
                 let known = self.drained_at_step.entry((*switchover, *event));
-                known.or_insert_with(|| drained.clone()).retain(|plane| drained.contains(plane));
+                known.or_insert_with(|| excluded.clone()).retain(|plane| excluded.contains(plane));
             }
         }
-        if !drained.is_empty() {
-            self.drained.insert(entry.index, drained);
+        if !excluded.is_empty() {
+            self.drained.insert(entry.index, excluded);
         }
         Ok(())
     }
@@ -143,8 +143,8 @@ impl Oracle for Hold {
                 break;
             }
             let Switchover { group, to, kind, .. } = &**switchover;
-            let drained = self.drained.get(&id.index).is_some_and(|planes| planes.contains(to));
-            if *kind == Kind::Planned && drained && !book.settings.blind() {
+            let excluded = self.drained.get(&id.index).is_some_and(|planes| planes.contains(to));
+            if *kind == Kind::Planned && excluded && !book.settings.blind() {
                 return Err(format!("{id} is to move {group} to {to}, which is drained"));
             }
             // The `drills` oracle checks that a drill's switchover was requested.

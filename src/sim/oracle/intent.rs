@@ -2,8 +2,7 @@
 //! For example, a controller queries DNS for a switchover only during verification or while some
 //! server still has the old route, and sends only notifications that are in the ledger.
 //!
-//! An effect is an action outside the kernel, such as a query, a hook or a notification. In a turn,
-//! a kernel handles one input. A view is the copy of its state that a node publishes.
+//! In a turn, a kernel handles one input.
 
 use std::collections::BTreeMap;
 
@@ -90,10 +89,10 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
             // If the fence has ended or no longer waits for this host, the ledger has nothing left
             // to check against.
             let asked = |order: &FenceOrder| {
-                let Some(tenure) = view.ledger.last_tenure(&order.group) else { return true };
-                let stands = tenure.fence_standing().is_some_and(|f| f.index == order.fence);
-                let waits = stands && tenure.hosts_waited_for().contains(host);
-                !waits || tenure.asked(host).is_some_and(|asked| asked.index > order.fence)
+                let Some(lease) = view.ledger.last_tenure(&order.group) else { return true };
+                let stands = lease.fence_standing().is_some_and(|f| f.index == order.fence);
+                let waits = stands && lease.hosts_waited_for().contains(host);
+                !waits || lease.asked(host).is_some_and(|asked| asked.index > order.fence)
             };
             let unasked = orders.iter().find(|order| !asked(order));
             unasked.map(|order| format!("{host} is cut off for {}, unasked", order.group))

@@ -17,13 +17,13 @@ impl Oracle for Lineage {
         "lineage"
     }
 
-    fn old_runs(&mut self, seat: usize, in_reach_for: Micros) -> Finding {
+    fn old_runs(&mut self, holder: usize, in_reach_for: Micros) -> Finding {
         if in_reach_for <= STOPS_WITHIN {
             return Ok(());
         }
         Err(format!(
             "the old controller of node {} still runs, {in_reach_for} µs after it could reach the restored cluster",
-            seat + 1
+            holder + 1
         ))
     }
 }

@@ -2,9 +2,7 @@
 //! linearizable. It relies on the true times of requests, responses and published views, not on log
 //! positions. A write without a response may take effect at any later time, or never.
 //!
-//! True time is the simulator's clock, from which the nodes' clocks drift. A view is the copy of
-//! its state that a node publishes. The cluster is at rest when the faults have ended and it has
-//! finished all work in progress.
+//! The cluster is at rest when the faults have ended and it has finished all work in progress.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -108,8 +106,9 @@ impl Linearizable {
             let born = book.committed(id.index).map_or(0, |entry| entry.born);
             let op = begun.request.as_ref().and_then(|request| asked.get(request));
             let from = op.map_or(born, |op| op.asked);
-            let heard = op.filter(|op| matches!(op.heard, Some(ClientResponse::Accepted { .. })));
-            let until = heard.and_then(|op| op.answered).unwrap_or(Micros::MAX).min(begun.shown);
+            let response =
+                op.filter(|op| matches!(op.heard, Some(ClientResponse::Accepted { .. })));
+            let until = response.and_then(|op| op.answered).unwrap_or(Micros::MAX).min(begun.shown);
             let deed = GroupOperation::Begin {
                 id: *id,
                 base: begun.base,
@@ -188,10 +187,10 @@ impl Linearizable {
                 };
                 span(GroupOperation::Read(shown), until)
             }
-            (heard, ClientOperation::Freeze { groups, on })
+            (response, ClientOperation::Freeze { groups, on })
                 if !windows && (groups.is_empty() || groups.contains(group)) =>
             {
-                match heard {
+                match response {
                     Some(ClientResponse::Done) => span(GroupOperation::Freeze(*on), until),
                     Some(ClientResponse::Unknown) | None => span(GroupOperation::Freeze(*on), None),
                     _ => None,

@@ -1,11 +1,11 @@
 //! Oracle for membership:
 //!
-//! - At every index, each member's ledger, Raft and snapshots have the members that the log
+//! - At every index, each controller's ledger, Raft and snapshots have the controllers that the log
 //!   implies.
-//! - Each applied entry is on a majority of those members' disks.
-//! - A member id is used only once.
-//! - A new member votes only once it has the log.
-//! - A replaced member is allowed to stop (released) only when all others know that it left.
+//! - Each applied entry is on a majority of those controllers' disks.
+//! - A controller id is used only once.
+//! - A new controller votes only once it has the log.
+//! - A replaced controller is allowed to stop (released) only when all others know that it left.
 
 use std::collections::BTreeSet;
 
@@ -21,14 +21,14 @@ use crate::queue::Micros;
 pub(super) struct Members {
     /// The ids that have been admitted as learners.
     admitted: BTreeSet<u64>,
-    /// Snapshots at indices that no node has published yet, as (node, index, members).
+    /// Snapshots at indices that no node has published yet, as (node, index, controllers).
     snapshots: Vec<(usize, u64, Membership)>,
 }
 
-fn is_due(book: &Book, index: u64, members: &Membership, what: impl Fn() -> String) -> Finding {
+fn is_due(book: &Book, index: u64, controllers: &Membership, what: impl Fn() -> String) -> Finding {
     match book.memberships.from(index).next() {
-        Some(due) if !due.same_as(members) && !book.settings.blind() => {
-            Err(format!("{} has {members} at index {index}, and the log says {due}", what()))
+        Some(due) if !due.same_as(controllers) && !book.settings.blind() => {
+            Err(format!("{} has {controllers} at index {index}, and the log says {due}", what()))
         }
         _ => Ok(()),
     }
@@ -36,12 +36,12 @@ fn is_due(book: &Book, index: u64, members: &Membership, what: impl Fn() -> Stri
 
 /// Returns whether the entry is on a majority of the voters' disks, in both halves of a joint
 /// membership.
-fn is_durable(book: &Book, entry: &Committed, members: &Membership) -> bool {
+fn is_durable(book: &Book, entry: &Committed, controllers: &Membership) -> bool {
     let holds =
         |id: &&u64| book.of(**id).is_some_and(|it| it.durable.reaches(entry.index, entry.term));
     let enough =
         |half: &[u64]| half.is_empty() || half.iter().filter(holds).count() >= majority(half.len());
-    enough(&members.voters) && enough(&members.voters_outgoing)
+    enough(&controllers.voters) && enough(&controllers.voters_outgoing)
 }
 
 impl Members {
@@ -53,7 +53,8 @@ impl Members {
         (since, before): &(u64, Membership),
     ) -> Finding {
         for id in now.learners.iter().filter(|id| !before.learners.contains(id)) {
-            let known = book.memberships.back_from(*since).any(|(_, members)| members.names(*id));
+            let known =
+                book.memberships.back_from(*since).any(|(_, controllers)| controllers.names(*id));
             if known || !self.admitted.insert(*id) {
                 return Err(format!("member {id} is admitted, and its id was used before"));
             }
@@ -69,18 +70,20 @@ impl Members {
     }
 }
 
-/// Checks that every remaining member has durably committed the departure of the released member.
+/// Checks that every remaining controller has durably committed the departure of the released
+/// controller.
 fn released(book: &Book, entry: &Committed, id: u64) -> Finding {
     let gone = book.memberships.back_from(entry.index).take_while(|(_, it)| !it.names(id));
     let Some((left, then)) = gone.last() else {
         return Err(format!("member {id} is released, and has not left"));
     };
-    let stays =
-        |member: &&u64| book.memberships.from(entry.index).all(|it| it.voters.contains(member));
-    let lacks = |member: &&u64| book.of(**member).is_some_and(|disk| disk.commit < *left);
+    let stays = |controller: &&u64| {
+        book.memberships.from(entry.index).all(|it| it.voters.contains(controller))
+    };
+    let lacks = |controller: &&u64| book.of(**controller).is_some_and(|disk| disk.commit < *left);
     match then.voters.iter().filter(stays).find(lacks) {
-        Some(member) => Err(format!(
-            "member {id} is released, and member {member} does not know that it left at {left}"
+        Some(controller) => Err(format!(
+            "member {id} is released, and member {controller} does not know that it left at {left}"
         )),
         None => Ok(()),
     }
@@ -103,7 +106,7 @@ impl Oracle for Members {
         }
         // The leader may commit an entry before it has applied the preceding change of membership.
         let mut counted_by = book.memberships.back_from(entry.index - 1).take(2);
-        if !counted_by.any(|(_, members)| is_durable(book, entry, members)) {
+        if !counted_by.any(|(_, controllers)| is_durable(book, entry, controllers)) {
             return Err(format!(
                 "entry {} was applied before a majority of the members held it",
                 entry.index
@@ -125,28 +128,35 @@ impl Oracle for Members {
 
     fn published(&mut self, book: &Book, _at: Micros, node: usize, view: &View) -> Finding {
         let known = book.last();
-        for (node, index, members) in self.snapshots.extract_if(.., |(_, index, _)| *index <= known)
+        for (node, index, controllers) in
+            self.snapshots.extract_if(.., |(_, index, _)| *index <= known)
         {
-            is_due(book, index, &members, || format!("a snapshot of node {}", node + 1))?;
+            is_due(book, index, &controllers, || format!("a snapshot of node {}", node + 1))?;
         }
         let Some(config) = &view.cluster else { return Ok(()) };
-        let members = view.ledger.members().membership(config);
-        is_due(book, view.applied, &members, || format!("the ledger of node {}", node + 1))
+        let controllers = view.ledger.members().membership(config);
+        is_due(book, view.applied, &controllers, || format!("the ledger of node {}", node + 1))
     }
 
-    fn counts(&mut self, book: &Book, node: usize, members: &Membership, leads: bool) -> Finding {
+    fn counts(
+        &mut self,
+        book: &Book,
+        node: usize,
+        controllers: &Membership,
+        leads: bool,
+    ) -> Finding {
         let here = &book.nodes[node];
         let name = node + 1;
-        if leads && !members.has_voter(here.id) {
-            return Err(format!("node {name} leads, and is not among its own {members}"));
+        if leads && !controllers.has_voter(here.id) {
+            return Err(format!("node {name} leads, and is not among its own {controllers}"));
         }
-        // Raft adopts the members of a leader's snapshot before the snapshot is written and
+        // Raft adopts the controllers of a leader's snapshot before the snapshot is written and
         // applied.
         let index = here.applied.max(here.ordered.begins());
         let unknown = index == 0 || index > book.last() || book.settings.blind();
-        if unknown || book.memberships.from(index).any(|due| due.same_as(members)) {
+        if unknown || book.memberships.from(index).any(|due| due.same_as(controllers)) {
             return Ok(());
         }
-        is_due(book, index, members, || format!("the Raft of node {name}"))
+        is_due(book, index, controllers, || format!("the Raft of node {name}"))
     }
 }

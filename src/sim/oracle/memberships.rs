@@ -9,14 +9,15 @@ use biplane_kernel::ledger::{Command, MemberCommand, MemberWish, NewFile, Reques
 /// The membership at every index.
 #[derive(Debug, Default)]
 pub struct Memberships {
-    /// Each membership with the index at which it takes effect. The founding members come first.
+    /// Each membership with the index at which it takes effect. The founding controllers come
+    /// first.
     since: Vec<(u64, Membership)>,
-    /// The cluster file of each request to replace a member, by log index. A cancellation removes
-    /// all of them.
+    /// The cluster file of each request to replace a controller, by log index. A cancellation
+    /// removes all of them.
     plans: BTreeMap<u64, NewFile>,
     /// The requests already applied. A request may be logged again.
     done: BTreeSet<RequestKey>,
-    /// The log index and the cluster file of the replacement whose new member was admitted.
+    /// The log index and the cluster file of the replacement whose new controller was admitted.
     admitted: Option<(u64, NewFile)>,
 }
 
@@ -26,12 +27,12 @@ impl Memberships {
         Self { since: vec![(0, Membership { voters, ..Membership::default() })], ..Self::default() }
     }
 
-    /// Applies the next command of the log. If it completes the replacement of a member, returns
-    /// the cluster file that it activates.
+    /// Applies the next command of the log. If it completes the replacement of a controller,
+    /// returns the cluster file that it activates.
     pub(super) fn take(&mut self, index: u64, command: &Command) -> Option<NewFile> {
         match command {
-            Command::Members(MemberCommand::Request { request, wish, .. }) => {
-                match (self.done.insert(*request), wish) {
+            Command::Members(MemberCommand::Request { request, wish: change, .. }) => {
+                match (self.done.insert(*request), change) {
                     (true, MemberWish::Replace { file, .. }) => {
                         self.plans.entry(index).or_insert_with(|| file.clone());
                     }
@@ -86,6 +87,6 @@ impl Memberships {
     /// Returns the membership at `index`, and all later ones.
     pub(super) fn from(&self, index: u64) -> impl Iterator<Item = &Membership> {
         let first = self.since.partition_point(|(from, _)| *from <= index).saturating_sub(1);
-        self.since[first..].iter().map(|(_, members)| members)
+        self.since[first..].iter().map(|(_, controllers)| controllers)
     }
 }

@@ -1,7 +1,8 @@
-//! Raft, one vote per term: a member votes for only one candidate in a term, even across crashes
-//! (Raft paper, figure 2: `votedFor` is persistent), and every leader has the votes of a majority.
+//! Raft, one vote per term: a controller votes for only one candidate in a term, even across
+//! crashes (Raft paper, figure 2: `votedFor` is persistent), and every leader has the votes of a
+//! majority.
 //!
-//! The oracle parses the frames between members itself, independently of the kernel. A vote is
+//! The oracle parses the frames between controllers itself, independently of the kernel. A vote is
 //! binding once it has left the process.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +12,7 @@ use biplane_kernel::ledger::Cluster;
 
 use super::{Book, Finding, Oracle, majority};
 
-/// A Raft vote that a member has sent.
+/// A Raft vote that a controller has sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
     /// The Raft id of the voter.
@@ -87,7 +88,7 @@ impl Oracle for OneVote {
     }
 
     fn led(&mut self, book: &Book, node: usize, term: u64) -> Finding {
-        // A single member requests no votes.
+        // A single controller requests no votes.
         if self.members == 1 || !self.counted.insert((term, node)) {
             return Ok(());
         }

@@ -37,9 +37,10 @@ impl Permitted {
                 s.id, s.group
             ));
         }
-        let license = settings.and_then(|settings| settings.policy.license);
-        if let Some(license) = license.filter(|_| s.kind == Kind::Automatic && s.drill.is_none())
-            && !drilled(book, view, s, license)
+        let requirement = settings.and_then(|settings| settings.policy.license);
+        if let Some(requirement) =
+            requirement.filter(|_| s.kind == Kind::Automatic && s.drill.is_none())
+            && !drilled(book, view, s, requirement)
         {
             return Err(format!(
                 "{} moves {} automatically, although its drill requirement is not met",
@@ -62,14 +63,14 @@ impl Permitted {
 
 /// Returns whether a drill that moved the group succeeded at most `license` before the switchover
 /// was decided.
-fn drilled(book: &Book, view: &View, s: &Switchover, license: Duration) -> bool {
+fn drilled(book: &Book, view: &View, s: &Switchover, requirement: Duration) -> bool {
     let Some(decided) = s.steps.iter().find(|step| step.step == Step::Decided) else { return true };
     let decided = Stamp { at: decided.at, wall: decided.wall };
     let moves = |drill: &Drill| matches!(drill.kind, DrillKind::Switch | DrillKind::Outage);
     let recent = |drill: &Drill| {
         // The wall time may have been set back in between, so ledger time tells the order.
         drill.ended.is_some_and(|ended| {
-            ended.at <= decided.at && age_ms(ended, decided) <= whole_ms(license)
+            ended.at <= decided.at && age_ms(ended, decided) <= whole_ms(requirement)
         })
     };
     view.ledger.drills().kept.values().any(|drill| {

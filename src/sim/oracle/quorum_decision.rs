@@ -137,10 +137,10 @@ impl QuorumDecision {
         }
         let counts = self.at_route.get(&s.id).map_or(&[][..], Vec::as_slice);
         let mut why = format!("{} was routed by no step in the log", s.id);
-        for (index, question, votes) in counts {
-            match self.count(book, s, (*index, *question), votes) {
+        for (index, round, votes) in counts {
+            match self.count(book, s, (*index, *round), votes) {
                 Ok(()) => return Ok(()),
-                Err(short) => why = format!("{} ({} {}): {short}", s.id, s.kind, question),
+                Err(short) => why = format!("{} ({} {}): {short}", s.id, s.kind, round),
             }
         }
         Err(why)
@@ -152,11 +152,11 @@ impl QuorumDecision {
         &self,
         book: &Book,
         s: &Switchover,
-        (index, question): (u64, QuestionId),
+        (index, round): (u64, QuestionId),
         votes: &Votes,
     ) -> Finding {
         let cluster = book.settings.at(index).ok_or("no configuration is in force")?;
-        if book.settings.at(question.index).is_none_or(|then| !Arc::ptr_eq(then, cluster)) {
+        if book.settings.at(round.index).is_none_or(|then| !Arc::ptr_eq(then, cluster)) {
             return Err("it was asked of another configuration".to_owned());
         }
         let settings = cluster.groups.get(&s.group).ok_or("an unknown group")?;
@@ -166,7 +166,7 @@ impl QuorumDecision {
         let plane = |name| cluster.plane_index(name).ok_or("an unknown plane");
         let from = plane(&s.from)?;
         let to = plane(&s.to)?;
-        let asked = book.entries.get(&(question.index, question.term)).map_or(0, |q| q.born);
+        let asked = book.entries.get(&(round.index, round.term)).map_or(0, |q| q.born);
         let needed = majority(cluster.members.len() + cluster.observers.len());
         let mut votes = votes.clone();
         votes.retain(|id, _| cluster.is_observer(*id));
@@ -190,17 +190,17 @@ impl QuorumDecision {
         for name in settings.services.iter().filter(critical) {
             // In a drill the source may be healthy, and then a majority must vote that it is up.
             let rehearsed = s.drill.map(|_| HealthState::Up);
-            for said in rehearsed.into_iter().chain([HealthState::Down]) {
-                let against = voters(votes, name, from, said);
+            for claimed in rehearsed.into_iter().chain([HealthState::Down]) {
+                let against = voters(votes, name, from, claimed);
                 sites.extend(against.iter().filter_map(|observer| self.site(book, *observer)));
                 if against.len() >= needed {
                     out = true;
-                    let passed = said == HealthState::Up;
+                    let passed = claimed == HealthState::Up;
                     self.probed(book, votes, &against, (name, from), asked, passed)?;
                 }
             }
         }
-        let evidence = self.users_fail.get(&(s.group.clone(), s.from.clone(), question.term));
+        let evidence = self.users_fail.get(&(s.group.clone(), s.from.clone(), round.term));
         if settings.policy.max_errors.is_some() && evidence.is_some_and(|at| *at <= index + 1) {
             return Ok(());
         }
@@ -221,16 +221,17 @@ impl QuorumDecision {
 
     fn site(&self, book: &Book, observer: MemberId) -> Option<&SiteName> {
         let joined = || self.cluster.members.values().nth(*book.seats.get(&observer)?);
-        let member = self.cluster.members.get(&observer).or_else(joined).map(|member| &member.site);
-        member.or_else(|| self.cluster.observers.get(&observer).map(|beside| &beside.site))
+        let controller =
+            self.cluster.members.get(&observer).or_else(joined).map(|controller| &controller.site);
+        controller.or_else(|| self.cluster.observers.get(&observer).map(|beside| &beside.site))
     }
 
-    /// Returns whether another site has a member or an address in `references` for this observer to
-    /// reach.
+    /// Returns whether another site has a controller or an address in `references` for this
+    /// observer to reach.
     fn has_outside(&self, book: &Book, observer: MemberId) -> bool {
         let own = self.site(book, observer);
-        let mut members = self.cluster.members.values().map(|member| &member.site);
-        members.any(|site| Some(site) != own)
+        let mut controllers = self.cluster.members.values().map(|controller| &controller.site);
+        controllers.any(|site| Some(site) != own)
             || self.cluster.references.keys().any(|site| Some(site) != own)
     }
 
@@ -247,26 +248,26 @@ impl QuorumDecision {
     ) -> Finding {
         let (name, plane) = what;
         let service = self.services.iter().position(|s| s == name).ok_or("an unknown service")?;
-        for member in voters {
-            let Some(vote) = votes.get(member) else { continue };
-            let said = vote.states.get(name).map_or(0, |(_, said)| *said);
-            let outside = book.outside.get(&(*member, vote.incarnation)).into_iter().flatten();
+        for controller in voters {
+            let Some(vote) = votes.get(controller) else { continue };
+            let claimed = vote.states.get(name).map_or(0, |(_, claimed)| *claimed);
+            let outside = book.outside.get(&(*controller, vote.incarnation)).into_iter().flatten();
             let reached = |(began, ended): &(Micros, Micros)| {
-                *began >= asked && vote.reaches.is_some_and(|said| *ended <= said)
+                *began >= asked && vote.reaches.is_some_and(|claimed| *ended <= claimed)
             };
-            if self.has_outside(book, *member) && !outside.clone().any(reached) {
+            if self.has_outside(book, *controller) && !outside.clone().any(reached) {
                 return Err(format!(
-                    "member {member} has reached no other site since the question, and its ballot counts"
+                    "member {controller} has reached no other site since the question, and its ballot counts"
                 ));
             }
-            let watched = (*member, vote.incarnation, service, plane);
+            let watched = (*controller, vote.incarnation, service, plane);
             let seen = book.probes.get(&watched).is_some_and(|probes| {
-                probes.iter().any(|p| p.passed == passed && p.began >= asked && p.ended <= said)
+                probes.iter().any(|p| p.passed == passed && p.began >= asked && p.ended <= claimed)
             });
             if !seen {
                 let what = if passed { "up" } else { "down" };
                 return Err(format!(
-                    "member {member} says {what} of {name} on plane {plane} without a probe since the \
+                    "member {controller} says {what} of {name} on plane {plane} without a probe since the \
                      question"
                 ));
             }
@@ -276,12 +277,12 @@ impl QuorumDecision {
 }
 
 fn voters(votes: &Votes, service: &ServiceName, plane: usize, state: HealthState) -> Vec<MemberId> {
-    let says =
+    let claims =
         |vote: &Vote| vote.states.get(service).is_some_and(|(pair, _)| pair.0[plane] == state);
     votes
         .iter()
-        .filter(|(_, v)| v.reaches.is_some() && says(v))
-        .map(|(member, _)| *member)
+        .filter(|(_, v)| v.reaches.is_some() && claims(v))
+        .map(|(controller, _)| *controller)
         .collect()
 }
 
@@ -325,9 +326,9 @@ impl Oracle for QuorumDecision {
                         *vote = Vote { incarnation: *incarnation, ..Vote::default() };
                     }
                     vote.reaches = (!*isolated).then_some(entry.born);
-                    let said =
+                    let claimed =
                         states.iter().map(|(name, pair)| (name.clone(), (*pair, entry.born)));
-                    vote.states.extend(said);
+                    vote.states.extend(claimed);
                 }
                 Command::UsersFail { group, plane, gateways }
                     if gateways.values().filter(|it| it.recent.failed > 0).count() >= 2 =>
@@ -417,8 +418,8 @@ impl Oracle for QuorumDecision {
             }
             self.judge_all(book, of_group.into_iter())?;
         }
-        for (group, tenure) in view.ledger.tenures() {
-            let Some((_, epoch)) = tenure.active() else { continue };
+        for (group, lease) in view.ledger.tenures() {
+            let Some((_, epoch)) = lease.active() else { continue };
             if self.opened.insert(group.clone(), epoch) != Some(epoch) {
                 let of_group = |s: &&Arc<Switchover>| s.group == *group;
                 self.judge_all(book, view.ledger.switchovers().values().filter(of_group))?;

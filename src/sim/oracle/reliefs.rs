@@ -68,7 +68,7 @@ impl Reliefs {
         let obstacle = match self.guards.get(&index) {
             _ if !is_allowed => "it needs approval",
             Some((frozen, _)) if frozen.contains(group) => "its group is frozen",
-            Some((_, drained)) if drained.contains(to) => "its target is drained",
+            Some((_, excluded)) if excluded.contains(to) => "its target is drained",
             _ => return Ok(()),
         };
         Err(format!("{id} {does} automatically, although {obstacle}"))
@@ -81,10 +81,10 @@ impl Oracle for Reliefs {
     }
 
     fn committed(&mut self, book: &Book, entry: &Committed) -> Finding {
-        let guards = &mut self.guards;
+        let conditions = &mut self.guards;
         self.fold.take(book, entry, |command, now| {
             if matches!(command, Command::Relieve(_) | Command::Compared { .. }) {
-                guards.entry(entry.index).or_insert_with(|| now.clone());
+                conditions.entry(entry.index).or_insert_with(|| now.clone());
             }
         });
         Ok(())

@@ -159,7 +159,7 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
         leader,
         in_quorum,
         cut_off_since,
-        heard,
+        heard: received,
         started,
         wall,
         cards,
@@ -186,7 +186,7 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
     states.digest_shared(into, States::OTHERS, routes);
     states.digest_shared(into, States::OTHERS + 1, zones);
     states.digest(into, ledger);
-    into.value_of(&(cut_off_since, heard, started, wall, cards, round_trips));
+    into.value_of(&(cut_off_since, received, started, wall, cards, round_trips));
     into.value_of(&(gateways, holders, details, seen, apart, applied_by, warnings));
 }
 

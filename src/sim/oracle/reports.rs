@@ -74,8 +74,8 @@ impl Reports {
             let both = old.services.get(name).zip(new.services.get(name));
             both.is_some_and(|(old, new)| old.checks == new.checks && old.require == new.require)
         };
-        for said in self.observers.values_mut() {
-            said.states.retain(|name, _| same(name));
+        for reported in self.observers.values_mut() {
+            reported.states.retain(|name, _| same(name));
         }
     }
 
@@ -83,21 +83,22 @@ impl Reports {
     fn carry_out(&mut self, command: &Command, cluster: &Cluster) -> bool {
         match command {
             Command::Report { observer, incarnation, seq, isolated, states } => {
-                let Some(said) = self.hear(cluster, *observer, (*incarnation, *seq)) else {
+                let Some(reported) = self.advance(cluster, *observer, (*incarnation, *seq)) else {
                     return false;
                 };
-                said.isolated = *isolated;
+                reported.isolated = *isolated;
                 let known = states.iter().filter(|(name, _)| cluster.services.contains_key(*name));
-                said.states.extend(known.map(|(name, pair)| (name.clone(), *pair)));
+                reported.states.extend(known.map(|(name, pair)| (name.clone(), *pair)));
                 true
             }
             Command::Ballot { observer, incarnation, seq, .. } => {
-                self.hear(cluster, *observer, (*incarnation, *seq)).is_some()
+                self.advance(cluster, *observer, (*incarnation, *seq)).is_some()
             }
             Command::ObserverLost { observer, incarnation } => {
-                let said = self.observers.get_mut(observer);
-                said.filter(|said| said.sequence.0 == *incarnation)
-                    .map(|said| said.lost = true)
+                let reported = self.observers.get_mut(observer);
+                reported
+                    .filter(|reported| reported.sequence.0 == *incarnation)
+                    .map(|reported| reported.lost = true)
                     .is_some()
             }
             _ => false,
@@ -107,30 +108,33 @@ impl Reports {
     /// Advances an observer to a new (incarnation, sequence number) and returns its state, or
     /// `None` if the message is stale or not from an observer. A new incarnation clears the earlier
     /// reports.
-    fn hear(
+    fn advance(
         &mut self,
         cluster: &Cluster,
         observer: MemberId,
         word: (Incarnation, u64),
     ) -> Option<&mut ObserverReport> {
         let known = self.observers.get(&observer);
-        if !cluster.is_observer(observer) || known.is_some_and(|said| word <= said.sequence) {
+        if !cluster.is_observer(observer) || known.is_some_and(|reported| word <= reported.sequence)
+        {
             return None;
         }
-        let said = self.observers.entry(observer).or_default();
-        if said.sequence.0 < word.0 {
-            said.states.clear();
+        let reported = self.observers.entry(observer).or_default();
+        if reported.sequence.0 < word.0 {
+            reported.states.clear();
         }
-        (said.sequence, said.lost) = (word, false);
-        Some(said)
+        (reported.sequence, reported.lost) = (word, false);
+        Some(reported)
     }
 
     fn judge(&self, cluster: &Cluster) -> MajorityVerdicts {
         let needed = majority(cluster.members.len() + cluster.observers.len());
         let all_say = |service: &ServiceName, plane: usize, state: HealthState| {
-            let counts = self.observers.values().filter(|said| !said.lost && !said.isolated);
-            let say = counts
-                .filter(|said| said.states.get(service).is_some_and(|pair| pair.0[plane] == state));
+            let counts =
+                self.observers.values().filter(|reported| !reported.lost && !reported.isolated);
+            let say = counts.filter(|reported| {
+                reported.states.get(service).is_some_and(|pair| pair.0[plane] == state)
+            });
             say.count() >= needed
         };
         let critical =

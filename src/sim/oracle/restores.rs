@@ -1,6 +1,6 @@
 //! Oracle for restores: a restore moves no traffic, freezes every group, and reuses no epoch or
-//! member id. An exclusive group runs on neither plane (is closed) until one operator has certified
-//! that the old controllers are off, and another has approved.
+//! controller id. An exclusive group runs on neither plane (is closed) until one operator has
+//! certified that the old controllers are off, and another has approved.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,7 +70,7 @@ impl Oracle for Restores {
 
     fn published(&mut self, _book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
         let is_open = |group: &&GroupName| {
-            view.ledger.tenure(group).is_some_and(|tenure| tenure.active().is_some())
+            view.ledger.tenure(group).is_some_and(|lease| lease.active().is_some())
         };
         match self.closed.iter().find(is_open) {
             Some(group) => Err(format!("{group} opens after a restore without two people")),

@@ -61,7 +61,7 @@ impl Resumable {
 
     /// Checks that the switchover's epochs, as far as they were published, route to the planes in
     /// its record.
-    fn as_said(&self, s: &Switchover) -> Finding {
+    fn routes_as_recorded(&self, s: &Switchover) -> Finding {
         let Some(epoch) = s.epoch else { return Ok(()) };
         let wrong = |epoch: Epoch, wanted: &PlaneName| {
             let shown = self.leads.get(&(s.group.clone(), epoch));
@@ -106,7 +106,7 @@ impl Oracle for Resumable {
             let news = first || seen.1 != state || seen.2 != epoch;
             *seen = (view.applied, state, epoch);
             if news {
-                self.as_said(switchover)?;
+                self.routes_as_recorded(switchover)?;
             }
         }
         Ok(())
@@ -119,13 +119,13 @@ impl Oracle for Resumable {
         for view in &end.healthy {
             // A switchover may wait for an operator: if it is paused, or if it is fencing and a
             // `Stuck` alarm is open.
-            let told = |s: &Switchover| {
+            let has_alarm_for = |s: &Switchover| {
                 let mut open = view.ledger.alarms_kept().open.values().map(|it| &it.condition);
                 open.any(|it| it.kind == AlarmKind::Stuck && it.group.as_ref() == Some(&s.group))
             };
             let waits = |s: &Switchover| match s.state {
                 State::Paused => true,
-                State::Fencing => told(s),
+                State::Fencing => has_alarm_for(s),
                 _ => false,
             };
             let mut all = view.ledger.switchovers().values();

@@ -171,7 +171,8 @@ fn plainly_worse(shift: &Shift, Compared { home, to, .. }: &Compared, tests_load
 const ALARM_WITHIN: Micros = 8 * SECOND;
 
 impl Shifts {
-    /// Checks that no share of a split stays on a plane that is down while all members are connected.
+    /// Checks that no share of a split stays on a plane that is down while all controllers are
+    /// connected.
     fn check_stranded(&mut self, book: &Book, at: Micros, view: &View) -> Finding {
         if view.applied < self.newest {
             return Ok(());
@@ -185,10 +186,12 @@ impl Shifts {
             let since =
                 before.remove(group).filter(|it| it.state == state).map_or(at, |it| it.since);
             self.stranded.insert(group.clone(), Stranded { state, since });
-            let dwell =
+            let cooldown =
                 view.cluster.as_ref().and_then(|it| it.groups.get(group)).map(|it| it.policy.dwell);
-            let dwell = Micros::try_from(dwell.unwrap_or_default().as_micros()).unwrap_or_default();
-            if book.calm_since.is_some_and(|calm| at > calm.max(since) + dwell + FAILOVER_WITHIN) {
+            let cooldown =
+                Micros::try_from(cooldown.unwrap_or_default().as_micros()).unwrap_or_default();
+            if book.calm_since.is_some_and(|calm| at > calm.max(since) + cooldown + FAILOVER_WITHIN)
+            {
                 return Err(format!("a share of {group} stays on a plane that is confirmed down"));
             }
         }
@@ -196,12 +199,12 @@ impl Shifts {
     }
 
     /// Checks that a paused shift has an alarm. `calm` is how long it has been paused while all
-    /// members were connected.
+    /// controllers were connected.
     fn alarmed(&self, view: &View, id: ShiftId, calm: Micros) -> Finding {
         let kept = view.ledger.shifts().kept.get(&id);
         let subject = kept.map_or_else(String::new, |shift| format!("shift of {}", shift.group));
-        let told = view.ledger.alarms_kept().about(AlarmKind::Stuck, &subject).is_some();
-        if calm <= ALARM_WITHIN || told {
+        let alarm = view.ledger.alarms_kept().about(AlarmKind::Stuck, &subject).is_some();
+        if calm <= ALARM_WITHIN || alarm {
             return Ok(());
         }
         Err(format!("{id} waits for a person, and no alarm says so"))

@@ -1,8 +1,6 @@
 //! Oracle for guarantee P1 (single writer): only one plane writes for an exclusive group. It checks
 //! the writes as they arrive in true time, not the state of any agent. No write has an older epoch
 //! than an earlier write, and each epoch belongs to one plane.
-//!
-//! True time is the simulator's clock, from which the nodes' clocks drift.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Oracle for verification. When a switchover is marked as verified:
 //!
-//! - At least half of the members that serve DNS have reached its epoch or a later one, either in
+//! - At least half of the controllers that serve DNS have reached its epoch or a later one, either in
 //!   their published routes or in their DNS answers.
 //! - Each public endpoint (front door) of the group has passed a check since the route changed.
 //! - If the gateways reach all controllers, at least one of them follows the epoch.
@@ -43,8 +43,8 @@ impl Verified {
     fn judge(&self, book: &Book, s: &Switchover, written: Micros) -> Finding {
         let Some(epoch) = s.epoch else { return Err(format!("{} is done without a route", s.id)) };
         let Some(cluster) = book.settings.at(s.id.index) else { return Ok(()) };
-        let serve = cluster.members.values().filter(|member| member.dns_address.is_some());
-        let serve: Vec<usize> = serve.map(|member| book.seat_of(member.id)).collect();
+        let serve = cluster.members.values().filter(|controller| controller.dns_address.is_some());
+        let serve: Vec<usize> = serve.map(|controller| book.seat_of(controller.id)).collect();
         let showed = |node: &&usize| {
             let shown = self.shown.get(&(s.group.clone(), **node));
             let mut shown = shown.into_iter().flatten();
@@ -57,12 +57,13 @@ impl Verified {
             return Err(format!("{} is done, and {what}", s.id));
         }
         let doors = cluster.routes.values().filter(|route| route.group == s.group);
-        if let Some(door) = doors
-            .filter_map(|route| route.front_door.as_ref())
-            .find(|door| !self.was_open(door, (self.routed.get(&s.id).copied(), written)))
+        if let Some(public_endpoint) =
+            doors.filter_map(|route| route.front_door.as_ref()).find(|public_endpoint| {
+                !self.was_open(public_endpoint, (self.routed.get(&s.id).copied(), written))
+            })
         {
             return Err(format!(
-                "{} is done, but no check of the public endpoint {door} had passed",
+                "{} is done, but no check of the public endpoint {public_endpoint} had passed",
                 s.id
             ));
         }
@@ -74,9 +75,13 @@ impl Verified {
         Ok(())
     }
 
-    fn was_open(&self, door: &Endpoint, (routed, written): (Option<Micros>, Micros)) -> bool {
+    fn was_open(
+        &self,
+        public_endpoint: &Endpoint,
+        (routed, written): (Option<Micros>, Micros),
+    ) -> bool {
         let Some(routed) = routed else { return true };
-        let mut opened = self.opened.get(door).into_iter().flatten();
+        let mut opened = self.opened.get(public_endpoint).into_iter().flatten();
         opened.any(|at| (routed..=written).contains(at))
     }
 
@@ -127,8 +132,8 @@ impl Oracle for Verified {
         Ok(())
     }
 
-    fn opened(&mut self, at: Micros, door: &Endpoint) -> Finding {
-        self.opened.entry(door.clone()).or_default().push(at);
+    fn opened(&mut self, at: Micros, public_endpoint: &Endpoint) -> Finding {
+        self.opened.entry(public_endpoint.clone()).or_default().push(at);
         Ok(())
     }
 

@@ -4,8 +4,6 @@
 //!
 //! `single_writer` detects a wait that is too short only if the holder is unreachable, has a slow
 //! clock and stops at the last instant. This oracle assumes such a holder for every grant.
-//!
-//! True time is the simulator's clock, from which the nodes' clocks drift.
 
 use std::collections::BTreeMap;
 
@@ -101,15 +99,15 @@ impl Oracle for Waits {
             return Ok(());
         }
         self.shown = view.applied;
-        for (group, tenure) in view.ledger.tenures().iter() {
-            self.drift_ppm.insert(group.clone(), tenure.terms().drift_ppm.into());
-            if let Some((_, epoch)) = tenure.active() {
+        for (group, lease) in view.ledger.tenures().iter() {
+            self.drift_ppm.insert(group.clone(), lease.terms().drift_ppm.into());
+            if let Some((_, epoch)) = lease.active() {
                 self.active(group, epoch)?;
-                if epoch.generation > 1 && book.worst_ppm <= tenure.terms().drift_ppm.into() {
+                if epoch.generation > 1 && book.worst_ppm <= lease.terms().drift_ppm.into() {
                     self.outlasted(at, group, epoch)?;
                 }
             }
-            let Some(fence) = tenure.fence_standing() else { continue };
+            let Some(fence) = lease.fence_standing() else { continue };
             self.fenced.insert(group.clone(), fence.epoch);
             if let Some(id) = view.ledger.groups().get(group).and_then(|state| state.switchover) {
                 self.fences.insert((id, fence.index), (group.clone(), fence.epoch));

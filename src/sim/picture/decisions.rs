@@ -1,8 +1,7 @@
 //! Records leaders, routes, confirmation rounds and decisions in the timeline of a simulated run,
-//! from the members' published views and events.
+//! from the controllers' published views and events.
 //!
-//! A view is the state that a controller publishes. A lane is one row of the timeline, such as a
-//! group or a member.
+//! A lane is one row of the timeline, such as a group or a controller.
 
 use std::sync::Arc;
 
@@ -16,9 +15,9 @@ use super::recorder::{ROUTE, Recorder, SWITCHOVER};
 use crate::queue::Micros;
 
 impl Recorder {
-    /// Records an event that a member emitted.
-    pub(super) fn hear(&mut self, at: Micros, node: usize, said: &Said) {
-        let Said { level, kind, text, group } = said;
+    /// Records an event that a controller emitted.
+    pub(super) fn record_event(&mut self, at: Micros, node: usize, event: &Said) {
+        let Said { level, kind, text, group } = event;
         match *kind {
             // A leader's decisions go into the lane of their group.
             "decision" => {
@@ -29,7 +28,7 @@ impl Recorder {
             "leader" => self.event(at, node, Class::Decision, "leader", text.clone()),
             _ if *level < Level::Info => {}
             // Confirmation rounds and switchovers reach the group's lane through the ledger, so a
-            // member's own events about them are only details.
+            // controller's own events about them are only details.
             "question" => self.event(at, node, Class::Detail, kind, text.clone()),
             other if other.starts_with("switchover") => {
                 self.event(at, node, Class::Detail, kind, text.clone());
@@ -38,7 +37,7 @@ impl Recorder {
         }
     }
 
-    /// Records whether a member is the leader after its kernel has handled an input.
+    /// Records whether a controller is the leader after its kernel has handled an input.
     pub fn led(&mut self, at: Micros, node: usize, leads: bool) {
         let word = self.roles[node].word;
         let now = match (leads, word) {
@@ -52,7 +51,7 @@ impl Recorder {
         }
     }
 
-    /// Records a view that a member published.
+    /// Records a view that a controller published.
     pub(super) fn see(&mut self, at: Micros, node: usize, view: &View) {
         let role = &mut self.roles[node];
         role.word = match view.leader {
@@ -73,7 +72,7 @@ impl Recorder {
         }
     }
 
-    /// Updates a member's routes in its own lane and in the lanes of the planes.
+    /// Updates a controller's routes in its own lane and in the lanes of the planes.
     pub(super) fn show_routes(&mut self, at: Micros, node: usize) {
         let routes = self.roles[node].routes.clone().unwrap_or_default();
         for group in routes.keys() {
@@ -88,7 +87,7 @@ impl Recorder {
         }
     }
 
-    /// Records how many members route a group to each plane.
+    /// Records how many controllers route a group to each plane.
     fn show_planes(&mut self, at: Micros, group: &GroupName) {
         for (number, plane) in self.planes.clone().iter().enumerate() {
             let shown = self.roles.iter().filter_map(|role| role.routes.as_ref()?.get(group));
@@ -111,27 +110,27 @@ impl Recorder {
         }
     }
 
-    /// Records changes of the ledger, from the first member that publishes this applied index.
+    /// Records changes of the ledger, from the first controller that publishes this applied index.
     fn ledger(&mut self, at: Micros, view: &View) {
         for (group, route) in view.routes.iter() {
             let lane = self.group(group);
             self.state(at, lane, ROUTE, route.plane.as_str());
         }
-        for (id, question) in view.ledger.questions() {
-            let before = self.questions.insert(*id, (question.open, question.ballots.len()));
-            for group in question.groups.iter() {
+        for (id, round) in view.ledger.questions() {
+            let before = self.questions.insert(*id, (round.open, round.ballots.len()));
+            for group in round.groups.iter() {
                 let lane = self.group(group);
                 if before.is_none() {
-                    let text = format!("{id}: {}", question.why);
+                    let text = format!("{id}: {}", round.why);
                     self.event(at, lane, Class::Decision, "question", text);
                 }
-                let (was_open, told) = before.unwrap_or((true, 0));
-                if question.ballots.len() > told {
-                    let text = format!("{id}: {}", ballots(view, question));
+                let (was_open, drawn) = before.unwrap_or((true, 0));
+                if round.ballots.len() > drawn {
+                    let text = format!("{id}: {}", ballots(view, round));
                     self.event(at, lane, Class::Detail, "ballots", text);
                 }
-                if was_open && !question.open {
-                    let text = format!("{id} is closed; {}", ballots(view, question));
+                if was_open && !round.open {
+                    let text = format!("{id} is closed; {}", ballots(view, round));
                     self.event(at, lane, Class::Decision, "question-closed", text);
                 }
             }
@@ -155,21 +154,20 @@ impl Recorder {
 }
 
 fn name(view: &View, id: MemberId) -> String {
-    let member = view.cluster.as_ref().and_then(|cluster| cluster.members.get(&id));
-    member.map_or_else(|| format!("member {}", id.0), |member| member.name.to_string())
+    let controller = view.cluster.as_ref().and_then(|cluster| cluster.members.get(&id));
+    controller.map_or_else(|| format!("member {}", id.0), |controller| controller.name.to_string())
 }
 
 /// Formats each observer's health vote (ballot) for both planes:
 /// `east: web down/up, pay up/up; west: …`.
-fn ballots(view: &View, question: &Question) -> String {
-    let words = |(id, ballot): (&MemberId, &Arc<Ballot>)| {
-        let states =
-            ballot.states.iter().map(|(service, pair)| format!("{service} {}", both(*pair)));
+fn ballots(view: &View, round: &Question) -> String {
+    let words = |(id, vote): (&MemberId, &Arc<Ballot>)| {
+        let states = vote.states.iter().map(|(service, pair)| format!("{service} {}", both(*pair)));
         let states = states.collect::<Vec<_>>().join(", ");
-        let alone = if ballot.isolated { " (sees no other site)" } else { "" };
+        let alone = if vote.isolated { " (sees no other site)" } else { "" };
         format!("{}{alone}: {states}", name(view, *id))
     };
-    let all: Vec<String> = question.ballots.iter().map(words).collect();
+    let all: Vec<String> = round.ballots.iter().map(words).collect();
     if all.is_empty() { "no ballots".to_owned() } else { all.join("; ") }
 }
 
@@ -194,12 +192,12 @@ fn story(view: &View, s: &Switchover) -> String {
         add(s.outcome.to_string());
     }
     add(format!("by {}: {}", s.by, s.cause));
-    if let Some(question) = s.question {
-        let said = s.ballots.iter().map(|(id, states)| {
+    if let Some(round) = s.question {
+        let votes = s.ballots.iter().map(|(id, states)| {
             let states = states.iter().map(|(service, pair)| format!("{service} {}", both(*pair)));
             format!("{} says {}", name(view, *id), states.collect::<Vec<_>>().join(", "))
         });
-        add(format!("{question}: {}", said.collect::<Vec<_>>().join("; ")));
+        add(format!("{round}: {}", votes.collect::<Vec<_>>().join("; ")));
     }
     if !s.skipped.is_empty() {
         add(format!("skipped: {}", Reason::join(&s.skipped, ", ")));

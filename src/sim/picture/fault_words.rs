@@ -7,15 +7,15 @@ use crate::plane::{Planes, ServiceState};
 use crate::queue::{MS, Micros, SECOND};
 use crate::ways::OutsideLinks;
 
-/// Describes the links between outsiders and a member that are cut, lossy or slow.
-pub(super) fn from_outside(ways: &OutsideLinks, member: usize) -> Option<String> {
+/// Describes the links between outsiders and a controller that are cut, lossy or slow.
+pub(super) fn from_outside(ways: &OutsideLinks, controller: usize) -> Option<String> {
     let mut words = Vec::new();
     for from in Outsider::ALL {
         let who = outsider(from);
-        if ways.is_shut(member, from) {
+        if ways.is_shut(controller, from) {
             words.push(format!("is out of reach of {who}"));
-        } else if ways.is_rough(member, from) {
-            let way = describe_link_quality(ways.roughness(member, from));
+        } else if ways.is_rough(controller, from) {
+            let way = describe_link_quality(ways.roughness(controller, from));
             words.push(format!("to and from {who} {way}"));
         }
     }
@@ -23,7 +23,7 @@ pub(super) fn from_outside(ways: &OutsideLinks, member: usize) -> Option<String>
 }
 
 /// Returns the event kind and the description of an action on a link to outsiders.
-pub(super) fn ways_words(action: &Action) -> (&'static str, String) {
+pub(super) fn outside_link_words(action: &Action) -> (&'static str, String) {
     match action {
         Action::CutApi { from, on, span: length, .. } => {
             let word = if *on { "out of" } else { "in" };

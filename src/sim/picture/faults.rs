@@ -1,11 +1,10 @@
 //! Records faults in the timeline: bands from the true state of the world, and events from the
 //! injected actions.
 //!
-//! A band shows a fault from its start to its end. A lane is one row of the timeline, such as a
-//! member or a plane.
+//! A band shows a fault from its start to its end.
 
 use super::fault_words::{
-    for_words, from_outside, rough_words, sick, span, state_word, ways_words,
+    for_words, from_outside, outside_link_words, rough_words, sick, span, state_word,
 };
 use super::model::{Class, LaneKind};
 use super::recorder::{OngoingFault, Recorder};
@@ -30,11 +29,11 @@ impl Recorder {
         planes: &Planes,
         gateways: &[Gateway],
     ) {
-        for member in 0..self.members + self.beside {
-            let what = self.links_of(network, member);
-            self.update_band(at, OngoingFault::Links(member), member, "cut", what);
+        for controller in 0..self.members + self.standalone {
+            let what = self.links_of(network, controller);
+            self.update_band(at, OngoingFault::Links(controller), controller, "cut", what);
             let blind: Vec<String> = (0..self.planes.len())
-                .filter(|plane| planes.is_cut(member, *plane))
+                .filter(|plane| planes.is_cut(controller, *plane))
                 .map(|plane| self.planes[plane].to_string())
                 .collect();
             let mut what: Vec<String> = Vec::new();
@@ -42,17 +41,17 @@ impl Recorder {
                 what.push(format!("cannot see what runs on {}", blind.join(" and ")));
             }
             for (plane, name) in self.planes.iter().enumerate() {
-                let (lost, late) = planes.roughness(member, plane);
+                let (lost, late) = planes.roughness(controller, plane);
                 if lost > 0 || late > 0 {
                     what.push(format!("on the way to {name} {}", rough_words(lost, late)));
                 }
             }
             let what = (!what.is_empty()).then(|| what.join(", "));
-            self.update_band(at, OngoingFault::Blind(member), member, "blind", what);
+            self.update_band(at, OngoingFault::Blind(controller), controller, "blind", what);
         }
-        for member in 0..self.members {
-            let what = from_outside(ways, member);
-            self.update_band(at, OngoingFault::Ways(member), member, "ways", what);
+        for controller in 0..self.members {
+            let what = from_outside(ways, controller);
+            self.update_band(at, OngoingFault::Ways(controller), controller, "ways", what);
         }
         for plane in 0..self.planes.len() {
             let lane = self.plane(plane);
@@ -103,20 +102,20 @@ impl Recorder {
     }
 
     /// Records a change of the network's quality. `probe_loss` is per thousand probes.
-    pub fn weather(&mut self, at: Micros, weather: &NetworkConditions, probe_loss: u32) {
+    pub fn weather(&mut self, at: Micros, conditions: &NetworkConditions, probe_loss: u32) {
         let mut what = Vec::new();
         let mut part = |permille: u32, words: String| {
             if permille > 0 {
                 what.push(format!("{}.{} % of {words}", permille / 10, permille % 10));
             }
         };
-        part(weather.loss, "messages are lost".to_owned());
-        let late = span(weather.replay);
-        part(weather.duplicates, format!("messages come twice, up to {late} late"));
-        part(weather.held, format!("messages are held up by {}", span(weather.held_for)));
+        part(conditions.loss, "messages are lost".to_owned());
+        let late = span(conditions.replay);
+        part(conditions.duplicates, format!("messages come twice, up to {late} late"));
+        part(conditions.held, format!("messages are held up by {}", span(conditions.held_for)));
         part(probe_loss, "probes are lost".to_owned());
         let what = (!what.is_empty()).then(|| what.join(", "));
-        self.update_band(at, OngoingFault::Weather, self.network(), "weather", what);
+        self.update_band(at, OngoingFault::Conditions, self.network(), "weather", what);
     }
 
     fn update_band(
@@ -133,18 +132,20 @@ impl Recorder {
         }
     }
 
-    fn name(&self, member: usize) -> &str {
-        self.lane_name(member).trim_start_matches(LaneKind::Member.word()).trim_start()
+    fn name(&self, controller: usize) -> &str {
+        self.lane_name(controller).trim_start_matches(LaneKind::Member.word()).trim_start()
     }
 
-    fn links_of(&self, network: &Network, member: usize) -> Option<String> {
-        let others: Vec<usize> = (0..self.members).filter(|other| *other != member).collect();
-        let cut = |other: &usize| (network.is_cut(*other, member), network.is_cut(member, *other));
+    fn links_of(&self, network: &Network, controller: usize) -> Option<String> {
+        let others: Vec<usize> = (0..self.members).filter(|other| *other != controller).collect();
+        let cut = |other: &usize| {
+            (network.is_cut(*other, controller), network.is_cut(controller, *other))
+        };
         let (all_deaf, all_mute) = others
             .iter()
             .map(cut)
-            .fold((!others.is_empty(), !others.is_empty()), |(deaf, mute), cut| {
-                (deaf && cut.0, mute && cut.1)
+            .fold((!others.is_empty(), !others.is_empty()), |(no_inbound, mute), cut| {
+                (no_inbound && cut.0, mute && cut.1)
             });
         let mut words = Vec::new();
         match (all_deaf, all_mute) {
@@ -153,21 +154,21 @@ impl Recorder {
             (false, true) => words.push("cannot send to any other".to_owned()),
             (false, false) => {}
         }
-        // A direction that is cut to all members is not listed again for each one.
+        // A direction that is cut to all controllers is not listed again for each one.
         let left = |other: &usize| {
-            let (deaf, mute) = cut(other);
-            (deaf && !all_deaf, mute && !all_mute)
+            let (no_inbound, mute) = cut(other);
+            (no_inbound && !all_deaf, mute && !all_mute)
         };
         self.some_links(&others, left, &mut words);
-        // Standalone observers have links only to members.
-        if member < self.members {
-            let beside: Vec<usize> = (self.members..self.members + self.beside).collect();
-            self.some_links(&beside, cut, &mut words);
+        // Standalone observers have links only to controllers.
+        if controller < self.members {
+            let standalone: Vec<usize> = (self.members..self.members + self.standalone).collect();
+            self.some_links(&standalone, cut, &mut words);
         }
         (!words.is_empty()).then(|| words.join(", "))
     }
 
-    /// Appends descriptions of a member's cut links to `others`. `cut` returns whether the
+    /// Appends descriptions of a controller's cut links to `others`. `cut` returns whether the
     /// (inbound, outbound) direction is cut.
     fn some_links(
         &self,
@@ -188,14 +189,14 @@ impl Recorder {
         }
     }
 
-    /// Records an injected action. `struck` lists the members that it affects, if any.
+    /// Records an injected action. `struck` lists the controllers that it affects, if any.
     pub fn done(&mut self, at: Micros, action: &Action, struck: &[usize], services: &[String]) {
         let at_all = self.describe_global_action(action, services);
         if let Some((lane, kind, text)) = at_all {
             return self.event(at, lane, Class::Fault, kind, text);
         }
-        for member in struck {
-            self.done_to(at, action, *member);
+        for controller in struck {
+            self.done_to(at, action, *controller);
         }
     }
 
@@ -223,35 +224,35 @@ impl Recorder {
         (lane, "sick", text)
     }
 
-    fn done_to(&mut self, at: Micros, action: &Action, member: usize) {
-        let tell = |recorder: &mut Self, kind: &'static str, text: String| {
-            recorder.event(at, member, Class::Fault, kind, text);
+    fn done_to(&mut self, at: Micros, action: &Action, controller: usize) {
+        let record = |recorder: &mut Self, kind: &'static str, text: String| {
+            recorder.event(at, controller, Class::Fault, kind, text);
         };
         match action {
             // Crashes and starts are recorded when they happen, and requests are not faults.
             Action::Crash { .. } | Action::Start(_) | Action::Ask { .. } => {}
             Action::CutOff { span: length, .. } => {
-                tell(self, "cut", format!("links are cut{}", for_words(*length)));
+                record(self, "cut", format!("links are cut{}", for_words(*length)));
             }
             Action::Blind { plane, on, span: length, .. } => {
                 let word = if *on { "is cut off from" } else { "sees again" };
                 let plane = &self.planes[*plane];
                 let text = format!("{word} plane {plane}{}", for_words(*length));
-                tell(self, "blind", text);
+                record(self, "blind", text);
             }
             Action::RoughSight { plane, lost, late, .. } => {
                 let way = rough_words(*lost, *late);
                 let text = format!("{way} on the way to plane {}", self.planes[*plane]);
-                tell(self, "blind", text);
+                record(self, "blind", text);
             }
-            Action::Retire { .. } => tell(self, "stop", "is asked to stop".to_owned()),
+            Action::Retire { .. } => record(self, "stop", "is asked to stop".to_owned()),
             Action::Suspend { span: length, .. } => {
                 let text =
                     format!("the machine sleeps for {}, and its clock with it", span(*length));
-                tell(self, "pause", text);
+                record(self, "pause", text);
             }
             Action::Pause { span: length, .. } => {
-                tell(self, "pause", format!("the process is paused for {}", span(*length)));
+                record(self, "pause", format!("the process is paused for {}", span(*length)));
             }
             Action::Doom { doom, .. } => {
                 let when = match doom {
@@ -260,58 +261,70 @@ impl Recorder {
                     CrashPoint::InWrite => "in the middle of its next write".to_owned(),
                 };
                 let text = format!("is to die {when}");
-                self.open_band(at, OngoingFault::Doomed(member), member, "doomed", text.clone());
-                tell(self, "doomed", text);
+                self.open_band(
+                    at,
+                    OngoingFault::CrashPending(controller),
+                    controller,
+                    "doomed",
+                    text.clone(),
+                );
+                record(self, "doomed", text);
             }
             Action::ClockRate { ppm: 0, .. } => {
-                self.close_band(at, OngoingFault::Clock(member));
-                tell(self, "clock", "the clock runs right".to_owned());
+                self.close_band(at, OngoingFault::Clock(controller));
+                record(self, "clock", "the clock runs right".to_owned());
             }
             Action::ClockRate { ppm, .. } => {
                 let text = format!("the clock runs wrong by {ppm} ppm");
-                self.open_band(at, OngoingFault::Clock(member), member, "clock", text.clone());
-                tell(self, "clock", text);
+                self.open_band(
+                    at,
+                    OngoingFault::Clock(controller),
+                    controller,
+                    "clock",
+                    text.clone(),
+                );
+                record(self, "clock", text);
             }
             Action::WallStep { by_ms, .. } => {
-                tell(self, "clock", format!("the wall clock jumps by {by_ms} ms"));
+                record(self, "clock", format!("the wall clock jumps by {by_ms} ms"));
             }
             Action::CutApi { .. } | Action::RoughApi { .. } => {
-                let (kind, text) = ways_words(action);
-                tell(self, kind, text);
+                let (kind, text) = outside_link_words(action);
+                record(self, kind, text);
             }
-            on_a_disk => self.done_to_disk(at, on_a_disk, member),
+            on_a_disk => self.done_to_disk(at, on_a_disk, controller),
         }
     }
 
-    fn done_to_disk(&mut self, at: Micros, action: &Action, member: usize) {
-        let mut tell = |kind: &'static str, text: String| {
-            self.event(at, member, Class::Fault, kind, text);
+    fn done_to_disk(&mut self, at: Micros, action: &Action, controller: usize) {
+        let mut record = |kind: &'static str, text: String| {
+            self.event(at, controller, Class::Fault, kind, text);
         };
         match action {
-            Action::DiskRots(_) => tell("disk", "bits of the disk change".to_owned()),
+            Action::DiskRots(_) => record("disk", "bits of the disk change".to_owned()),
             Action::DiskLie { syncs, .. } => {
-                tell("disk", format!("the disk lies about the next {syncs} syncs"));
+                record("disk", format!("the disk lies about the next {syncs} syncs"));
             }
             Action::DiskStall { span: length, .. } => {
                 let text = format!("the disk hangs for {}", span(*length));
-                tell("disk", text.clone());
-                self.band(at, at + length, member, ("disk", text));
+                record("disk", text.clone());
+                self.band(at, at + length, controller, ("disk", text));
             }
             Action::DiskFail { mended, .. } => {
                 let text = format!("the disk fails, and is repaired after {}", span(*mended));
-                tell("disk", text.clone());
-                self.open_band(at, OngoingFault::Disk(member), member, "disk", text);
+                record("disk", text.clone());
+                self.open_band(at, OngoingFault::Disk(controller), controller, "disk", text);
             }
             Action::DiskFull { mended, .. } => {
                 let text = format!("the disk is full, and has space again after {}", span(*mended));
-                tell("disk", text.clone());
-                self.open_band(at, OngoingFault::Disk(member), member, "disk", text);
+                record("disk", text.clone());
+                self.open_band(at, OngoingFault::Disk(controller), controller, "disk", text);
             }
-            other => tell("fault", format!("{other:?}")),
+            other => record("fault", format!("{other:?}")),
         }
     }
 
-    /// Returns the lane, kind and text of an action that targets no member, or `None` for other
+    /// Returns the lane, kind and text of an action that targets no controller, or `None` for other
     /// actions.
     fn describe_global_action(
         &self,
@@ -386,8 +399,8 @@ impl Recorder {
 
     /// Ends the bands of all pending crashes (`doom`).
     pub fn spared(&mut self, at: Micros) {
-        for member in 0..self.members {
-            self.close_band(at, OngoingFault::Doomed(member));
+        for controller in 0..self.members {
+            self.close_band(at, OngoingFault::CrashPending(controller));
         }
     }
 }

@@ -1,8 +1,7 @@
 //! Writes a timeline as one self-contained HTML page. The script and the style come from `page/`.
 //! The data is embedded as JSON in columns, with each string stored once.
 //!
-//! A lane is one row of the timeline, such as a member or a plane. A strip is a value in a lane
-//! that changes over time. A message's fate says whether it arrived, or why not.
+//! A message's fate says whether it arrived, or why not.
 
 use std::collections::BTreeMap;
 

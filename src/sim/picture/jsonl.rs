@@ -17,9 +17,6 @@
 //!   `nobody`, `under-way`), and `text` if there is one.
 //!
 //! Within one format, fields and values may be added, but not removed or renamed.
-//!
-//! A lane is one row of the timeline, such as a member or a plane. A strip is a value in a lane
-//! that changes over time.
 
 use serde::Serialize;
 

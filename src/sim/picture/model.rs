@@ -34,15 +34,15 @@ pub struct Head {
 pub enum LaneKind {
     /// A group: its route, and its switchovers with their reasons, as in the ledger.
     Group,
-    /// A member: its role and its published routes.
+    /// A controller: its role and its published routes.
     Member,
     /// A standalone observer.
     Observer,
-    /// A plane: how many members route each group to it.
+    /// A plane: how many controllers route each group to it.
     Plane,
     /// A gateway: where it sends users.
     Gateway,
-    /// The network between members.
+    /// The network between controllers.
     Network,
     /// The API clients.
     Clients,
@@ -63,7 +63,7 @@ impl LaneKind {
     }
 }
 
-/// One row of the timeline, such as a member or a plane.
+/// One row of the timeline, such as a controller or a plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lane {
     /// A unique name, such as `member east` or `plane east`.
@@ -92,8 +92,8 @@ pub enum Class {
     Fault,
     /// Any other notable event.
     Word,
-    /// A low-level detail, such as a disk write, a member's publication of its state, or a health
-    /// vote.
+    /// A low-level detail, such as a disk write, a controller's publication of its state, or a
+    /// health vote.
     Detail,
 }
 

@@ -1,13 +1,11 @@
-//! Records the starts, pauses and crashes of the members' processes, and other trace events.
-//!
-//! A lane is one row of a run's timeline, and a strip is a value in it that changes over time.
+//! Records the starts, pauses and crashes of the controllers' processes, and other trace events.
 
 use super::model::Class;
 use super::recorder::{OngoingFault, Recorder, Role};
 use crate::queue::Micros;
 use crate::trace::{self, Note};
 
-/// The index of the `role` strip in a member's lane.
+/// The index of the `role` strip in a controller's lane.
 const ROLE: usize = 0;
 
 impl Recorder {
@@ -26,7 +24,7 @@ impl Recorder {
             Note::Gateway(what) => {
                 self.event(at, self.gateway(0), Class::Word, "gateway", what.clone());
             }
-            Note::Beside(nth, what) => self.beside(at, *nth, what),
+            Note::Beside(nth, what) => self.standalone(at, *nth, what),
             Note::Observer(nth, what) => {
                 self.event(at, self.members + nth, Class::Word, "observer", what.clone());
             }
@@ -34,7 +32,7 @@ impl Recorder {
         }
     }
 
-    fn beside(&mut self, at: Micros, nth: usize, what: &str) {
+    fn standalone(&mut self, at: Micros, nth: usize, what: &str) {
         let lane = self.members + nth;
         if what == trace::STARTS {
             self.close_band(at, OngoingFault::Dead(lane));
@@ -60,7 +58,7 @@ impl Recorder {
                 self.event(at, node, Class::Fault, "start", "the process starts");
             }
             trace::DIES => {
-                for over in [OngoingFault::Paused(node), OngoingFault::Doomed(node)] {
+                for over in [OngoingFault::Paused(node), OngoingFault::CrashPending(node)] {
                     self.close_band(at, over);
                 }
                 self.roles[node] = Role { dead: true, ..Role::default() };

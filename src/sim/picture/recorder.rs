@@ -1,8 +1,7 @@
 //! Collects the events of a run, and builds its timeline at the end.
 //!
-//! A lane is one row of the timeline, such as a member or a plane. A strip is a value in a lane
-//! that changes over time. A band shows a fault from its start to its end. A frame is a message
-//! between members or observers.
+//! A lane is one row of the timeline, such as a controller or a plane. A strip is a value in a lane
+//! that changes over time. A band shows a fault from its start to its end.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,39 +21,39 @@ pub(super) const SWITCHOVER: usize = 1;
 /// Identifies an ongoing fault. Each has at most one open band.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum OngoingFault {
-    /// A member's or an observer's process is dead.
+    /// A controller's or an observer's process is dead.
     Dead(usize),
-    /// A member's process is paused.
+    /// A controller's process is paused.
     Paused(usize),
-    /// A member's links to other members and observers are cut.
+    /// A controller's links to other controllers and observers are cut.
     Links(usize),
-    /// A member's links to outside parties, such as gateways and clients, are cut or degraded.
+    /// A controller's links to outside parties, such as gateways and clients, are cut or degraded.
     Ways(usize),
-    /// A member's paths to the planes are cut or degraded.
+    /// A controller's paths to the planes are cut or degraded.
     Blind(usize),
-    /// A member's disk fails or is full.
+    /// A controller's disk fails or is full.
     Disk(usize),
-    /// A member is set to crash at a later step (`doom`).
-    Doomed(usize),
-    /// A member's clock drifts.
+    /// A controller is set to crash at a later step (`doom`).
+    CrashPending(usize),
+    /// A controller's clock drifts.
     Clock(usize),
     /// A plane has unhealthy services, or is overloaded.
     Sick(usize),
     /// A gateway is down.
     Gateway(usize),
     /// The whole network loses, duplicates or delays messages.
-    Weather,
+    Conditions,
     /// Some kinds of frame are delayed, lost or duplicated.
     Kinds,
 }
 
-/// The state of a member's process, and its Raft role.
+/// The state of a controller's process, and its Raft role.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Role {
     pub(super) dead: bool,
     pub(super) paused: bool,
     pub(super) disk_failed: bool,
-    /// The role that the member believes it has, such as `leads`.
+    /// The role that the controller believes it has, such as `leads`.
     pub(super) word: &'static str,
     pub(super) routes: Option<Arc<BTreeMap<GroupName, Route>>>,
 }
@@ -63,8 +62,8 @@ pub(super) struct Role {
 #[derive(Debug)]
 pub struct Recorder {
     pub(super) members: usize,
-    /// The number of standalone observers. Their lanes follow those of the members.
-    pub(super) beside: usize,
+    /// The number of standalone observers. Their lanes follow those of the controllers.
+    pub(super) standalone: usize,
     pub(super) gateways: usize,
     pub(super) planes: Vec<PlaneName>,
     lanes: Vec<Lane>,
@@ -93,18 +92,19 @@ impl Recorder {
             kind,
             strips: Vec::new(),
         };
-        let members = cluster.members.values().map(|m| lane(LaneKind::Member, m.name.as_str()));
-        let beside = cluster.observers.values().map(|o| lane(LaneKind::Observer, o.name.as_str()));
+        let controllers = cluster.members.values().map(|m| lane(LaneKind::Member, m.name.as_str()));
+        let standalone =
+            cluster.observers.values().map(|o| lane(LaneKind::Observer, o.name.as_str()));
         let planes = cluster.planes.iter().map(|p| lane(LaneKind::Plane, p.name.as_str()));
         let doors = gateways.iter().map(|name| lane(LaneKind::Gateway, name));
         let last = [lane(LaneKind::Network, ""), lane(LaneKind::Clients, "")];
         let count = cluster.members.len();
         let mut recorder = Self {
             members: count,
-            beside: cluster.observers.len(),
+            standalone: cluster.observers.len(),
             gateways: gateways.len(),
             planes: cluster.planes.iter().map(|plane| plane.name.clone()).collect(),
-            lanes: members.chain(beside).chain(planes).chain(doors).chain(last).collect(),
+            lanes: controllers.chain(standalone).chain(planes).chain(doors).chain(last).collect(),
             groups: BTreeMap::new(),
             events: Vec::new(),
             bands: Vec::new(),
@@ -116,9 +116,9 @@ impl Recorder {
             switchovers: BTreeMap::new(),
             questions: BTreeMap::new(),
         };
-        for member in 0..count {
-            recorder.lanes[member].strips.push(strip("role"));
-            recorder.show_role(0, member);
+        for controller in 0..count {
+            recorder.lanes[controller].strips.push(strip("role"));
+            recorder.show_role(0, controller);
         }
         for name in cluster.groups.keys() {
             recorder.group(name);
@@ -132,12 +132,12 @@ impl Recorder {
 
     /// Returns the lane of a plane.
     pub const fn plane(&self, plane: usize) -> usize {
-        self.members + self.beside + plane
+        self.members + self.standalone + plane
     }
 
     /// Returns the lane of a gateway.
     pub fn gateway(&self, which: usize) -> usize {
-        self.members + self.beside + self.planes.len() + which
+        self.members + self.standalone + self.planes.len() + which
     }
 
     /// Returns the lane of the network.
@@ -150,8 +150,8 @@ impl Recorder {
         self.network() + 1
     }
 
-    /// Returns the lane of a group. On first use it creates the lane, and a strip in each member,
-    /// plane and gateway lane, since a later configuration can add groups.
+    /// Returns the lane of a group. On first use it creates the lane, and a strip in each
+    /// controller, plane and gateway lane, since a later configuration can add groups.
     pub(super) fn group(&mut self, name: &GroupName) -> usize {
         if let Some(lane) = self.groups.get(name) {
             return *lane;
@@ -160,7 +160,7 @@ impl Recorder {
         let strips = vec![strip("route"), strip("switchover")];
         self.lanes.push(Lane { name: format!("group {name}"), kind: LaneKind::Group, strips });
         self.groups.insert(name.clone(), lane);
-        let observers = self.members..self.members + self.beside;
+        let observers = self.members..self.members + self.standalone;
         for shown_in in (0..self.network()).filter(|lane| !observers.contains(lane)) {
             self.lanes[shown_in].strips.push(strip(name.as_str()));
         }
@@ -178,7 +178,7 @@ impl Recorder {
         }
     }
 
-    /// Returns the index of a group's strip in the lane of a member, plane or gateway.
+    /// Returns the index of a group's strip in the lane of a controller, plane or gateway.
     pub(super) fn strip_of(&self, lane: usize, group: &GroupName) -> Option<usize> {
         self.lanes[lane].strips.iter().position(|strip| strip.name == group.as_str())
     }
@@ -243,7 +243,7 @@ impl Recorder {
         self.messages.push(Message { sent, ended, from, to, kind, fate, text: text.into() });
     }
 
-    /// Records a frame between members. `arrives` is `None` if it is lost, and `again` marks a
+    /// Records a frame between controllers. `arrives` is `None` if it is lost, and `again` marks a
     /// duplicate.
     pub fn sent(
         &mut self,
@@ -279,12 +279,12 @@ impl Recorder {
         self.event(at, self.network(), Class::Decision, "violation", text);
     }
 
-    /// Records an event that a member emitted.
-    pub fn said(&mut self, at: Micros, node: usize, said: &Said) {
-        self.hear(at, node, said);
+    /// Records an event that a controller emitted.
+    pub fn said(&mut self, at: Micros, node: usize, event: &Said) {
+        self.record_event(at, node, event);
     }
 
-    /// Records the state (view) that a member published.
+    /// Records the state (view) that a controller published.
     pub fn published(&mut self, at: Micros, node: usize, view: &View) {
         self.see(at, node, view);
     }

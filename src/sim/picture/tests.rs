@@ -53,9 +53,9 @@ fn records_active_plane_leader_and_crashes_over_time() {
          must hold shop on west\n",
     );
     assert_eq!(state_at(&picture, "member third", "role", 0), "no leader");
-    for member in ["member east", "member west", "member third"] {
-        assert_eq!(state_at(&picture, member, "shop", 4 * SECOND), "east");
-        assert_eq!(state_at(&picture, member, "shop", 14 * SECOND), "west");
+    for controller in ["member east", "member west", "member third"] {
+        assert_eq!(state_at(&picture, controller, "shop", 4 * SECOND), "east");
+        assert_eq!(state_at(&picture, controller, "shop", 14 * SECOND), "west");
     }
     let leading = ["east", "west", "third"].map(|name| {
         let name = format!("member {name}");
@@ -170,18 +170,18 @@ fn decisions_are_recorded_with_their_reasons() {
         "seed 6\nat 8s plane east dead\nat 25s plane east up\nat 30s plane east error\nat 32s plane west dead\nrun 45s\n\
          must see held decision\n",
     );
-    let told = |kind: &str, words: &str| {
+    let reported = |kind: &str, words: &str| {
         let group = |event: &&Event| picture.lanes[event.lane].name == "group shop";
         let found = picture.events.iter().filter(group);
         let mut found = found.filter(|event| event.kind == kind && event.text.contains(words));
         assert!(found.any(|event| event.class == Class::Decision), "{kind}: {words}");
     };
-    told("question", "probe failed");
-    told("question-closed", "east: ");
-    told("switchover", "automatic: east → west, prechecking; by quorum: ");
-    told("switchover", "web down/up");
-    told("switchover", "done; verified: users are sent to west");
-    told("hold", "hold: ");
+    reported("question", "probe failed");
+    reported("question-closed", "east: ");
+    reported("switchover", "automatic: east → west, prechecking; by quorum: ");
+    reported("switchover", "web down/up");
+    reported("switchover", "done; verified: users are sent to west");
+    reported("hold", "hold: ");
     let steps = &lane(&picture, "group shop").strips[1].states;
     let steps: Vec<&str> = steps.iter().map(|(_, state)| state.as_str()).collect();
     assert_eq!(steps[..4], ["", "prechecking", "routing", "verifying"], "{steps:?}");

@@ -134,8 +134,8 @@ impl Expectation {
         let mut before = Micros::MAX;
         let mut words = words;
         while let [rest @ .., when @ ("after" | "before"), time] = words {
-            let said = if *when == "after" { after > 0 } else { before < Micros::MAX };
-            if said {
+            let is_bounded = if *when == "after" { after > 0 } else { before < Micros::MAX };
+            if is_bounded {
                 return Err(format!("`{when}` appears twice"));
             }
             if *when == "after" {

@@ -79,9 +79,9 @@ fn is_axis(line: &str) -> bool {
 /// Returns whether `name` is used outside comments, in an ordinary line or in an `each` line before
 /// line `own`.
 fn uses(text: &str, own: usize, name: &str) -> bool {
-    let said = |line: &str| line.split('#').next().unwrap_or_default().contains(name);
+    let without_comment = |line: &str| line.split('#').next().unwrap_or_default().contains(name);
     let lines = text.lines().enumerate();
-    lines.into_iter().any(|(at, line)| said(line) && (!is_axis(line) || at + 1 < own))
+    lines.into_iter().any(|(at, line)| without_comment(line) && (!is_axis(line) || at + 1 < own))
 }
 
 fn axes(text: &str) -> Result<Vec<Axis<'_>>, Vec<ScenarioError>> {

@@ -50,8 +50,8 @@ pub struct Scenario {
     /// Whether the file says `must keep every promise`. The oracles always run, so this only allows
     /// a file without other expectations.
     pub promises: bool,
-    /// The members that must come to rest after the run: converge, and finish all work in progress
-    /// (a liveness check).
+    /// The controllers that must come to rest after the run: converge, and finish all work in
+    /// progress (a liveness check).
     pub rest: Option<Vec<usize>>,
 }
 
@@ -204,7 +204,7 @@ impl Scenario {
         self.report(&mut world, findings, &fired, trace)
     }
 
-    /// Builds the liveness violation for members that did not come to rest.
+    /// Builds the liveness violation for controllers that did not come to rest.
     fn restless(&self, world: &World, what: &str) -> Violation {
         let waited = (world.now() - self.length) / SECOND;
         let what =
@@ -241,13 +241,13 @@ impl Scenario {
         let on = triggers().filter_map(|(n, reaction)| Some((*fired.get(&n)?, &reaction.action)));
         let also = findings.split_off(findings.len().min(1));
         let violation = findings.pop();
-        let told = trace || violation.is_some() || !unmet.is_empty();
+        let is_detailed = trace || violation.is_some() || !unmet.is_empty();
         Report {
             digest: world.trace().digest.value(),
             violation,
             also,
             unmet,
-            events: if told { world.trace().lines() } else { Vec::new() },
+            events: if is_detailed { world.trace().lines() } else { Vec::new() },
             story: self.story(world, on),
             waited,
             in_vain,
@@ -268,10 +268,10 @@ impl Scenario {
         let at = self.actions.iter().map(|(at, action)| (*at, action));
         let done = at.chain(on).filter(|(at, action)| *at <= world.now() && !read(action));
         let done = done.map(|(at, action)| (at, 0, format!("> {}", verb::write(action))));
-        let seen = world.watch().told(world.cluster()).map(|(at, told)| (at, 1, told));
+        let seen = world.watch().told(world.cluster()).map(|(at, sentence)| (at, 1, sentence));
         let mut lines: Vec<(Micros, u8, String)> = done.chain(seen).collect();
         lines.sort_by_key(|(at, rank, _)| (*at, *rank));
-        lines.into_iter().map(|(at, _, told)| watching::line(at, &told)).collect()
+        lines.into_iter().map(|(at, _, sentence)| watching::line(at, &sentence)).collect()
     }
 
     fn fire(

@@ -29,7 +29,7 @@ pub(super) const LINES: usize = 10_000;
 pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
     let mut scenario = Scenario::default();
     let mut errors = Vec::new();
-    let mut said: BTreeSet<&str> = BTreeSet::new();
+    let mut keys_seen: BTreeSet<&str> = BTreeSet::new();
     let mut times: Vec<(usize, Micros)> = Vec::new();
     let mut lines = Vec::new();
     let mut on = Vec::new();
@@ -47,7 +47,7 @@ pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
             continue;
         }
         if let [once @ ("seed" | "run"), ..] = words[..]
-            && !said.insert(once)
+            && !keys_seen.insert(once)
         {
             let what = format!("`{once}` appears twice");
             errors.push(ScenarioError { line: number, what });
@@ -116,9 +116,9 @@ fn read_line(
             return Ok(Some(earliest));
         }
         ["must", "keep", "every", "promise"] => scenario.promises = true,
-        ["must", "rest", members @ ..] => {
+        ["must", "rest", controllers @ ..] => {
             let named: Result<Vec<usize>, String> =
-                members.iter().map(|name| member(name)).collect();
+                controllers.iter().map(|name| member(name)).collect();
             let named = named?;
             if scenario.rest.is_some() {
                 return Err("`must rest` appears twice: name all members in one line".to_owned());

@@ -155,12 +155,12 @@ impl Reaction {
     pub(super) fn parse(words: &[&str]) -> Result<Self, String> {
         let (trigger, mut rest) = read_trigger(words)?;
         let mut reaction = Self::new(trigger, Action::Calm);
-        let mut said = Vec::new();
+        let mut parts = Vec::new();
         while let [key @ ("to" | "after" | "before" | "plus"), value, later @ ..] = rest {
-            if said.contains(key) {
+            if parts.contains(key) {
                 return Err(format!("`{key}` appears twice"));
             }
-            said.push(*key);
+            parts.push(*key);
             match *key {
                 "to" => reaction.to = Some(plane(value)?),
                 "after" => reaction.after = micros(value)?,

@@ -53,8 +53,8 @@ pub(super) fn missing(scenario: &Scenario, lines: &[usize], on: &[usize]) -> Vec
     let demands = scenario.expectations.iter();
     let demands = demands
         .filter_map(|(line, demand)| Some((*line, expectation_error(params, absent, demand)?)));
-    let said = acts.chain(demands);
-    said.map(|(line, what)| ScenarioError { line, what: what.to_owned() }).collect()
+    let mentioned = acts.chain(demands);
+    mentioned.map(|(line, what)| ScenarioError { line, what: what.to_owned() }).collect()
 }
 
 /// Removes the actions and triggers that refer to parts which the run does not have.
@@ -166,7 +166,7 @@ fn lacks(params: &Params, absent: &AbsentGroups, action: &Action) -> Option<&'st
         Action::DiskRots(_) => {
             (params.redb, "the model log has no bits: write `world storage redb` above")
         }
-        Action::Ask { wish, .. } => request_subject_exists(params, absent, wish),
+        Action::Ask { wish: operation, .. } => request_subject_exists(params, absent, operation),
         _ => (true, ""),
     };
     (!there).then_some(what)
@@ -177,13 +177,13 @@ fn lacks(params: &Params, absent: &AbsentGroups, action: &Action) -> Option<&'st
 fn request_subject_exists(
     params: &Params,
     absent: &AbsentGroups,
-    wish: &ClientOperation,
+    operation: &ClientOperation,
 ) -> (bool, &'static str) {
     let all_exist = |groups: &[GroupName]| {
         let error = groups.iter().find_map(|group| absent.get(group.as_str()));
         error.map_or((true, ""), |error| (false, *error))
     };
-    match wish {
+    match operation {
         ClientOperation::Switch { group, .. }
         | ClientOperation::Propose { group, .. }
         | ClientOperation::ProposerAsks { group, .. }

@@ -182,26 +182,26 @@ fn at_least(text: &str, least: Micros) -> Result<std::time::Duration, String> {
 }
 
 pub(super) fn world(params: &mut Params, words: &[&str]) -> Result<(), String> {
-    let Params { weather, pace, .. } = params;
+    let Params { weather: conditions, pace, .. } = params;
     match words {
         ["delay", min, "to", most] => {
-            weather.delay_min = micros(min)?;
-            weather.delay_spread = micros(most)?
-                .checked_sub(weather.delay_min)
+            conditions.delay_min = micros(min)?;
+            conditions.delay_spread = micros(most)?
+                .checked_sub(conditions.delay_min)
                 .ok_or("a delay ends after it begins")?;
         }
         ["distance", span] => params.distance = Distance { round_trip: micros(span)?, far: None },
         ["distance", span, "to", site @ ("east" | "west" | "third")] => {
             params.distance = Distance { round_trip: micros(span)?, far: SiteName::new(site).ok() };
         }
-        ["loss", loss] => weather.loss = thousandths(loss)?,
+        ["loss", loss] => conditions.loss = thousandths(loss)?,
         ["duplicates", duplicates, "within", replay] => {
-            weather.duplicates = thousandths(duplicates)?;
-            weather.replay = micros(replay)?;
+            conditions.duplicates = thousandths(duplicates)?;
+            conditions.replay = micros(replay)?;
         }
         ["held", held, "for", span] => {
-            weather.held = thousandths(held)?;
-            weather.held_for = micros(span)?;
+            conditions.held = thousandths(held)?;
+            conditions.held_for = micros(span)?;
         }
         ["writes", min, "to", most] => {
             pace.min = micros(min)?;
@@ -246,7 +246,7 @@ pub(super) fn world(params: &mut Params, words: &[&str]) -> Result<(), String> {
 pub(super) fn write(params: &Params) -> Vec<String> {
     let usual = Params::fair(params.seed);
     let mut lines = write_shape(&params.shape, &usual.shape);
-    lines.extend(write_weather(&params.weather, &usual.weather));
+    lines.extend(write_conditions(&params.weather, &usual.weather));
     lines.extend(write_pace(&params.pace, &usual.pace));
     if params.distance != usual.distance {
         let Distance { round_trip, far } = &params.distance;
@@ -359,23 +359,23 @@ fn write_arranged(arranged: &OptionalPolicies) -> Vec<String> {
     words.chain(spans).map(|words| format!("cluster {words}")).collect()
 }
 
-fn write_weather(weather: &NetworkConditions, usual: &NetworkConditions) -> Vec<String> {
+fn write_conditions(conditions: &NetworkConditions, usual: &NetworkConditions) -> Vec<String> {
     let mut lines = Vec::new();
-    let delays = |weather: &NetworkConditions| (weather.delay_min, weather.delay_spread);
-    if delays(weather) != delays(usual) {
-        let min = weather.delay_min;
-        let most = weather.delay_min + weather.delay_spread;
+    let delays = |conditions: &NetworkConditions| (conditions.delay_min, conditions.delay_spread);
+    if delays(conditions) != delays(usual) {
+        let min = conditions.delay_min;
+        let most = conditions.delay_min + conditions.delay_spread;
         lines.push(format!("world delay {} to {}", time(min), time(most)));
     }
-    if weather.loss > 0 {
-        lines.push(format!("world loss {}", weather.loss));
+    if conditions.loss > 0 {
+        lines.push(format!("world loss {}", conditions.loss));
     }
-    if weather.duplicates > 0 {
-        let within = time(weather.replay);
-        lines.push(format!("world duplicates {} within {within}", weather.duplicates));
+    if conditions.duplicates > 0 {
+        let within = time(conditions.replay);
+        lines.push(format!("world duplicates {} within {within}", conditions.duplicates));
     }
-    if weather.held > 0 {
-        lines.push(format!("world held {} for {}", weather.held, time(weather.held_for)));
+    if conditions.held > 0 {
+        lines.push(format!("world held {} for {}", conditions.held, time(conditions.held_for)));
     }
     lines
 }

@@ -77,8 +77,8 @@ fn every_scenario_passes_and_each_expectation_can_fail() {
     let some = some_of_each();
     for (name, scenario) in &some {
         for claim in [Claim::Hold, Claim::Never] {
-            let said = scenario.expectations.iter().any(|(_, demand)| demand.claim == claim);
-            assert!(said, "{name} has no {claim:?}");
+            let output = scenario.expectations.iter().any(|(_, demand)| demand.claim == claim);
+            assert!(output, "{name} has no {claim:?}");
         }
     }
     let share = if std::env::var_os(FEWER).is_some() { SHARE } else { 1 };
@@ -282,16 +282,16 @@ fn report_explains_unmet_expectations_and_lists_unfired_triggers() {
     let text = "at 10s plane east dead\non crash configure 1\non decided configure 1\nrun 20s\n\
                 must see shop on west before 5s\nmust see crash\nnever question\nmust hold shop on east";
     let report = Scenario::parse(text).expect("it is one").run(false);
-    let told: Vec<String> = report.unmet.iter().map(ToString::to_string).collect();
+    let reported: Vec<String> = report.unmet.iter().map(ToString::to_string).collect();
     let starts = [
         "line 5: must see shop on west before 5s: it was seen at 10.",
         "line 6: must see crash: it was never seen",
         "line 7: never question: it was seen at 10.0",
         "line 8: must hold shop on east: it does not hold at the end",
     ];
-    assert_eq!(told.len(), starts.len(), "{told:#?}");
-    for (told, start) in told.iter().zip(starts) {
-        assert!(told.starts_with(start), "{told}");
+    assert_eq!(reported.len(), starts.len(), "{reported:#?}");
+    for (reported, start) in reported.iter().zip(starts) {
+        assert!(reported.starts_with(start), "{reported}");
     }
     assert_eq!(report.waited, ["on crash ask follower configure 1"]);
     let story = report.story.join("\n");

@@ -11,7 +11,7 @@ use crate::receivers;
 
 /// The names of the services by index: those of the group `shop`, then that of the group `mail`.
 pub(super) const SERVICES: [&str; 4] = ["log", "pay", "web", "web-mail"];
-/// The names of the members by index.
+/// The names of the controllers by index.
 pub(super) const MEMBERS: [&str; 3] = ["east", "west", "third"];
 /// Maximum value of any time in a scenario.
 const LONGEST: Micros = 3600 * SECOND;
@@ -122,7 +122,8 @@ pub(super) fn service_word(place: usize) -> &'static str {
     SERVICES.get(place).copied().unwrap_or("web")
 }
 
-/// Parses the name of a member or standalone observer into its index. Observers follow the members.
+/// Parses the name of a controller or standalone observer into its index. Observers follow the
+/// controllers.
 pub(super) fn place(name: &str) -> Result<usize, String> {
     let mut names = MEMBERS.into_iter().chain(OBSERVERS.map(|(name, _)| name));
     let at = names.position(|known| known == name);
@@ -133,20 +134,20 @@ pub(super) fn place(name: &str) -> Result<usize, String> {
     })
 }
 
-/// Parses the name of a member into its index.
+/// Parses the name of a controller into its index.
 pub(super) fn member(name: &str) -> Result<usize, String> {
     let at = place(name)?;
     if at < MEMBERS.len() { Ok(at) } else { Err(format!("`{name}` is an observer, not a member")) }
 }
 
-/// Returns the name of the member or standalone observer at this index.
+/// Returns the name of the controller or standalone observer at this index.
 pub(super) fn place_word(place: usize) -> &'static str {
     let beside = place.checked_sub(MEMBERS.len());
-    beside.map_or_else(|| member_word(place), observer_word)
+    beside.map_or_else(|| controller_word(place), observer_word)
 }
 
-/// Returns the name of the member at this index.
-pub(super) fn member_word(place: usize) -> &'static str {
+/// Returns the name of the controller at this index.
+pub(super) fn controller_word(place: usize) -> &'static str {
     MEMBERS.get(place).copied().unwrap_or("third")
 }
 
@@ -164,7 +165,7 @@ pub(super) fn node(name: &str) -> Result<ProcessSelector, String> {
     }
 }
 
-/// Parses a member, a standalone observer or a role such as `leader`.
+/// Parses a controller, a standalone observer or a role such as `leader`.
 pub(super) fn who(name: &str) -> Result<ProcessSelector, String> {
     Ok(match name {
         "leader" => ProcessSelector::Leader,
@@ -183,7 +184,7 @@ pub(super) fn who_word(who: ProcessSelector) -> &'static str {
         ProcessSelector::Leader => "leader",
         ProcessSelector::Follower => "follower",
         ProcessSelector::All => "all",
-        ProcessSelector::Node(place) => member_word(place),
+        ProcessSelector::Node(place) => controller_word(place),
         ProcessSelector::Observer(nth) => observer_word(nth),
     }
 }

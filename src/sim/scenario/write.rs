@@ -1,6 +1,6 @@
 //! Writes a scenario as text that parses back to the same run.
 
-use super::words::{member_word, time};
+use super::words::{controller_word, time};
 use super::{Scenario, settings, verb};
 
 /// Returns the whole file, with `remarks` as leading comments.
@@ -18,8 +18,8 @@ pub(super) fn write(scenario: &Scenario, remarks: &[String]) -> String {
         lines.push("must keep every promise".to_owned());
     }
     if let Some(core) = &scenario.rest {
-        let members: Vec<&str> = core.iter().map(|place| member_word(*place)).collect();
-        lines.push(format!("must rest {}", members.join(" ")));
+        let controllers: Vec<&str> = core.iter().map(|place| controller_word(*place)).collect();
+        lines.push(format!("must rest {}", controllers.join(" ")));
     }
     lines.join("\n") + "\n"
 }

@@ -2,8 +2,7 @@
 //! parties, faults of selected frames and of standalone observers, partitioned sites, and
 //! configuration changes.
 //!
-//! A frame is a message between members or observers. A generated run injects faults, and then
-//! heals a quorum, which must recover.
+//! A generated run injects faults, and then heals a quorum, which must recover.
 
 use std::sync::Arc;
 
@@ -97,13 +96,13 @@ impl Plan {
         }
     }
 
-    /// Partitions a plane's site: observers outside it reach neither the plane nor its members, and
-    /// those inside cannot reach the other plane.
+    /// Partitions a plane's site: observers outside it reach neither the plane nor its controllers,
+    /// and those inside cannot reach the other plane.
     pub(super) fn strike_site(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) {
         let cluster = Arc::clone(&self.cluster);
         let plane = rng.place(2);
         let site = &cluster.planes[plane].site;
-        let sites = cluster.members.values().map(|member| &member.site);
+        let sites = cluster.members.values().map(|controller| &controller.site);
         let places = sites.chain(cluster.observers.values().map(|observer| &observer.site));
         let inside: Vec<bool> = places.map(|at| at == site).collect();
         let span = self.cut_duration(rng, (at, end));
@@ -119,7 +118,7 @@ impl Plan {
         }
     }
 
-    /// Returns the number of members and standalone observers.
+    /// Returns the number of controllers and standalone observers.
     pub(super) fn places(&self) -> usize {
         self.nodes() + self.cluster.observers.len()
     }

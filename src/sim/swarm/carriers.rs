@@ -39,10 +39,11 @@ impl Plan {
 
     fn strike_carrier(&mut self, rng: &mut Rng, at: Micros, (which, lease): (usize, Micros)) {
         let span = lease + rng.between(SECOND, 3 * SECOND);
-        let deaf = [AgentTrouble::CutOff, AgentTrouble::Late, AgentTrouble::Sleep];
-        let deaf = *rng.pick(&deaf);
-        let befalls = [(2 * SECOND, AgentTrouble::SlowClock), (0, AgentTrouble::Last), (0, deaf)];
-        for (early, trouble) in befalls {
+        let link_troubles = [AgentTrouble::CutOff, AgentTrouble::Late, AgentTrouble::Sleep];
+        let link_troubles = *rng.pick(&link_troubles);
+        let troubles =
+            [(2 * SECOND, AgentTrouble::SlowClock), (0, AgentTrouble::Last), (0, link_troubles)];
+        for (early, trouble) in troubles {
             self.put(at - early, Action::Agent { which, trouble, span: span + early });
         }
     }

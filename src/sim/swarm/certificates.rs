@@ -9,11 +9,11 @@ use crate::rng::Rng;
 
 impl Plan {
     pub(super) fn draw_certificates(&mut self, rng: &mut Rng) {
-        let members = (0..self.nodes() + self.cluster.observers.len()).map(Hosts::Member);
-        let bundles = members.clone().chain([Hosts::Gateways, Hosts::Agents]);
+        let controllers = (0..self.nodes() + self.cluster.observers.len()).map(Hosts::Member);
+        let bundles = controllers.clone().chain([Hosts::Gateways, Hosts::Agents]);
         let copies: Vec<CertificateAction> = bundles
             .map(CertificateAction::CopyBundle)
-            .chain(members.map(CertificateAction::CopyCertificate))
+            .chain(controllers.map(CertificateAction::CopyCertificate))
             .collect();
         let mut at = FAULTS_FROM;
         while at < END {

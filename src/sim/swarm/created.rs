@@ -24,16 +24,16 @@ impl Plan {
     /// it in a random order.
     pub(super) fn strike_renamed(&mut self, rng: &mut Rng, mut at: Micros) {
         let to = Some(self.cluster.planes[0].name.clone());
-        let mut wishes = vec![
+        let mut operations = vec![
             ClientOperation::Configure(WITH_EXTRA_SHARED),
             ClientOperation::Switch { group: group(EXTRA), to, forced: true, loss: None },
             ClientOperation::Freeze { groups: vec![group(EXTRA)], on: rng.chance(500) },
         ];
         let later = [0, WITH_EXTRA_SHARED, WITH_SPARE];
-        wishes.extend((0..5).map(|_| ClientOperation::Configure(*rng.pick(&later))));
-        for wish in wishes {
+        operations.extend((0..5).map(|_| ClientOperation::Configure(*rng.pick(&later))));
+        for operation in operations {
             if at < HEALED_AT {
-                self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
+                self.put(at, Action::Ask { who: ProcessSelector::Leader, wish: operation });
             }
             at += rng.between(200 * MS, 2 * SECOND);
         }
@@ -43,8 +43,9 @@ impl Plan {
     /// adds it again. Returns the time at which this sequence ends.
     fn strike_created(&mut self, rng: &mut Rng, at: Micros, lease: Micros) -> Micros {
         let first = self.cluster.planes[0].name.clone();
-        let mut ask =
-            |at: Micros, wish| self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
+        let mut ask = |at: Micros, operation| {
+            self.put(at, Action::Ask { who: ProcessSelector::Leader, wish: operation })
+        };
         ask(at, ClientOperation::Configure(WITH_EXTRA));
         // The group prefers the second plane. Move it to the first, so that a group that forgot
         // its plane would start on the second while an agent on the first may still be active.
@@ -64,12 +65,12 @@ impl Plan {
             again += rng.between(100 * MS, SECOND);
         }
         for which in (0..AGENTS).step_by(PLANES.len()) {
-            let deaf = [AgentTrouble::CutOff, AgentTrouble::Late, AgentTrouble::Sleep];
-            let mut befalls =
+            let link_troubles = [AgentTrouble::CutOff, AgentTrouble::Late, AgentTrouble::Sleep];
+            let mut trouble_agent =
                 |at, trouble| self.put(at, Action::Agent { which, trouble, span: end - gone });
-            befalls(gone - SECOND, AgentTrouble::SlowClock);
-            befalls(gone, AgentTrouble::Last);
-            befalls(gone - rng.small(100 * MS), *rng.pick(&deaf));
+            trouble_agent(gone - SECOND, AgentTrouble::SlowClock);
+            trouble_agent(gone, AgentTrouble::Last);
+            trouble_agent(gone - rng.small(100 * MS), *rng.pick(&link_troubles));
         }
         end
     }

@@ -73,29 +73,30 @@ impl Plan {
         }
     }
 
-    fn ask_leader_for(&mut self, at: Micros, wish: ClientOperation) {
-        self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
+    fn ask_leader_for(&mut self, at: Micros, operation: ClientOperation) {
+        self.put(at, Action::Ask { who: ProcessSelector::Leader, wish: operation });
     }
 
     fn force(&mut self, rng: &mut Rng, at: Micros) {
         let some = AcceptedLoss::AtMost(Duration::from_secs(rng.between(1, 20)));
         let loss = *rng.pick(&[None, None, Some(some), Some(AcceptedLoss::Any)]);
-        let wish = ClientOperation::Switch { group: group("shop"), to: None, forced: true, loss };
-        self.ask_leader_for(at, wish);
+        let operation =
+            ClientOperation::Switch { group: group("shop"), to: None, forced: true, loss };
+        self.ask_leader_for(at, operation);
     }
 
     /// Revokes the lease while neither agent hears of it, so that the standby's agent renews it
     /// until just before it gets its own. That agent may restart in between.
     fn strike_promise(&mut self, rng: &mut Rng, at: Micros, primary: usize, lease: Micros) {
-        let deaf = lease + rng.between(SECOND, 2 * SECOND);
-        self.trouble(at, primary, DatabaseTrouble::ControllersCut, deaf + 2 * lease);
-        self.trouble(at, 1 - primary, DatabaseTrouble::ControllersCut, deaf);
-        self.trouble_host(at, primary, AgentTrouble::SlowClock, deaf + 2 * lease);
-        self.trouble_host(at, primary, AgentTrouble::Last, deaf + 2 * lease);
+        let cut_off_for = lease + rng.between(SECOND, 2 * SECOND);
+        self.trouble(at, primary, DatabaseTrouble::ControllersCut, cut_off_for + 2 * lease);
+        self.trouble(at, 1 - primary, DatabaseTrouble::ControllersCut, cut_off_for);
+        self.trouble_host(at, primary, AgentTrouble::SlowClock, cut_off_for + 2 * lease);
+        self.trouble_host(at, primary, AgentTrouble::Last, cut_off_for + 2 * lease);
         self.force(rng, at + 100 * MS);
         if rng.chance(600) {
             let trouble = *rng.pick(&[AgentTrouble::Crash, AgentTrouble::Down]);
-            self.trouble_host(at + deaf - 200 * MS, 1 - primary, trouble, 200 * MS);
+            self.trouble_host(at + cut_off_for - 200 * MS, 1 - primary, trouble, 200 * MS);
         }
     }
 
@@ -122,12 +123,12 @@ impl Plan {
         let span = MS + rng.below(8 * SECOND);
         self.trouble(at - rng.between(50 * MS, 600 * MS), 1 - primary, trouble, span);
         let group = group("shop");
-        let wish = if rng.chance(300) {
+        let operation = if rng.chance(300) {
             ClientOperation::Drill { group, kind: DrillKind::Switch, stay_ms: rng.below(3_000) }
         } else {
             ClientOperation::Switch { group, to: None, forced: false, loss: None }
         };
-        self.ask_leader_for(at, wish);
+        self.ask_leader_for(at, operation);
     }
 
     /// Ends the primary, its host or its plane's services, perhaps after replication has failed.

@@ -95,6 +95,7 @@ impl Plan {
 
 /// Returns a request to the leader for a forced switchover to the other plane.
 pub(super) fn forced_switch(group: &GroupName) -> Action {
-    let wish = ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
-    Action::Ask { who: ProcessSelector::Leader, wish }
+    let operation =
+        ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
+    Action::Ask { who: ProcessSelector::Leader, wish: operation }
 }

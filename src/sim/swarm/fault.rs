@@ -82,14 +82,14 @@ listed! {
         ShutOut,
         /// A disk is full.
         DiskFull,
-        /// Messages of one kind between members or observers are delayed, lost or duplicated.
+        /// Messages of one kind between controllers or observers are delayed, lost or duplicated.
         Kinds,
         /// Traffic between a node and outsiders is lost, delayed or duplicated.
         Rough,
         /// A standalone observer crashes, is cut off, cannot reach a plane, or has a drifting
         /// clock.
         Observer,
-        /// A plane's site is partitioned, together with its members.
+        /// A plane's site is partitioned, together with its controllers.
         Site,
         /// The configuration changes during a failover.
         Reconfigure,
@@ -169,7 +169,7 @@ pub enum Profile {
 }
 
 impl Fault {
-    pub(super) const fn is_weather(self) -> bool {
+    pub(super) const fn is_network_fault(self) -> bool {
         matches!(self, Self::Loss | Self::Duplicates | Self::Clog | Self::ProbeLoss)
     }
 }
@@ -191,7 +191,7 @@ pub(super) fn draw(rng: &mut Rng, profile: Profile) -> BTreeSet<Fault> {
     if rng.chance(900) {
         faults.insert(Fault::Plane);
     }
-    while faults.len() < FEWEST || faults.iter().all(|fault| fault.is_weather()) {
+    while faults.len() < FEWEST || faults.iter().all(|fault| fault.is_network_fault()) {
         faults.insert(*rng.pick(&Fault::ALL));
     }
     faults

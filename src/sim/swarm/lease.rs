@@ -1,6 +1,4 @@
 //! Generates faults of an exclusive group's agents, their hosts and their leases.
-//!
-//! A fence is the revocation of a plane's lease in the replicated log.
 
 use biplane_model::GroupName;
 
@@ -69,26 +67,27 @@ impl Plan {
     fn strike_lease(&mut self, rng: &mut Rng, at: Micros, group: &GroupName, lease: Micros) {
         let which = rng.place(AGENTS);
         let span = lease + rng.between(SECOND, 4 * SECOND);
-        let mut befalls = |at: Micros, trouble, span| {
+        let mut trouble_agent = |at: Micros, trouble, span| {
             self.put(at, Action::Agent { which, trouble, span });
         };
-        befalls(at - 2 * SECOND, AgentTrouble::SlowClock, span + 4 * SECOND);
+        trouble_agent(at - 2 * SECOND, AgentTrouble::SlowClock, span + 4 * SECOND);
         if rng.chance(600) {
-            befalls(at, AgentTrouble::Last, span + SECOND);
+            trouble_agent(at, AgentTrouble::Last, span + SECOND);
         }
         let echoed = rng.chance(300);
         let early = if echoed { rng.between(3 * SECOND, 5 * SECOND) } else { 0 };
         if echoed {
-            befalls(at, AgentTrouble::Echo, early + rng.between(50 * MS, SECOND));
+            trouble_agent(at, AgentTrouble::Echo, early + rng.between(50 * MS, SECOND));
         }
-        let deaf = [AgentTrouble::CutOff, AgentTrouble::Late, AgentTrouble::Sleep];
-        befalls(at + early, *rng.pick(&deaf), span);
+        let link_troubles = [AgentTrouble::CutOff, AgentTrouble::Late, AgentTrouble::Sleep];
+        trouble_agent(at + early, *rng.pick(&link_troubles), span);
         if rng.chance(200) {
-            befalls(at + early + rng.small(SECOND), AgentTrouble::WallBack, lease);
+            trouble_agent(at + early + rng.small(SECOND), AgentTrouble::WallBack, lease);
         }
         self.struck += 1;
-        let mut ask =
-            |at: Micros, wish| self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
+        let mut ask = |at: Micros, operation| {
+            self.put(at, Action::Ask { who: ProcessSelector::Leader, wish: operation })
+        };
         let switch =
             || ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
         if echoed {
@@ -117,16 +116,19 @@ impl Plan {
         let plane = rng.place(2);
         let span = 2 * lease + 2 * SECOND;
         for which in (plane..AGENTS).step_by(2) {
-            let mut befalls = |at: Micros, trouble| {
+            let mut trouble_agent = |at: Micros, trouble| {
                 self.put(at, Action::Agent { which, trouble, span });
             };
-            befalls(at - 2 * SECOND, AgentTrouble::SlowClock);
-            befalls(at, AgentTrouble::Last);
-            befalls(at, AgentTrouble::CutOff);
+            trouble_agent(at - 2 * SECOND, AgentTrouble::SlowClock);
+            trouble_agent(at, AgentTrouble::Last);
+            trouble_agent(at, AgentTrouble::CutOff);
         }
         self.struck += 1;
-        let wish =
+        let operation =
             ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
-        self.put(at - rng.small(30 * MS), Action::Ask { who: ProcessSelector::Leader, wish });
+        self.put(
+            at - rng.small(30 * MS),
+            Action::Ask { who: ProcessSelector::Leader, wish: operation },
+        );
     }
 }

@@ -82,8 +82,8 @@ impl Plan {
     /// Turns on the keys that the old version lacks, as soon as the upgrade is finished.
     pub(super) fn configure_after_upgrade(&mut self) {
         if self.params.old_version && self.cluster.needs_ruleset() > OLD_RULESET {
-            let (who, wish) = (ProcessSelector::Leader, ClientOperation::Configure(0));
-            self.triggers.push((Trigger::Upgraded, Action::Ask { who, wish }));
+            let (who, operation) = (ProcessSelector::Leader, ClientOperation::Configure(0));
+            self.triggers.push((Trigger::Upgraded, Action::Ask { who, wish: operation }));
         }
     }
 

@@ -13,7 +13,7 @@ const SHARE: u32 = 200;
 
 impl Plan {
     /// Draws the replacements. Returns whether this run has any.
-    pub(super) fn draw_members(&mut self, rng: &mut Rng) -> bool {
+    pub(super) fn draw_controllers(&mut self, rng: &mut Rng) -> bool {
         if self.params.cluster.is_some() || !self.cluster.observers.is_empty() || !rng.chance(SHARE)
         {
             return false;
@@ -43,9 +43,9 @@ impl Plan {
 
     /// Injects one replacement, and returns its duration.
     fn strike_replacement(&mut self, rng: &mut Rng, at: Micros) -> Micros {
-        let seat = rng.place(self.nodes());
+        let holder = rng.place(self.nodes());
         let who =
-            if rng.chance(300) { ProcessSelector::Leader } else { ProcessSelector::Node(seat) };
+            if rng.chance(300) { ProcessSelector::Leader } else { ProcessSelector::Node(holder) };
         let hold = rng.chance(300);
         if rng.chance(500) {
             self.member(at, MemberAction::LoseDisk(who));
@@ -59,13 +59,13 @@ impl Plan {
         if rng.chance(400) {
             self.member(at + rng.below(9 * SECOND), MemberAction::OldDiskReturns);
         }
-        self.strike_step(rng, (at, promoted), seat);
+        self.strike_step(rng, (at, promoted), holder);
         promoted - at + rng.between(2 * SECOND, 6 * SECOND)
     }
 
     /// Injects a fault around the steps that follow the promotion of a learner to a voter.
-    fn strike_step(&mut self, rng: &mut Rng, (begun, promoted): (Micros, Micros), seat: usize) {
-        let other = (seat + 1 + rng.place(2)) % self.nodes();
+    fn strike_step(&mut self, rng: &mut Rng, (begun, promoted): (Micros, Micros), holder: usize) {
+        let other = (holder + 1 + rng.place(2)) % self.nodes();
         let soon = promoted + rng.below(40 * MS);
         let span = rng.between(100 * MS, 4 * SECOND);
         let down = Some(span);
@@ -75,7 +75,7 @@ impl Plan {
             }
             1 => self.put_before_healing(
                 begun + rng.below(soon - begun),
-                Action::Crash { who: ProcessSelector::Node(seat), down },
+                Action::Crash { who: ProcessSelector::Node(holder), down },
             ),
             // One member misses the change of membership, and then the leader dies.
             2 => {

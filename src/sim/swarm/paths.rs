@@ -35,7 +35,7 @@ impl Plan {
             self.put(at, Action::Path { via, plane, state });
             self.put(end, Action::Path { via, plane, state: PathState::Open });
             let group = crate::cluster::group("shop");
-            let wish = if rng.chance(500) {
+            let operation = if rng.chance(500) {
                 ClientOperation::Drill {
                     group,
                     kind: DrillKind::Switch,
@@ -46,7 +46,7 @@ impl Plan {
             };
             self.put(
                 at - SECOND + rng.below(3 * SECOND),
-                Action::Ask { who: ProcessSelector::Leader, wish },
+                Action::Ask { who: ProcessSelector::Leader, wish: operation },
             );
             self.struck += 1;
             at = end + rng.between(2 * SECOND, 6 * SECOND);

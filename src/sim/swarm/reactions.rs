@@ -173,7 +173,7 @@ fn duration(rng: &mut Rng) -> Micros {
 fn request(rng: &mut Rng, plan: &Plan, to: usize) -> Disturbance {
     use ClientOperation as Wish;
     let who = if rng.chance(800) { ProcessSelector::Leader } else { ProcessSelector::Follower };
-    let ask = |wish| Action::Ask { who, wish };
+    let ask = |operation| Action::Ask { who, wish: operation };
     let lasts = duration(rng);
     let shape = &plan.params.shape;
     let group = group(if shape.two_groups && rng.chance(300) { "mail" } else { "shop" });
@@ -186,7 +186,7 @@ fn request(rng: &mut Rng, plan: &Plan, to: usize) -> Disturbance {
         let step = *rng.pick(&[MemberAction::Cancel, MemberAction::Promote, MemberAction::Mend]);
         return vec![(0, Action::Member(step))];
     }
-    let wish = match rng.below(20) {
+    let operation = match rng.below(20) {
         0..2 => return vec![(0, drain(true)), (lasts, drain(false))],
         2..4 => return vec![(0, freeze(true)), (lasts, freeze(false))],
         4 => return vec![(0, ask(Wish::Evacuate(plane.clone()))), (lasts, drain(false))],
@@ -206,7 +206,7 @@ fn request(rng: &mut Rng, plan: &Plan, to: usize) -> Disturbance {
             Wish::Drill { group, kind, stay_ms: rng.between(0, 2_000) }
         }
     };
-    vec![(0, ask(wish))]
+    vec![(0, ask(operation))]
 }
 
 /// Draws a fault of something that an operation to the plane `to` relies on.

@@ -30,8 +30,8 @@ impl Plan {
         let mut at = FROM;
         while at < HEALED_AT {
             let who = ProcessSelector::Node(rng.place(self.nodes()));
-            let wish = wish(rng, &cluster, &groups, operator, asks);
-            self.put(at, Action::Ask { who, wish });
+            let operation = draw_operation(rng, &cluster, &groups, operator, asks);
+            self.put(at, Action::Ask { who, wish: operation });
             at += every / 2 + rng.below(every);
         }
     }
@@ -51,13 +51,13 @@ impl Plan {
         who: ProcessSelector,
     ) {
         for _ in 0..2 {
-            let wish = ClientOperation::Switch {
+            let operation = ClientOperation::Switch {
                 group: self.one_group(),
                 to: None,
                 forced: rng.chance(700),
                 loss: None,
             };
-            self.put(until - rng.between(3 * MS, 60 * MS), Action::Ask { who, wish });
+            self.put(until - rng.between(3 * MS, 60 * MS), Action::Ask { who, wish: operation });
         }
     }
 
@@ -66,8 +66,8 @@ impl Plan {
     /// one does not know of. The old leader must not serve a stale read.
     pub(super) fn query_partitioned_leader(&mut self, rng: &mut Rng, from: Micros, end: Micros) {
         let group = self.one_group();
-        let wish = *rng.pick(&[None, Some(false), Some(true)]);
-        let wish = wish.map_or(ClientOperation::Read, |forced| ClientOperation::Switch {
+        let operation = *rng.pick(&[None, Some(false), Some(true)]);
+        let operation = operation.map_or(ClientOperation::Read, |forced| ClientOperation::Switch {
             group,
             to: None,
             forced,
@@ -75,7 +75,7 @@ impl Plan {
         });
         self.put(
             from + rng.between(MS, 50 * MS),
-            Action::Ask { who: ProcessSelector::Leader, wish },
+            Action::Ask { who: ProcessSelector::Leader, wish: operation },
         );
         let election =
             u64::try_from(self.cluster.timing.election_max.as_micros()).unwrap_or(SECOND);
@@ -93,7 +93,7 @@ impl Plan {
     }
 }
 
-fn wish(
+fn draw_operation(
     rng: &mut Rng,
     cluster: &Cluster,
     groups: &[&GroupName],

@@ -219,8 +219,8 @@ impl Plan {
             self.put(at + 4 * MS, Action::DiskStall { who, span: stall });
             let plane = self.cluster.planes[rng.place(2)].name.clone();
             let who = ProcessSelector::Leader;
-            let wish = ClientOperation::Drain { plane, on: false };
-            self.put(at + rng.between(20 * MS, 120 * MS), Action::Ask { who, wish });
+            let operation = ClientOperation::Drain { plane, on: false };
+            self.put(at + rng.between(20 * MS, 120 * MS), Action::Ask { who, wish: operation });
             for later in [200, 450, 800] {
                 let at = at + (later + rng.below(80)) * MS;
                 self.put(

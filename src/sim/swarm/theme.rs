@@ -2,9 +2,7 @@
 //! runs therefore focus on one situation: they use a cluster in which it can go wrong, add few
 //! other faults, and repeat the situation several times.
 //!
-//! A holder is an agent or a gateway that holds leases. A fence is the revocation of a plane's
-//! lease in the replicated log. A safety rule limits which groups may be on a plane, or the order
-//! in which they move.
+//! A safety rule limits which groups may be on a plane, or the order in which they move.
 
 mod leases;
 mod moves;
@@ -215,7 +213,7 @@ impl Script<'_> {
                 Theme::SlowDrills => self.strike_too_late(rng, at),
                 Theme::Shifts => self.strike_shift(rng, at),
                 Theme::TwoPersonRule => self.strike_persons(rng, at),
-                Theme::Licensed => self.strike_licensed(rng, at),
+                Theme::Licensed => self.strike_drilled(rng, at),
                 Theme::Calendar => self.strike_calendar(rng, at),
                 Theme::Interventions => self.strike_steps(rng, at),
                 Theme::FailedVerification => self.strike_doors(rng, at),
@@ -223,7 +221,7 @@ impl Script<'_> {
                 Theme::Ruled => self.strike_ruled(rng, at),
                 Theme::SharedDependency => self.strike_shared(rng, at),
                 Theme::Isolated => self.strike_isolated(rng, at),
-                Theme::PendingHooksAndAlarms => self.strike_told(rng, at),
+                Theme::PendingHooksAndAlarms => self.strike_after_end(rng, at),
                 Theme::Operations => self.strike_operation(rng, at),
             };
             self.struck += 1;
@@ -239,14 +237,14 @@ impl Script<'_> {
     }
 
     /// Schedules a request, unless the phase of faults and requests is over by then.
-    fn ask(&mut self, at: Micros, who: ProcessSelector, wish: ClientOperation) {
+    fn ask(&mut self, at: Micros, who: ProcessSelector, operation: ClientOperation) {
         if at < HEALED_AT {
-            self.put(at, Action::Ask { who, wish });
+            self.put(at, Action::Ask { who, wish: operation });
         }
     }
 
-    fn ask_leader(&mut self, at: Micros, wish: ClientOperation) {
-        self.ask(at, ProcessSelector::Leader, wish);
+    fn ask_leader(&mut self, at: Micros, operation: ClientOperation) {
+        self.ask(at, ProcessSelector::Leader, operation);
     }
 
     /// Schedules a planned switchover of the group `shop` to the other plane.

@@ -173,8 +173,8 @@ impl Script {
         self.during(span, set(state), set(ServiceState::Up));
     }
 
-    fn ask(&mut self, at: Micros, wish: ClientOperation) {
-        self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
+    fn ask(&mut self, at: Micros, operation: ClientOperation) {
+        self.put(at, Action::Ask { who: ProcessSelector::Leader, wish: operation });
     }
 
     /// Draws one fault after the other until `end`.
@@ -277,12 +277,12 @@ impl Script {
         let freezes = self.rng.chance(700);
         // The release is repeated, because a request may be lost.
         for (at, on) in [(from, true), (until, false), (until + 3 * SECOND, false)] {
-            let wish = if freezes {
+            let operation = if freezes {
                 ClientOperation::Freeze { groups: vec![group(GROUP)], on }
             } else {
                 ClientOperation::Drain { plane: cluster::plane(PLANES[target]), on }
             };
-            self.ask(at, wish);
+            self.ask(at, operation);
         }
     }
 

@@ -1,15 +1,13 @@
 //! Problems that a cluster's settings can cause without breaking a guarantee.
-//!
-//! A trial is a short simulated run of a user's cluster file with one everyday fault.
 
 use std::fmt;
 
 use biplane_model::{GroupName, ServiceName};
 
-use super::setting::Setting;
-use super::weather::{
+use super::conditions::{
     APPROVAL_DELAY, FLAPPING_DURATION, MAX_MOVES, MAX_USER_WAIT, SECOND_OUTAGE, format_duration,
 };
+use super::setting::Setting;
 
 /// A problem that a trial found.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

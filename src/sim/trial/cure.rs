@@ -1,8 +1,7 @@
 //! Finds the smallest change of a setting that removes a complaint, by running the same seeds
 //! again.
 //!
-//! A complaint is a problem, such as a needless failover, that a simulated run of a user's cluster
-//! file reveals. A remedy is a setting that may help.
+//! A remedy is a setting that may help.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;

@@ -1,9 +1,5 @@
 //! Runs all trials on a cluster, searches for cures, and runs the same seeds again with the advised
 //! settings.
-//!
-//! A trial is a short simulated run of a user's cluster file with one everyday fault. A complaint
-//! is a problem that it reveals, such as a needless failover. A cure is a change of a setting that
-//! removes the complaint.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -70,7 +66,7 @@ type SeedsByComplaint = BTreeMap<Complaint, Vec<u64>>;
 
 impl Examiner<'_> {
     /// Runs the trials on a cluster. `tell` receives progress messages.
-    pub fn examine(&self, cluster: &Arc<Cluster>, tell: impl Fn(String)) -> Exam {
+    pub fn examine(&self, cluster: &Arc<Cluster>, on_progress: impl Fn(String)) -> Exam {
         let mut tried = Vec::new();
         let mut findings = Vec::new();
         let mut best = Arc::clone(cluster);
@@ -79,18 +75,18 @@ impl Examiner<'_> {
                 tried.push((trial, Err(why)));
                 continue;
             }
-            tell(format!("trial {}", trial.name()));
+            on_progress(format!("trial {}", trial.name()));
             let found = self.found(trial, cluster);
             tried.push((trial, Ok(found.len())));
             for (complaint, had) in found {
-                tell(format!("looking for a setting: {complaint}"));
+                on_progress(format!("looking for a setting: {complaint}"));
                 let advice = self.advise(trial, &complaint, &had, &mut best);
                 findings.push(Finding { trial, complaint, had, advice });
             }
         }
         let changes = changes(cluster, &best);
         let rerun = (!changes.is_empty()).then(|| {
-            tell("the same seeds with what is advised".to_owned());
+            on_progress("the same seeds with what is advised".to_owned());
             let sensible = self.trials.iter().filter(|trial| trial.pointless(&best).is_none());
             let found = sensible.flat_map(|trial| self.found(*trial, &best).into_keys()).collect();
             Rerun { changes, found }

@@ -5,11 +5,11 @@
 //! reveals. A *cure* is a value of a setting that removes the complaint for the same seeds.
 
 mod complaint;
+mod conditions;
 mod cure;
 mod exam;
 mod run;
 mod setting;
-mod weather;
 
 #[cfg(test)]
 mod tests;
@@ -17,9 +17,9 @@ mod tests;
 use std::sync::Arc;
 
 pub use complaint::Complaint;
+pub use conditions::ordinary;
 pub use exam::{Advice, Exam, Examiner, Finding, Rerun};
 pub use setting::{Change, Setting, changes};
-pub use weather::ordinary;
 
 use std::collections::BTreeSet;
 
@@ -114,10 +114,10 @@ impl Trial {
         let run = Run::new(self, cluster, seed);
         let mut world = World::new(Params {
             cluster: Some(Arc::clone(cluster)),
-            weather: weather::NETWORK,
-            pace: weather::DISK,
-            probe_loss: weather::PROBE_LOSS,
-            probe_spread: weather::PROBE_SPREAD,
+            weather: conditions::NETWORK,
+            pace: conditions::DISK,
+            probe_loss: conditions::PROBE_LOSS,
+            probe_spread: conditions::PROBE_SPREAD,
             replay: false,
             ..Params::fair(seed)
         });

@@ -1,7 +1,4 @@
 //! Builds the actions of one trial run, and derives its complaints.
-//!
-//! A trial is a short simulated run of a user's cluster file with one everyday fault. A complaint
-//! is a problem that it reveals, such as a needless failover.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +7,7 @@ use biplane_kernel::ledger::{ApprovalRequest, AskState, Cluster, Mode};
 use biplane_kernel::switchover::{Kind, State};
 use biplane_model::{GroupName, PlaneName, ServiceName};
 
-use super::{Complaint, Trial, weather};
+use super::{Complaint, Trial, conditions};
 use crate::action::{Action, ProcessSelector};
 use crate::client::ClientOperation;
 use crate::plane::ServiceState;
@@ -52,7 +49,7 @@ impl<'a> Run<'a> {
             Trial::Calm => run.end += CALM,
             Trial::Hiccup => run.hiccups(&mut rng, seed),
             Trial::Flapping => {
-                run.end += weather::FLAPPING_DURATION;
+                run.end += conditions::FLAPPING_DURATION;
                 for plane in 0..2 {
                     run.put(from, Action::Room { plane, groups: Some(0) });
                 }
@@ -68,16 +65,16 @@ impl<'a> Run<'a> {
         self.actions.push((at, action));
     }
 
-    /// Adds brief pauses of members. Half of them target the leader.
+    /// Adds brief pauses of controllers. Half of them target the leader.
     fn pauses(&mut self, rng: &mut Rng) {
         let mut at = self.from;
         while at < self.end {
             let node = rng.place(self.cluster.members.len());
             let who =
                 if rng.chance(500) { ProcessSelector::Leader } else { ProcessSelector::Node(node) };
-            let span = rng.between(weather::PAUSE / 4, weather::PAUSE);
+            let span = rng.between(conditions::PAUSE / 4, conditions::PAUSE);
             self.put(at, Action::Pause { who, span, after_read: false });
-            at += weather::PAUSE_EVERY / 2 + rng.below(weather::PAUSE_EVERY);
+            at += conditions::PAUSE_EVERY / 2 + rng.below(conditions::PAUSE_EVERY);
         }
     }
 
@@ -88,7 +85,7 @@ impl<'a> Run<'a> {
         let plane = self.home(group);
         self.struck = Some(((*group).clone(), (*service).clone()));
         for _ in 0..HICCUPS {
-            let span = rng.between(weather::HICCUP_MIN, weather::HICCUP_MAX);
+            let span = rng.between(conditions::HICCUP_MIN, conditions::HICCUP_MAX);
             let at = self.end + rng.below(2 * SECOND);
             // A paused process answers its waiting requests when it resumes, so a probe fails only
             // if that takes too long.
@@ -97,7 +94,7 @@ impl<'a> Run<'a> {
                 self.put(at + step * PAUSE_STEP, Action::Plane { plane, service: place, state });
             }
             self.put(at + span, Action::Plane { plane, service: place, state: ServiceState::Up });
-            self.end += weather::HICCUP_EVERY;
+            self.end += conditions::HICCUP_EVERY;
         }
     }
 
@@ -110,11 +107,11 @@ impl<'a> Run<'a> {
         self.dies = self.home_of_one(Mode::Auto, seed);
         let from = self.from + rng.below(SECOND);
         self.dies(rng, from, self.dies);
-        let again = self.from + weather::SECOND_OUTAGE;
+        let again = self.from + conditions::SECOND_OUTAGE;
         let well = Action::Plane { plane: self.dies, service: None, state: ServiceState::Up };
         self.put(again - REPAIR, well);
         self.dies(rng, again, 1 - self.dies);
-        self.end = again + weather::MAX_USER_WAIT;
+        self.end = again + conditions::MAX_USER_WAIT;
     }
 
     fn approval(&mut self, rng: &mut Rng, seed: u64) {
@@ -122,13 +119,13 @@ impl<'a> Run<'a> {
         self.dies(rng, self.from, self.dies);
         let asked =
             self.cluster.groups.values().filter(|group| group.policy.mode == Mode::Ask).count();
-        let mut at = self.from + settled(self.cluster) + weather::APPROVAL_DELAY;
+        let mut at = self.from + settled(self.cluster) + conditions::APPROVAL_DELAY;
         for _ in 0..asked {
             at += 2 * SECOND;
-            let wish = ClientOperation::Answer { approve: true, own: false };
-            self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
+            let operation = ClientOperation::Answer { approve: true, own: false };
+            self.put(at, Action::Ask { who: ProcessSelector::Leader, wish: operation });
         }
-        self.end = at + weather::MAX_USER_WAIT;
+        self.end = at + conditions::MAX_USER_WAIT;
     }
 
     fn home(&self, group: &GroupName) -> usize {
@@ -176,7 +173,7 @@ impl<'a> Run<'a> {
                 }
             }
             Trial::Flapping => {
-                let often = |group: &&GroupName| self.decided(world, group) > weather::MAX_MOVES;
+                let often = |group: &&GroupName| self.decided(world, group) > conditions::MAX_MOVES;
                 let groups = self.with_mode(Mode::Auto).filter(often);
                 complaints.extend(groups.cloned().map(Complaint::Flapped));
             }
@@ -198,10 +195,10 @@ impl<'a> Run<'a> {
     }
 
     fn judge_outages(&self, world: &World, complaints: &mut BTreeSet<Complaint>) {
-        let again = self.from + weather::SECOND_OUTAGE;
+        let again = self.from + conditions::SECOND_OUTAGE;
         let moves = |group: &&GroupName| self.home(group) == self.dies && !self.yields(group);
         for group in self.with_mode(Mode::Auto).filter(moves) {
-            let within = |at: Micros| (at, at + weather::MAX_USER_WAIT);
+            let within = |at: Micros| (at, at + conditions::MAX_USER_WAIT);
             if !self.followed(world, group, self.dies, within(self.from)) {
                 complaints.insert(Complaint::Late(group.clone()));
             } else if !self.followed(world, group, 1 - self.dies, within(again)) {

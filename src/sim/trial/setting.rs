@@ -1,7 +1,5 @@
 //! The settings that a trial may advise to change: their keys, their ranges, and how to apply a new
 //! value.
-//!
-//! A trial is a short simulated run of a user's cluster file with one everyday fault.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,6 @@
 //! Tests of trials on the example cluster, and on variants of it.
 //!
-//! A trial is a short simulated run of a user's cluster file with one everyday fault. A complaint
-//! is a problem that it reveals, such as a needless failover. A group that yields stays on a failed
-//! plane if the other plane has no room for it.
+//! A group that yields stays on a failed plane if the other plane has no room for it.
 
 use biplane_config::parse_cluster;
 use biplane_model::GroupName;
@@ -65,18 +63,18 @@ fn outage_trial_tolerates_drill_requirement_and_yielding_group() {
     assert_eq!(Trial::Outage.run(&cluster, 1).complaints, BTreeSet::new());
 }
 
-/// Returns the example cluster with its members replaced by `count` generated ones, each at its own
-/// site.
+/// Returns the example cluster with its controllers replaced by `count` generated ones, each at its
+/// own site.
 fn of_size(count: u64) -> Arc<Cluster> {
-    let members = EXAMPLE.find("[controllers.a]").expect("it has members");
+    let controllers = EXAMPLE.find("[controllers.a]").expect("it has members");
     let services = EXAMPLE.find("# A service:").expect("it has services");
-    let member = |id: u64| {
+    let controller = |id: u64| {
         format!(
             "[controllers.m{id}]\nid = {id}\nsite = \"site{id}\"\npeer = \"192.0.2.{id}:1\"\napi = \"192.0.2.{id}:2\"\ndns = \"192.0.2.{id}:3\"\n"
         )
     };
-    let all: String = (1..=count).map(member).collect();
-    example(&[(&EXAMPLE[members..services], &all)])
+    let all: String = (1..=count).map(controller).collect();
+    example(&[(&EXAMPLE[controllers..services], &all)])
 }
 
 #[test]

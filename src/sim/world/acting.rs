@@ -82,10 +82,10 @@ impl World {
                 let Self { holders, env, gateways, .. } = self;
                 holders.trouble_database(env, gateways, plane, trouble, span);
             }
-            Action::Ask { who, wish } => {
-                self.each_node(who, |w, node| w.clients.wish(&mut w.env, node, wish.clone()))
-            }
-            Action::Member(action) => self.act_on_members(action),
+            Action::Ask { who, wish: operation } => self.each_node(who, |w, node| {
+                w.clients.send_operation(&mut w.env, node, operation.clone())
+            }),
+            Action::Member(action) => self.act_on_controllers(action),
             Action::Lifecycle(action) => act_on_cluster(self, action),
             Action::Certificates(action) => act_on_certificates(self, action),
             Action::Calm => self.calm(),
@@ -119,14 +119,14 @@ impl World {
             Action::ClockRate { who, ppm } => {
                 self.env.book.worst_ppm = self.env.book.worst_ppm.max(ppm.unsigned_abs());
                 self.each(who, |w, place| match w.processes.observer_number(place) {
-                    Some(nth) => w.processes.beside[nth].clock.set_rate(now, ppm),
+                    Some(nth) => w.processes.standalone[nth].clock.set_rate(now, ppm),
                     None => w.processes.nodes[place].set_rate(now, ppm),
                 })
             }
             Action::WallStep { who, by_ms } => {
                 self.env.see(Class::WallStep);
                 self.each(who, |w, place| match w.processes.observer_number(place) {
-                    Some(nth) => w.processes.beside[nth].clock.step_wall(by_ms),
+                    Some(nth) => w.processes.standalone[nth].clock.step_wall(by_ms),
                     None => {
                         w.processes.nodes[place].clock.step_wall(by_ms);
                         w.env.book.step_wall(now, place, by_ms);

@@ -1,7 +1,6 @@
 //! Messages between lease holders and nodes: requests, responses and lease tables.
 //!
-//! A holder is an agent or a gateway. The lease table is a controller's list of all exclusive
-//! groups and the state of their leases.
+//! The lease table is a controller's list of all exclusive groups and the state of their leases.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -92,8 +91,9 @@ impl Holders {
         }
         for late in lates {
             let id = RequestId(env.next_number());
-            let said = PendingAgentRequest { which, life, node, sent: env.now, what: what.clone() };
-            self.pending_requests.insert(id, said);
+            let pending =
+                PendingAgentRequest { which, life, node, sent: env.now, what: what.clone() };
+            self.pending_requests.insert(id, pending);
             let asked = asked.clone();
             env.queue
                 .put(env.now + after + late, Event::AgentAsks { node, id, asked: Box::new(asked) });
@@ -102,7 +102,7 @@ impl Holders {
 
     /// Returns the sender of an outstanding request, and the kind of link that it used.
     pub(super) fn asker(&self, id: RequestId) -> Option<(usize, Outsider)> {
-        self.pending_requests.get(&id).map(|said| (said.which, Self::way(said.which)))
+        self.pending_requests.get(&id).map(|pending| (pending.which, Self::way(pending.which)))
     }
 
     /// Notes that a controller's message with this log index has reached a holder's process.
@@ -181,7 +181,9 @@ impl Holders {
                 let epochs = acts.into_iter().map(|(group, (_, epoch))| (group, epoch));
                 AgentInput::StartedTold { told: epochs.collect(), unseated }
             }
-            (AgentOutput::Unwell(told), _) => AgentInput::UnwellTold { told, unseated },
+            (AgentOutput::Unwell(reported), _) => {
+                AgentInput::UnwellTold { told: reported, unseated }
+            }
             (AgentOutput::Return(fences), _) => AgentInput::Returned(fences),
             (AgentOutput::Resign(groups), _) => AgentInput::Resigned(groups),
             (AgentOutput::Report { group, report }, _) if refused.is_empty() => {
@@ -200,7 +202,7 @@ impl Holders {
             let input = Box::new(input.clone());
             env.queue.put(
                 env.now + after + late,
-                Event::Holder(HolderEvent::AgentTold { which, life, index, input }),
+                Event::Holder(HolderEvent::AgentTable { which, life, index, input }),
             );
         }
         true
@@ -250,7 +252,7 @@ impl Holders {
         let at = host.shown;
         let life = host.life;
         let index = view.applied;
-        env.queue.put(at, Event::Holder(HolderEvent::AgentTold { which, life, index, input }));
+        env.queue.put(at, Event::Holder(HolderEvent::AgentTable { which, life, index, input }));
     }
 
     /// Runs an agent's periodic poll. It fetches the lease table, or moves to the next node if its

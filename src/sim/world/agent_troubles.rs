@@ -67,14 +67,14 @@ impl Holders {
         }
         let process = one_process(which);
         for which in process.clone() {
-            self.befall(env, gateways, which, trouble, span);
+            self.start_trouble(env, gateways, which, trouble, span);
         }
         // The holders of one process share one clock, so keep their copies equal.
         let clock = self.hosts[process.start].clock.clone();
         self.hosts[process].iter_mut().for_each(|host| host.clock = clock.clone());
     }
 
-    fn befall(
+    fn start_trouble(
         &mut self,
         env: &mut Env,
         gateways: &mut Gateways,
@@ -83,7 +83,7 @@ impl Holders {
         span: Micros,
     ) {
         let now = env.now;
-        self.befall_database(which, trouble, now + span);
+        self.start_database_trouble(which, trouble, now + span);
         match trouble {
             AgentTrouble::Crash => self.kill_agent(env, gateways, which),
             AgentTrouble::Down | AgentTrouble::Wiped => {
@@ -255,7 +255,7 @@ impl Holders {
             return one_process(which).for_each(|which| self.start_agent(env, gateways, which));
         }
         for input in self.hosts[which].pause.take().unwrap_or_default() {
-            self.tell_agent(env, gateways, which, life, input);
+            self.deliver_to_agent(env, gateways, which, life, input);
         }
         self.turn_agent(env, gateways, which, AgentInput::TimePassed);
     }

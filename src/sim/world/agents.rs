@@ -62,12 +62,12 @@ impl Holders {
             HolderEvent::AgentLooks { which } => self.agent_polls_node(env, processes, which),
             HolderEvent::AgentClock { which } => self.agent_clock(env, gateways, which),
             HolderEvent::AgentBack { which, life } => self.agent_back(env, gateways, which, life),
-            HolderEvent::AgentHears { which, life, input } => {
-                self.tell_agent(env, gateways, which, life, *input)
+            HolderEvent::AgentReply { which, life, input } => {
+                self.deliver_to_agent(env, gateways, which, life, *input)
             }
-            HolderEvent::AgentTold { which, life, index, input } => {
+            HolderEvent::AgentTable { which, life, index, input } => {
                 if self.accepts_index(env, which, life, index) {
-                    self.tell_agent(env, gateways, which, life, *input);
+                    self.deliver_to_agent(env, gateways, which, life, *input);
                 }
             }
             HolderEvent::HookEnds(end) => self.hook_ends(env, gateways, end),
@@ -92,8 +92,8 @@ impl Holders {
             let follows = gateway_of(place).unwrap_or(place) % env.cluster.members.len();
             let (rng, drift) = (&mut env.streams.clock, env.params.drift_ppm);
             let mut host = Host::new(plane_of(place), follows, rng, drift);
-            if let Some(beside) = self.hosts.get(one_process(place).start) {
-                (host.clock, host.rates) = (beside.clock.clone(), beside.rates);
+            if let Some(standalone) = self.hosts.get(one_process(place).start) {
+                (host.clock, host.rates) = (standalone.clock.clone(), standalone.rates);
             }
             self.hosts.push(host);
             self.start_agent(env, gateways, place);
@@ -162,7 +162,7 @@ impl Holders {
 
     /// Delivers an input to an agent, unless its process has restarted since. `life` identifies the
     /// process that the input is for.
-    pub(super) fn tell_agent(
+    pub(super) fn deliver_to_agent(
         &mut self,
         env: &mut Env,
         gateways: &mut Gateways,
@@ -229,7 +229,7 @@ impl Holders {
             return env.report("panic", format!("{}: {what}", holder_name(which)));
         }
         self.hosts[which].machine = Some(machine);
-        self.told_of_fences(env, which, moment, rights);
+        self.report_known_fences(env, which, moment, rights);
         self.poll_agent(env, gateways, which);
     }
 
@@ -322,10 +322,10 @@ impl Holders {
                 let late = MS + env.streams.disk.small(20 * MS);
                 env.queue.put(
                     env.now + late,
-                    Event::Holder(HolderEvent::AgentHears { which, life, input }),
+                    Event::Holder(HolderEvent::AgentReply { which, life, input }),
                 );
             }
-            said => self.send_agent_request(env, which, said),
+            outgoing => self.send_agent_request(env, which, outgoing),
         }
     }
 
@@ -377,7 +377,7 @@ impl Holders {
             if !well {
                 env.see(Class::CheckFailed);
             }
-            return self.tell_agent(
+            return self.deliver_to_agent(
                 env,
                 gateways,
                 which,
@@ -388,7 +388,7 @@ impl Holders {
         if self.runs_engine(which, &group) {
             let well = !killed && self.finish_step(env, which, hook);
             let ended = AgentInput::HookEnded { group, hook, well };
-            return self.tell_agent(env, gateways, which, life, ended);
+            return self.deliver_to_agent(env, gateways, which, life, ended);
         }
         let well = !killed;
         if well && matches!(hook, HookKind::Deactivate | HookKind::Fence) {
@@ -400,7 +400,13 @@ impl Holders {
         if killed {
             host.unwatched.insert(group.clone());
         }
-        self.tell_agent(env, gateways, which, life, AgentInput::HookEnded { group, hook, well });
+        self.deliver_to_agent(
+            env,
+            gateways,
+            which,
+            life,
+            AgentInput::HookEnded { group, hook, well },
+        );
     }
 
     /// Returns whether every holder follows one of these nodes.

@@ -1,6 +1,4 @@
 //! Carries out a controller's outputs in the simulated world.
-//!
-//! A frame is a message between members or observers.
 
 use std::sync::Arc;
 
@@ -222,8 +220,8 @@ impl World {
             Effect::KnockFrontDoor { endpoint, .. } => {
                 let (after, outcome) = check_public_endpoint(env, &self.gateways, place, timeout);
                 if outcome.is_ok() {
-                    let hears = env.now + after;
-                    env.ask_oracles(|oracle, _| oracle.opened(hears, &endpoint));
+                    let arrives_at = env.now + after;
+                    env.ask_oracles(|oracle, _| oracle.opened(arrives_at, &endpoint));
                 }
                 processes.local(env, place, after, Input::Receipt(Receipt { id, outcome }));
             }

@@ -77,7 +77,7 @@ fn report(world: &World, node: usize, party: usize) -> Party {
         Some(0) => PartyKind::Gateway,
         Some(_) => PartyKind::Agent,
     };
-    let heard = if party < certificates.gateways {
+    let last_contact = if party < certificates.gateways {
         let place = place_of(world, party);
         let connected = processes.lives_at(place) && !world.env.network.is_cut(place, node);
         connected.then(|| (0, &certificates.parties[party].loaded))
@@ -87,7 +87,7 @@ fn report(world: &World, node: usize, party: usize) -> Party {
         visit.map(|visit| ((world.env.now - visit.at) / MS, &visit.files))
     };
     let unheard = Party::unheard(kind, &certificates.parties[party].name);
-    let Some((age_ms, files)) = heard else { return unheard };
+    let Some((age_ms, files)) = last_contact else { return unheard };
     Party {
         age_ms: Some(age_ms),
         trusts: Some(fingerprints(&files.bundle)),

@@ -25,7 +25,7 @@ const CERTIFICATE_POLL_INTERVAL: Micros = 250 * MS;
 const RELOAD: u64 = 4;
 /// The id of the cut that represents failed handshakes.
 const HANDSHAKES: u64 = u64::MAX;
-/// The certificate that all members start with.
+/// The certificate that all controllers start with.
 const FIRST: Certificate = Certificate { signer: 1, until: Micros::MAX };
 
 /// The certificate files of a run. Empty until the first action on certificates.
@@ -78,8 +78,8 @@ pub(super) const fn place_of(world: &World, party: usize) -> usize {
 fn begin(world: &mut World) -> Files {
     let files = |certificate| Files { bundle: BTreeSet::from([FIRST.signer]), certificate };
     let cluster = &world.env.cluster;
-    let members = cluster.members.values().map(|member| &member.name);
-    let names = members.chain(cluster.observers.values().map(|observer| &observer.name));
+    let controllers = cluster.members.values().map(|controller| &controller.name);
+    let names = controllers.chain(cluster.observers.values().map(|observer| &observer.name));
     let agents = (!world.holders.hosts.is_empty()).then_some("the agents");
     let others = ["the gateways"].into_iter().chain(agents).map(|it| (it.to_owned(), files(None)));
     let all = names.map(|name| (name.to_string(), files(Some(FIRST)))).chain(others);
@@ -182,7 +182,7 @@ pub(super) fn shake_hands(world: &mut World) {
     let now = world.env.now;
     let parties = &world.certificates.parties;
     let files = |place: usize| &parties[party_at(world, place)].loaded;
-    let places = world.processes.nodes.len() + world.processes.beside.len();
+    let places = world.processes.nodes.len() + world.processes.standalone.len();
     let pairs = (0..places).flat_map(|one| (0..places).map(move |other| (one, other)));
     let links: Vec<_> =
         pairs.filter(|(one, other)| !files(*one).accepts(files(*other), now)).collect();

@@ -70,7 +70,7 @@ impl Clients {
         let Some(passage) = env.passes(taken.node, Outsider::Clients) else { return };
         let after = 100 + env.streams.workload.small(2 * MS) + passage.late;
         let op = &self.history[taken.op];
-        let heard = match response {
+        let outcome = match response {
             Response::Asked { ask, .. }
                 if matches!(op.wish, ClientOperation::ProposerAsks { .. }) =>
             {
@@ -84,17 +84,22 @@ impl Clients {
             }
             _ => ClientResponse::from(response),
         };
-        let heard = Event::ClientHears { op: taken.op, node: taken.node, heard };
-        env.queue.put(env.now + after, heard);
+        let outcome = Event::ClientAnswered { op: taken.op, node: taken.node, heard: outcome };
+        env.queue.put(env.now + after, outcome);
     }
 
     /// Records a new operation for a request (`wish`), and sends it at once.
-    pub(super) fn wish(&mut self, env: &mut Env, node: usize, wish: ClientOperation) {
+    pub(super) fn send_operation(
+        &mut self,
+        env: &mut Env,
+        node: usize,
+        operation: ClientOperation,
+    ) {
         let serial = self.history.len() as u64;
         let asked = env.now;
         self.history.push(Op {
             serial,
-            wish,
+            wish: operation,
             asked,
             tries: 0,
             doubled: false,
@@ -165,19 +170,20 @@ impl Clients {
     }
 
     /// Records a response that arrives at the client.
-    pub(super) fn hears(&mut self, env: &mut Env, op: usize, heard: ClientResponse) {
+    pub(super) fn on_response(&mut self, env: &mut Env, op: usize, outcome: ClientResponse) {
         let history = &mut self.history[op];
         if history.settled() {
             return;
         }
-        if heard == ClientResponse::Unknown {
+        if outcome == ClientResponse::Unknown {
             env.counts.see(Class::UnknownRequest);
         }
-        if heard == ClientResponse::Done && matches!(history.wish, ClientOperation::Answer { .. }) {
+        if outcome == ClientResponse::Done && matches!(history.wish, ClientOperation::Answer { .. })
+        {
             env.counts.see(Class::AskAnswered);
         }
         history.answered = Some(env.now);
-        history.heard = Some(heard);
+        history.heard = Some(outcome);
         let serial = history.serial;
         env.note(Note::Client(serial, "is answered"));
         draw_answer(env, &self.history[op]);

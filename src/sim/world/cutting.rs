@@ -80,7 +80,7 @@ impl Cutter {
         span: Option<Micros>,
     ) {
         let cut = self.new_cut(env, span);
-        let places = processes.nodes.len() + processes.beside.len();
+        let places = processes.nodes.len() + processes.standalone.len();
         for node in processes.who(who) {
             let mut overlaps = false;
             for other in 0..places {

@@ -15,9 +15,9 @@ use crate::queue::Micros;
 
 /// Records the initial quality of the network.
 pub(super) fn draw_beginning(env: &mut Env) {
-    let weather = env.network.weather;
+    let conditions = env.network.weather;
     let probe_loss = env.params.probe_loss;
-    env.draw(|picture, at| picture.weather(at, &weather, probe_loss));
+    env.draw(|picture, at| picture.weather(at, &conditions, probe_loss));
 }
 
 /// Records an action before it is applied.
@@ -32,13 +32,13 @@ pub(super) fn draw_action(env: &mut Env, processes: &Processes, planes: &Planes,
 
 /// Records the state of all faults after an action.
 pub(super) fn draw_truth(env: &mut Env, planes: &Planes, gateways: &Gateways, calm: bool) {
-    let weather = env.network.weather;
+    let conditions = env.network.weather;
     let probe_loss = env.params.probe_loss;
     let Some(picture) = &mut env.picture else { return };
     let paths = (&env.network, &env.ways);
     picture.truth(env.now, paths, planes, &gateways.all);
     if calm {
-        picture.weather(env.now, &weather, probe_loss);
+        picture.weather(env.now, &conditions, probe_loss);
         picture.spared(env.now);
     }
 }
@@ -70,21 +70,21 @@ pub(super) fn draw_request(env: &mut Env, op: &Op, node: usize) {
     let Some(picture) = &mut env.picture else { return };
     let at_member = picture.lane_name(node);
     let again = if op.tries > 1 { ", once more" } else { "" };
-    let text = format!("request {}: {} at {at_member}{again}", op.serial, wish(op));
+    let text = format!("request {}: {} at {at_member}{again}", op.serial, describe_operation(op));
     let clients = picture.clients();
     picture.event(env.now, clients, Class::Word, "request", text);
 }
 
 pub(super) fn draw_answer(env: &mut Env, op: &Op) {
     let Some(picture) = &mut env.picture else { return };
-    let heard = match &op.heard {
+    let outcome = match &op.heard {
         Some(ClientResponse::Read { applied, .. }) => format!("the state as of {applied}"),
         Some(ClientResponse::Accepted { switchover }) => format!("accepted: {switchover}"),
         Some(ClientResponse::Done) => "done".to_owned(),
         Some(ClientResponse::Refused) => "refused".to_owned(),
         Some(ClientResponse::Unknown) | None => "it may have happened".to_owned(),
     };
-    let text = format!("request {} is answered: {heard}", op.serial);
+    let text = format!("request {} is answered: {outcome}", op.serial);
     let clients = picture.clients();
     picture.event(env.now, clients, Class::Word, "answer", text);
 }
@@ -114,7 +114,7 @@ const fn struck_by(action: &Action) -> Option<ProcessSelector> {
     }
 }
 
-fn wish(op: &Op) -> String {
+fn describe_operation(op: &Op) -> String {
     let all = |groups: &[biplane_model::GroupName]| {
         let names: Vec<&str> = groups.iter().map(|group| group.as_str()).collect();
         if names.is_empty() { "every group".to_owned() } else { names.join(", ") }

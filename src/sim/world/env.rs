@@ -62,8 +62,8 @@ pub(super) struct Env {
     pub(super) counts: Counts,
     pub(super) trace: Trace,
     pub(super) picture: Option<Box<Recorder>>,
-    /// The index of the member whose old disk is in the spare machine, where it goes when the
-    /// member is replaced. Both are at the same site.
+    /// The index of the controller whose old disk is in the spare machine, where it goes when the
+    /// controller is replaced. Both are at the same site.
     pub(super) spare_seat: usize,
     last_number: u64,
 }
@@ -81,21 +81,21 @@ fn record_findings(trace: &mut Trace, picture: Option<&mut Recorder>, findings: 
 impl Env {
     pub(super) fn new(params: Params) -> Self {
         let cluster = params.cluster();
-        let members = cluster.members.len() + usize::from(params.spare);
+        let controllers = cluster.members.len() + usize::from(params.spare);
         Self {
             now: 0,
             in_force: (0, Arc::clone(&cluster)),
             queue: Queue::default(),
             streams: Streams::of(params.seed),
-            network: Network::new(members + cluster.observers.len(), params.weather),
-            ways: OutsideLinks::new(members),
+            network: Network::new(controllers + cluster.observers.len(), params.weather),
+            ways: OutsideLinks::new(controllers),
             checker: Checker::new(&cluster, &params),
             book: Book {
                 worst_ppm: params.drift_ppm.unsigned_abs(),
                 wall_began: Some(wall_at(params.ahead)),
                 wall_clocks: crate::oracle::WallClocks::starting_at(wall_at(params.ahead)),
                 memberships: Memberships::of(cluster.voters()),
-                ..Book::new(members)
+                ..Book::new(controllers)
             },
             watch: Watch::default(),
             counts: Counts::default(),

@@ -23,8 +23,8 @@ pub(super) enum Event {
     Deliver {
         from: usize,
         to: usize,
-        /// The member ids of the sender and the receiver at the time of sending. A machine that
-        /// gets a new disk has a new member id, and messages for the old id are dropped.
+        /// The controller ids of the sender and the receiver at the time of sending. A machine that
+        /// gets a new disk has a new controller id, and messages for the old id are dropped.
         ids: (MemberId, MemberId),
         frame: Bytes,
     },
@@ -76,7 +76,7 @@ pub(super) enum Event {
         op: usize,
         node: usize,
     },
-    ClientHears {
+    ClientAnswered {
         op: usize,
         node: usize,
         heard: ClientResponse,
@@ -141,8 +141,8 @@ pub(super) enum HolderEvent {
     AgentLooks { which: usize },
     AgentClock { which: usize },
     AgentBack { which: usize, life: u32 },
-    AgentHears { which: usize, life: u32, input: Box<AgentInput> },
-    AgentTold { which: usize, life: u32, index: u64, input: Box<AgentInput> },
+    AgentReply { which: usize, life: u32, input: Box<AgentInput> },
+    AgentTable { which: usize, life: u32, index: u64, input: Box<AgentInput> },
     HookEnds(HookEnd),
     AppWrites { which: usize },
     WriteArrives { group: GroupName, plane: usize, epoch: Epoch },

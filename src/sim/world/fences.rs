@@ -1,6 +1,4 @@
 //! Tells the oracles how agents react to fences, and which leases they request and receive.
-//!
-//! A fence is the revocation of a plane's lease in the replicated log.
 
 use biplane_kernel::lease::{Agent, AgentInput, Refusal, Renewal, RenewalReply};
 use biplane_model::{Epoch, GroupName, Moment};
@@ -46,7 +44,7 @@ pub(super) fn outlasting(agent: &Agent, moment: Moment, input: &AgentInput) -> V
 impl Holders {
     /// Reports to the oracles whether an agent kept its leases after learning of fences of older
     /// epochs.
-    pub(super) fn told_of_fences(
+    pub(super) fn report_known_fences(
         &self,
         env: &mut Env,
         which: usize,

@@ -92,9 +92,9 @@ impl DnsServers {
         self.late.get(&(server, group.clone()))?.since()
     }
 
-    pub(super) fn new(members: usize) -> Self {
+    pub(super) fn new(controllers: usize) -> Self {
         Self {
-            servers: (0..members).map(|_| None).collect(),
+            servers: (0..controllers).map(|_| None).collect(),
             late: BTreeMap::new(),
             asked: (Vec::new(), 0),
         }
@@ -189,7 +189,7 @@ impl DnsServers {
             return;
         }
         let others = in_touch(env, processes, place);
-        let told: Vec<_> = others
+        let offers: Vec<_> = others
             .iter()
             .filter_map(|other| Some((*other, processes.nodes[*other].view.as_ref()?.names())))
             .collect();
@@ -200,17 +200,17 @@ impl DnsServers {
         let Some(desk) = &mut self.servers[place] else { return };
         let followees = desk.following.followees();
         let founders = env.cluster.members.keys();
-        for &member in founders.chain(env.book.seats.keys()) {
-            let heard = told.iter().find(|(told, _)| *told == env.book.seat_of(member));
+        for &controller in founders.chain(env.book.seats.keys()) {
+            let answer = offers.iter().find(|(offers, _)| *offers == env.book.seat_of(controller));
             let Some(desk) = &mut self.servers[place] else { return };
-            match heard.filter(|_| followees.iter().any(|(known, _)| *known == member)) {
+            match answer.filter(|_| followees.iter().any(|(known, _)| *known == controller)) {
                 Some((_, names)) => {
-                    let news = desk.streams.entry(member).or_default().next(names.clone());
-                    desk.following.told(member, &news);
+                    let news = desk.streams.entry(controller).or_default().next(names.clone());
+                    desk.following.told(controller, &news);
                 }
                 None => {
-                    desk.streams.remove(&member);
-                    desk.following.lost(member);
+                    desk.streams.remove(&controller);
+                    desk.following.lost(controller);
                 }
             }
         }
@@ -234,14 +234,14 @@ impl DnsServers {
             .following
             .questions()
             .into_iter()
-            .filter_map(|question| {
-                let other = env.book.seat_of(question.member);
+            .filter_map(|round| {
+                let other = env.book.seat_of(round.member);
                 let asked =
                     processes.is_running_unpaused(other) && env.linked_both_ways(place, other);
                 let served = &self.servers[other].as_ref().filter(|_| asked)?.served;
-                let answers = !served.withheld.contains(&question.origin);
-                let zone = served.zones.get(&question.origin).filter(|_| answers)?;
-                Some((question.origin, zone.serial))
+                let answers = !served.withheld.contains(&round.origin);
+                let zone = served.zones.get(&round.origin).filter(|_| answers)?;
+                Some((round.origin, zone.serial))
             })
             .collect();
         let now = Moment::from_micros(env.now);

@@ -26,8 +26,8 @@ pub(super) struct Gateways {
 }
 
 impl Gateways {
-    pub(super) fn new(count: usize, members: usize) -> Self {
-        Self { all: (0..count).map(|place| Gateway::new(place, members)).collect() }
+    pub(super) fn new(count: usize, controllers: usize) -> Self {
+        Self { all: (0..count).map(|place| Gateway::new(place, controllers)).collect() }
     }
 
     /// Starts or stops a gateway.
@@ -112,7 +112,7 @@ impl Gateways {
                 env.draw(|picture, at| picture.followed(at, which, group, plane));
             }
         }
-        self.tell_gateway(env, processes, which, from);
+        self.deliver_to_gateway(env, processes, which, from);
         true
     }
 
@@ -139,7 +139,7 @@ impl Gateways {
         }
     }
 
-    fn tell_gateway(&self, env: &mut Env, processes: &Processes, which: usize, node: usize) {
+    fn deliver_to_gateway(&self, env: &mut Env, processes: &Processes, which: usize, node: usize) {
         if env.ways.is_shut(node, Outsider::Gateway) {
             return;
         }
@@ -184,7 +184,7 @@ impl Gateways {
         }
         let follows = self.all[which].follows;
         self.show_table(env, processes, which, follows, 0);
-        self.tell_gateway(env, processes, which, follows);
+        self.deliver_to_gateway(env, processes, which, follows);
     }
 
     /// Counts a route table with an older epoch than the gateway has. Must be called before the

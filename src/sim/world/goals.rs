@@ -57,9 +57,9 @@ pub(super) struct Goals {
 }
 
 impl Goals {
-    pub(super) fn new(members: usize) -> Self {
+    pub(super) fn new(controllers: usize) -> Self {
         Self {
-            alone_since: vec![None; members],
+            alone_since: vec![None; controllers],
             tried: BTreeMap::new(),
             switches: BTreeMap::new(),
             again: BTreeSet::new(),
@@ -189,14 +189,14 @@ impl Goals {
         &self,
         env: &mut Env,
         taken: ReceivedRequest,
-        wish: &ClientOperation,
+        operation: &ClientOperation,
         response: &Response,
     ) {
         if !matches!(response, Response::Refused(_)) {
             return;
         }
         let alone = self.alone_all_the_time(taken.node, taken.at);
-        match wish {
+        match operation {
             ClientOperation::Read if taken.hopeless => env.see(Class::StaleReadRefused),
             ClientOperation::Switch { .. } if alone => env.see(Class::MinorityRefused),
             _ => {}

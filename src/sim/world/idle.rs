@@ -1,7 +1,6 @@
 //! Detects actions without effect, which usually are mistakes in a scenario.
 //!
-//! A frame is a message between members or observers. The action `doom` sets a process to crash at
-//! a later step of its work.
+//! The action `doom` sets a process to crash at a later step of its work.
 
 use std::collections::BTreeSet;
 

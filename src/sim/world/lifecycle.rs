@@ -81,12 +81,12 @@ fn restore_of(world: &World, backup: &Ledger, lost: &Ledger) -> Option<Restore> 
     let config = backup.config()?;
     let generation = lost.generation() + 1;
     let ids = (first_member_id(backup, generation).0..).map(MemberId);
-    let members = ids.zip(world.env.cluster.members.values());
+    let controllers = ids.zip(world.env.cluster.members.values());
     let routes = lost.routes().iter().filter(|(group, _)| backup.routes().contains_key(*group));
     Some(Restore {
         lineage: Lineage::new(generation, [0; 12]),
         name: config.name.clone(),
-        members: members.map(|(id, it)| (id, Member { id, ..it.clone() })).collect(),
+        members: controllers.map(|(id, it)| (id, Member { id, ..it.clone() })).collect(),
         text: format!("# generation {generation}\n"),
         routes: routes.map(|(group, route)| (group.clone(), route.plane.clone())).collect(),
         keep_ruleset: false,
@@ -135,7 +135,7 @@ fn restore(world: &mut World) -> Done {
 fn longer_leases_end(world: &World, backup: &Ledger) -> Option<Micros> {
     let first = world.env.cluster.groups.values().filter_map(|group| group.exclusive.as_ref());
     let longest = first.map(|exclusive| exclusive.terms.lease).max()?;
-    let is_shorter = backup.tenures().values().any(|tenure| tenure.terms().lease < longest);
+    let is_shorter = backup.tenures().values().any(|lease| lease.terms().lease < longest);
     // Add a tenth for slow clocks.
     let wait = Micros::try_from((longest + longest / 10).as_micros()).ok()?;
     is_shorter.then_some(world.env.now + wait)
@@ -159,14 +159,14 @@ fn copies_of(world: &World, backup: &Ledger) -> Stores {
     let entries = Vec::new();
     let recovered = Recovered { incarnation: LATE_START, hard_state, snapshot, entries };
     let boot = |me: &MemberId| {
-        let seat = world.env.book.seat_of(*me);
-        let boot = world.processes.nodes[seat].boot(&world.env, recovered.clone());
-        (seat, Boot { me: *me, cluster: Arc::clone(config), ..boot })
+        let holder = world.env.book.seat_of(*me);
+        let boot = world.processes.nodes[holder].boot(&world.env, recovered.clone());
+        (holder, Boot { me: *me, cluster: Arc::clone(config), ..boot })
     };
     Stores { lineage: backup.lineage(), boots: config.members.keys().map(boot).collect() }
 }
 
-/// Starts each member on a new disk that holds this state.
+/// Starts each controller on a new disk that holds this state.
 fn start_from(world: &mut World, ledger: &Ledger) {
     let config = ledger.config().expect("a restored state has a configuration");
     let (snapshot, hard_state) = store_with(ledger);
@@ -187,7 +187,7 @@ fn certify(world: &mut World) -> Done {
         return Err("leases that are longer than those of the backup had not ended");
     }
     let ledger = world.replacements.newest();
-    let closed = ledger.tenures().iter().filter(|(_, tenure)| tenure.awaits_certificate());
+    let closed = ledger.tenures().iter().filter(|(_, lease)| lease.awaits_certificate());
     let mut fences = closed.filter_map(|(group, it)| Some((group, it.fence_standing()?)));
     let (group, fence) = fences
         .find(|(group, _)| ledger.is_exclusive(group))
@@ -227,7 +227,8 @@ fn change_version(world: &mut World, who: ProcessSelector, ruleset: u32) -> Done
     Ok(())
 }
 
-/// Requests the new ruleset. The cluster itself must check that all members have the new version.
+/// Requests the new ruleset. The cluster itself must check that all controllers have the new
+/// version.
 fn finish_upgrade(world: &mut World) -> Done {
     if world.lifecycle.downgraded.is_some_and(|at| world.env.now < at + WAIT_AFTER_DOWNGRADE) {
         return Err("a controller had just been downgraded");

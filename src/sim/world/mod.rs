@@ -8,12 +8,12 @@ mod acting;
 mod agent_requests;
 mod agent_troubles;
 mod agents;
-mod beside;
 mod carrying;
 mod census;
 mod certificates;
 mod checker;
 mod clients;
+mod connectivity;
 mod cutting;
 mod database;
 mod devices;
@@ -24,7 +24,6 @@ mod fences;
 mod following;
 mod gateways;
 mod goals;
-mod hearing;
 mod idle;
 mod lifecycle;
 mod node;
@@ -39,6 +38,7 @@ mod requests;
 mod running;
 mod scripted;
 mod sites;
+mod standalone_observers;
 mod truth;
 mod turn;
 mod using;
@@ -52,12 +52,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use agents::Holders;
-use beside::StandaloneObserver;
 use biplane_kernel::controller::{Output, View};
 use biplane_kernel::ledger::Cluster;
 use biplane_model::GroupName;
 use certificates::Certificates;
 use clients::Clients;
+use connectivity::note_connectivity;
 use cutting::Cutter;
 use drawing::draw_beginning;
 use env::Env;
@@ -65,7 +65,6 @@ use event::Event;
 use following::DnsServers;
 use gateways::Gateways;
 use goals::Goals;
-use hearing::note_connectivity;
 use idle::IdleActions;
 use lifecycle::Lifecycle;
 use node::Node;
@@ -74,6 +73,7 @@ use paths::PathChecks;
 use processes::Processes;
 use replacing::Replacements;
 use requests::Requests;
+use standalone_observers::StandaloneObserver;
 use truth::note_truth;
 use using::Resolvers;
 
@@ -128,9 +128,9 @@ impl World {
     /// Builds a world and starts its nodes.
     pub fn new(params: Params) -> Self {
         let mut env = Env::new(params);
-        let members = env.cluster.members.len();
+        let controllers = env.cluster.members.len();
         let machines = env.params.machines(&env.cluster);
-        let gateways = Gateways::new(env.params.gateways, members);
+        let gateways = Gateways::new(env.params.gateways, controllers);
         if env.params.picture {
             let names: Vec<&str> = gateways.all.iter().map(|g| g.name().as_str()).collect();
             env.picture = Some(Box::new(Recorder::new(&machines, &names)));
@@ -144,7 +144,7 @@ impl World {
             path_checks: PathChecks::default(),
             holders: Holders::default(),
             dns: DnsServers::new(machines.members.len()),
-            resolvers: Resolvers::new(members),
+            resolvers: Resolvers::new(controllers),
             requests: None,
             clients: Clients::default(),
             programs: Programs::default(),
@@ -190,8 +190,8 @@ impl World {
             let rng = &mut self.env.streams.clock;
             let mut observer = StandaloneObserver::new(*id, rng, self.env.params.drift_ppm);
             observer.clock.step_wall(i64::try_from(self.env.params.ahead / MS).unwrap_or(0));
-            self.processes.beside.push(observer);
-            self.processes.start_beside(&mut self.env, nth);
+            self.processes.standalone.push(observer);
+            self.processes.start_observer(&mut self.env, nth);
         }
         for which in 0..self.gateways.all.len() {
             self.env.queue.put(0, Event::GatewayTick { which });
@@ -296,8 +296,9 @@ impl World {
         }
     }
 
-    /// Ends the run with the replay check and the oracles' final checks. `rested` lists the members
-    /// that have converged and finished all work in progress, and the others may lag behind.
+    /// Ends the run with the replay check and the oracles' final checks. `rested` lists the
+    /// controllers that have converged and finished all work in progress, and the others may lag
+    /// behind.
     pub fn end(&mut self, rested: Option<&[usize]>) {
         self.idle.finish(&mut self.processes);
         self.requests.iter_mut().for_each(|it| it.end(&mut self.env));

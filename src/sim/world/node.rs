@@ -39,13 +39,13 @@ pub(super) struct Pause {
 /// A machine, and the controller process on it.
 #[derive(Debug)]
 pub(super) struct Node {
-    /// The member id that belongs to its disk.
+    /// The controller id that belongs to its disk.
     pub(super) id: MemberId,
     /// The voters when its disk was created, or none if it joined later.
     pub(super) founders: Vec<MemberId>,
     /// The cluster file that the process starts with.
     pub(super) file: Arc<Cluster>,
-    /// The index of the member whose name it has. This is its own index, except on the spare
+    /// The index of the controller whose name it has. This is its own index, except on the spare
     /// machine, which takes the old disk of a replaced controller.
     pub(super) seat: usize,
     /// The newest ruleset that its version supports.

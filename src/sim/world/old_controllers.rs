@@ -31,7 +31,7 @@ use crate::queue::{MS, Micros};
 /// write takes one turn.
 const TURN: Micros = 10 * MS;
 
-/// The stores that a restore has left behind, each with the index of its member.
+/// The stores that a restore has left behind, each with the index of its controller.
 #[derive(Debug, Default)]
 pub(super) struct Stores {
     pub(super) lineage: Lineage,
@@ -65,7 +65,7 @@ pub(super) struct OldControllers {
     near: bool,
     until: Micros,
     /// When each restored controller was last contacted by an old one.
-    heard: BTreeMap<usize, Micros>,
+    last_contact: BTreeMap<usize, Micros>,
     /// Whether a turn is queued.
     turning: bool,
 }
@@ -152,11 +152,11 @@ pub(super) fn turn(world: &mut World) {
     world.old.running = running;
     let lapsed =
         |_: &usize, at: &mut Micros| u128::from(now - *at) > OLD_CONTROLLER_SILENCE.as_micros();
-    let lapsed: Vec<_> = world.old.heard.extract_if(.., lapsed).collect();
+    let lapsed: Vec<_> = world.old.last_contact.extract_if(.., lapsed).collect();
     for (place, _) in lapsed {
         world.feed(place, Input::Upkeep(UpkeepReport::default()));
     }
-    world.old.turning = !world.old.running.is_empty() || !world.old.heard.is_empty();
+    world.old.turning = !world.old.running.is_empty() || !world.old.last_contact.is_empty();
     if world.old.turning {
         world.env.queue.put(now + TURN, Event::OldControllersTurn);
     }
@@ -166,24 +166,24 @@ pub(super) fn turn(world: &mut World) {
 /// applies the production rule at both ends. Returns false if the old controller stops.
 fn survives_hellos(world: &mut World, old: &mut OldController) -> bool {
     let now = world.env.now;
-    let seat = old.seat;
+    let holder = old.seat;
     let linked = |place: &usize| {
-        *place != seat
+        *place != holder
             && world.processes.is_running_unpaused(*place)
-            && world.env.linked_both_ways(seat, *place)
+            && world.env.linked_both_ways(holder, *place)
     };
     let peer = (0..world.processes.seats).find(linked).filter(|_| world.old.near);
     old.in_reach = peer.and_then(|_| old.in_reach.or(Some(now)));
     let Some((place, since)) = peer.zip(old.in_reach) else { return true };
-    world.env.ask_oracles(|oracle, _| oracle.old_runs(seat, now - since));
+    world.env.ask_oracles(|oracle, _| oracle.old_runs(holder, now - since));
     if now < old.dials {
         return true;
     }
     old.dials = now + Micros::try_from(RECONNECT_MAX.as_micros()).expect("a few seconds");
     let restored = world.replacements.newest().lineage();
     if restored.meets(world.old.lineage) == Kinship::Older {
-        world.old.heard.insert(place, now);
-        let old_controllers = vec![format!("192.0.2.{}", seat + 1)];
+        world.old.last_contact.insert(place, now);
+        let old_controllers = vec![format!("192.0.2.{}", holder + 1)];
         world.feed(place, Input::Upkeep(UpkeepReport { backup: None, old_controllers }));
     }
     let stops = world.old.lineage.meets(restored) == Kinship::Newer;

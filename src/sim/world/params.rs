@@ -25,7 +25,7 @@ pub struct Params {
     pub shape: Shape,
     /// A cluster that replaces the built-in one, imported from a user's file by [`crate::adopt`].
     pub cluster: Option<Arc<Cluster>>,
-    /// The delays and losses of the network between members.
+    /// The delays and losses of the network between controllers.
     pub weather: NetworkConditions,
     /// The round-trip times between sites.
     pub distance: Distance,
@@ -133,8 +133,8 @@ impl Params {
         cluster
     }
 
-    /// Returns the cluster with the spare machine as an extra member, for tables that need an entry
-    /// per machine.
+    /// Returns the cluster with the spare machine as an extra controller, for tables that need an
+    /// entry per machine.
     pub(super) fn machines(&self, cluster: &Arc<Cluster>) -> Arc<Cluster> {
         let Some(first) = cluster.members.values().next().filter(|_| self.spare) else {
             return Arc::clone(cluster);

@@ -48,7 +48,7 @@ struct GatewayChecks {
     /// The last report that the gateway sent, and when.
     sent: Option<(Arc<CarrierReport>, Micros)>,
     /// The configuration that it received from a controller, and the checks derived from it.
-    told: Option<(Arc<Cluster>, CarrierChecks)>,
+    received: Option<(Arc<Cluster>, CarrierChecks)>,
 }
 
 /// The state of the path checks in one controller's process.
@@ -120,7 +120,7 @@ impl PathChecks {
         }
         let names = views().filter_map(|view| view.cluster.as_ref()?.name_of(view.member));
         state.report.controllers = names.cloned().collect();
-        if let Some((cluster, _)) = state.told.as_ref().filter(|_| gateway.proxies_http) {
+        if let Some((cluster, _)) = state.received.as_ref().filter(|_| gateway.proxies_http) {
             let of_users = cluster.routes.iter().filter(|(_, route)| route.group.as_str() == GROUP);
             state.report.http_routes = of_users.map(|(name, _)| name.clone()).collect();
         }
@@ -172,24 +172,25 @@ impl GatewayChecks {
     fn new(gateway: &Gateway) -> Self {
         let report =
             CarrierReport::new(gateway.name().clone(), gateway.incarnation(), CarrierKind::Gateway);
-        Self { report, sent: None, told: None }
+        Self { report, sent: None, received: None }
     }
 
     /// Adopts a new configuration. A simulated gateway listens on every route.
     fn learn(&mut self, view: &View) {
         let Some(cluster) = &view.cluster else { return };
-        if self.told.as_ref().is_some_and(|(known, _)| Arc::ptr_eq(known, cluster)) {
+        if self.received.as_ref().is_some_and(|(known, _)| Arc::ptr_eq(known, cluster)) {
             return;
         }
         let known = std::mem::take(&mut self.report.routes);
         let route =
             |name: &ServiceName| (name.clone(), known.get(name).cloned().unwrap_or_default());
         self.report.routes = cluster.routes.keys().map(route).collect();
-        self.told = view.carrier_checks(&self.report).map(|checks| (Arc::clone(cluster), checks));
+        self.received =
+            view.carrier_checks(&self.report).map(|checks| (Arc::clone(cluster), checks));
     }
 
     fn serve_users(&mut self, env: &mut Env, planes: &Planes, gateway: &Gateway, which: usize) {
-        let Some((cluster, _)) = &self.told else { return };
+        let Some((cluster, _)) = &self.received else { return };
         let via = Via::Gateway(which);
         let mut counted = std::mem::take(&mut self.report.users);
         for (group, &epoch) in gateway.epochs() {
@@ -226,7 +227,7 @@ impl GatewayChecks {
 
     /// Checks both planes. Returns whether a path of users has been repaired.
     fn check(&mut self, planes: &Planes, gateway: &Gateway, which: usize) -> bool {
-        let Some((cluster, checks)) = &self.told else { return false };
+        let Some((cluster, checks)) = &self.received else { return false };
         let mut is_repaired = false;
         for (name, RoutePaths { planes: results, has_passed }) in self.report.routes.iter_mut() {
             let Some((route, checks)) = cluster.routes.get(name).zip(checks.routes.get(name))

@@ -1,4 +1,4 @@
-//! Simulates the probes of members and observers, from the kernel's request to the result.
+//! Simulates the probes of controllers and observers, from the kernel's request to the result.
 
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ impl World {
         let timings = ProbeTimings { connect: total, total, ..ProbeTimings::default() };
         let result = ProbeResult { id: probe.order.id, began, outcome, timings };
         match self.processes.observer_number(place) {
-            Some(nth) => self.processes.turn_beside(
+            Some(nth) => self.processes.turn_observer(
                 &mut self.env,
                 &self.planes,
                 &mut self.idle,
@@ -63,7 +63,7 @@ impl World {
     }
 }
 
-/// Starts a probe of a member or an observer.
+/// Starts a probe of a controller or an observer.
 pub(super) fn begin_probe(
     env: &mut Env,
     processes: &Processes,

@@ -1,27 +1,27 @@
-//! The processes of members and observers, addressed by index (`place`).
+//! The processes of controllers and observers, addressed by index (`place`).
 
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
 use biplane_model::{Incarnation, MemberId, Moment};
 
-use super::beside::StandaloneObserver;
 use super::env::Env;
 use super::following::DnsServers;
 use super::node::Node;
+use super::standalone_observers::StandaloneObserver;
 use crate::action::ProcessSelector;
 use crate::queue::Micros;
 
-/// The members and observers of the cluster.
+/// The controllers and observers of the cluster.
 #[derive(Debug, Default)]
 pub(super) struct Processes {
-    /// The members' machines, followed by the spare machine if there is one. That takes the old
+    /// The controllers' machines, followed by the spare machine if there is one. That takes the old
     /// disk of a replaced controller.
     pub(super) nodes: Vec<Node>,
-    /// The number of members.
+    /// The number of controllers.
     pub(super) seats: usize,
     /// The standalone observers. Their indices follow those of the nodes.
-    pub(super) beside: Vec<StandaloneObserver>,
+    pub(super) standalone: Vec<StandaloneObserver>,
 }
 
 impl Processes {
@@ -30,9 +30,11 @@ impl Processes {
         let leader = self.leader();
         match who {
             ProcessSelector::Node(node) => vec![node.min(self.seats - 1)],
-            ProcessSelector::Observer(nth) => {
-                (self.nodes.len()..self.nodes.len() + self.beside.len()).skip(nth).take(1).collect()
-            }
+            ProcessSelector::Observer(nth) => (self.nodes.len()
+                ..self.nodes.len() + self.standalone.len())
+                .skip(nth)
+                .take(1)
+                .collect(),
             ProcessSelector::Leader => vec![leader.unwrap_or(0)],
             ProcessSelector::Follower => {
                 (0..self.nodes.len()).filter(|node| Some(*node) != leader).take(1).collect()
@@ -52,8 +54,8 @@ impl Processes {
         down: Option<Micros>,
     ) {
         match (self.observer_number(place), down) {
-            (Some(nth), Some(down)) => self.crash_beside_for(env, nth, down),
-            (Some(nth), None) => self.crash_beside(env, nth),
+            (Some(nth), Some(down)) => self.crash_observer_for(env, nth, down),
+            (Some(nth), None) => self.crash_observer(env, nth),
             (None, Some(down)) => self.crash_for(env, dns, place, down),
             (None, None) => self.crash(env, dns, place),
         }
@@ -66,25 +68,26 @@ impl Processes {
 
     /// Returns the number of the standalone observer at this index, or `None` for a node.
     pub(super) fn observer_number(&self, place: usize) -> Option<usize> {
-        place.checked_sub(self.nodes.len()).filter(|nth| *nth < self.beside.len())
+        place.checked_sub(self.nodes.len()).filter(|nth| *nth < self.standalone.len())
     }
 
-    /// Returns the index of a member or an observer.
+    /// Returns the index of a controller or an observer.
     pub(super) fn place_of(&self, id: MemberId) -> Option<usize> {
-        let member = self.nodes.iter().position(|node| node.id == id && !node.blank);
-        let beside = || self.beside.iter().position(|observer| observer.id == id);
-        member.or_else(|| beside().map(|nth| self.nodes.len() + nth))
+        let controller = self.nodes.iter().position(|node| node.id == id && !node.blank);
+        let standalone = || self.standalone.iter().position(|observer| observer.id == id);
+        controller.or_else(|| standalone().map(|nth| self.nodes.len() + nth))
     }
 
-    /// Returns the id of the member or observer at this index.
+    /// Returns the id of the controller or observer at this index.
     pub(super) fn id_of(&self, place: usize) -> MemberId {
-        self.observer_number(place).map_or_else(|| self.nodes[place].id, |nth| self.beside[nth].id)
+        self.observer_number(place)
+            .map_or_else(|| self.nodes[place].id, |nth| self.standalone[nth].id)
     }
 
     /// Returns whether the process at this index is running.
     pub(super) fn lives_at(&self, place: usize) -> bool {
         match self.observer_number(place) {
-            Some(nth) => self.beside[nth].lives(),
+            Some(nth) => self.standalone[nth].lives(),
             None => self.nodes[place].lives(),
         }
     }
@@ -92,13 +95,13 @@ impl Processes {
     /// Returns the counter that identifies the current process at this index.
     pub(super) fn life_at(&self, place: usize) -> u32 {
         self.observer_number(place)
-            .map_or_else(|| self.nodes[place].life, |nth| self.beside[nth].life)
+            .map_or_else(|| self.nodes[place].life, |nth| self.standalone[nth].life)
     }
 
     /// Reads the monotonic clock at this index.
     pub(super) fn clock_at(&self, env: &Env, place: usize) -> Moment {
         let clock = match self.observer_number(place) {
-            Some(nth) => &self.beside[nth].clock,
+            Some(nth) => &self.standalone[nth].clock,
             None => &self.nodes[place].clock,
         };
         clock.read(env.now)
@@ -107,7 +110,7 @@ impl Processes {
     /// Returns the incarnation that the process at this index reports.
     pub(super) fn incarnation_at(&self, place: usize) -> Incarnation {
         match self.observer_number(place) {
-            Some(nth) => self.beside[nth].incarnation,
+            Some(nth) => self.standalone[nth].incarnation,
             None => self.nodes[place].incarnation,
         }
     }
@@ -116,7 +119,7 @@ impl Processes {
         self.nodes[place].lives() && self.nodes[place].pause.is_none()
     }
 
-    /// Returns whether a node is running, and has two-way links to enough running members for a
+    /// Returns whether a node is running, and has two-way links to enough running controllers for a
     /// quorum.
     pub(super) fn reaches_quorum(&self, env: &Env, node: usize) -> bool {
         let runs = |node: usize| {
@@ -137,7 +140,7 @@ impl Processes {
     /// Starts the process at this index.
     pub(super) fn start_at(&mut self, env: &mut Env, dns: &mut DnsServers, place: usize) {
         match self.observer_number(place) {
-            Some(nth) => self.start_beside(env, nth),
+            Some(nth) => self.start_observer(env, nth),
             None => self.start(env, dns, place),
         }
     }
@@ -151,9 +154,9 @@ impl Processes {
         (0..self.nodes.len()).filter_map(|place| leads(&place)).max().map(|(_, place)| place)
     }
 
-    /// Returns the published states (views) of the running members that have a two-way link to
-    /// another running node. `of` restricts them to the members that have converged at the end of
-    /// the run.
+    /// Returns the published states (views) of the running controllers that have a two-way link to
+    /// another running node. `of` restricts them to the controllers that have converged at the end
+    /// of the run.
     pub(super) fn healthy(&self, env: &Env, of: Option<&[usize]>) -> Vec<Arc<View>> {
         let well = |node: usize| {
             let node = &self.nodes[node];

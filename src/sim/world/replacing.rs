@@ -33,9 +33,9 @@ pub(super) struct Replacements {
     set_up: Option<MemberId>,
     /// Whether the disk in the spare machine is lost.
     lost: bool,
-    /// Whether that disk returned after its member was released (allowed to stop after its
+    /// Whether that disk returned after its controller was released (allowed to stop after its
     /// replacement), without knowing that.
-    deaf: bool,
+    returned_after_release: bool,
 }
 
 impl Replacements {
@@ -77,14 +77,14 @@ impl World {
         self.env.cluster.members.len()
     }
 
-    /// Returns whether the spare machine is empty, or holds the disk of a released member.
+    /// Returns whether the spare machine is empty, or holds the disk of a released controller.
     fn spare_is_free(&self) -> bool {
         let node = &self.processes.nodes[self.spare()];
         let retired = self.replacements.newest.members().retired.get(&node.id);
         node.blank || retired.is_some_and(|retired| retired.released)
     }
 
-    pub(super) fn act_on_members(&mut self, action: MemberAction) {
+    pub(super) fn act_on_controllers(&mut self, action: MemberAction) {
         let done = match action {
             MemberAction::LoseDisk(who) => self.lose_disk(self.processes.who(who)[0]),
             MemberAction::OldDiskReturns => self.return_disk(),
@@ -130,7 +130,8 @@ impl World {
             return Err("no old disk lay still");
         }
         self.env.see(Class::OldDiskReturned);
-        (self.replacements.lost, self.replacements.deaf) = (false, self.spare_is_free());
+        (self.replacements.lost, self.replacements.returned_after_release) =
+            (false, self.spare_is_free());
         self.processes.start(&mut self.env, &mut self.dns, spare);
         Ok(())
     }
@@ -138,14 +139,14 @@ impl World {
     fn replace(&mut self, place: usize, hold: bool) -> Result<(), &'static str> {
         let ledger = Arc::clone(&self.replacements.newest);
         let config = ledger.config().ok_or("the cluster had not formed yet")?;
-        let seat = self.processes.nodes[place].seat;
+        let holder = self.processes.nodes[place].seat;
         // During a replacement, send the request anyway: the cluster must refuse it.
-        let needs_spare = !self.processes.nodes[seat].blank && self.replacements.rests();
+        let needs_spare = !self.processes.nodes[holder].blank && self.replacements.rests();
         if needs_spare && !self.spare_is_free() {
             return Err("the spare machine was taken");
         }
-        let name = self.env.cluster.members.values().nth(seat).map(|member| &member.name);
-        let old = config.members.values().find(|member| Some(&member.name) == name);
+        let name = self.env.cluster.members.values().nth(holder).map(|controller| &controller.name);
+        let old = config.members.values().find(|controller| Some(&controller.name) == name);
         let old = old.ok_or("there was no such member")?;
         let new = Member { id: ledger.members().next_id(config), ..old.clone() };
         let text = format!("# member {}\n", new.id);
@@ -163,40 +164,43 @@ impl World {
     /// or replaces a lost disk.
     fn mend(&mut self) -> Result<(), &'static str> {
         let joining = self.replacements.newest.members().change.as_ref().map(|it| it.new.id);
-        match (joining, (0..self.spare()).find(|seat| self.processes.nodes[*seat].blank)) {
+        match (joining, (0..self.spare()).find(|holder| self.processes.nodes[*holder].blank)) {
             (Some(id), _) if self.replacements.set_up == Some(id) => {
                 self.ask_the_quorum(ClientOperation::Members(MemberWish::Promote {}))
             }
             (Some(_), _) => self.ask_the_quorum(ClientOperation::Members(MemberWish::Cancel {})),
-            (None, Some(seat)) => self.replace(seat, false),
+            (None, Some(holder)) => self.replace(holder, false),
             (None, None) => Ok(()),
         }
     }
 
     /// Sends a request to a random controller that has a quorum.
-    pub(super) fn ask_the_quorum(&mut self, wish: ClientOperation) -> Result<(), &'static str> {
+    pub(super) fn ask_the_quorum(
+        &mut self,
+        operation: ClientOperation,
+    ) -> Result<(), &'static str> {
         let in_touch = |node: &usize| self.view(*node).is_some_and(|view| view.in_quorum);
         let nodes: Vec<usize> = (0..self.spare()).filter(in_touch).collect();
         let node = *nodes
             .get(self.env.streams.workload.place(nodes.len()))
             .ok_or("there was no quorum")?;
-        self.clients.wish(&mut self.env, node, wish);
+        self.clients.send_operation(&mut self.env, node, operation);
         Ok(())
     }
 
     /// Runs the operator's periodic check, which starts or stops controllers as the replacement
     /// requires.
-    pub(super) fn look_at_members(&mut self) {
+    pub(super) fn look_at_controllers(&mut self) {
         self.env.queue.put(self.env.now + OPERATOR_POLL_INTERVAL, Event::MembersLook);
         let ledger = Arc::clone(&self.replacements.newest);
         let spare = self.spare();
-        if self.spare_is_free() && !self.replacements.deaf {
+        if self.spare_is_free() && !self.replacements.returned_after_release {
             self.processes.crash(&mut self.env, &mut self.dns, spare);
         }
-        for seat in 0..spare {
-            let node = &self.processes.nodes[seat];
+        for holder in 0..spare {
+            let node = &self.processes.nodes[holder];
             if !node.blank && ledger.members().retired.contains_key(&node.id) {
-                self.take_back(seat);
+                self.take_back(holder);
             }
         }
         if let Some((change, config)) = ledger.members().change.as_ref().zip(ledger.config())
@@ -209,29 +213,29 @@ impl World {
 
     /// Undoes a cancelled replacement: the old controller gets its machine back, unless its disk is
     /// lost.
-    fn take_back(&mut self, seat: usize) {
+    fn take_back(&mut self, holder: usize) {
         self.env.see(Class::ReplacementCancelled);
         if self.replacements.lost {
-            self.processes.crash(&mut self.env, &mut self.dns, seat);
-            self.processes.nodes[seat].blank = true;
+            self.processes.crash(&mut self.env, &mut self.dns, holder);
+            self.processes.nodes[holder].blank = true;
         } else {
-            self.move_disk(self.spare(), seat, true);
+            self.move_disk(self.spare(), holder, true);
         }
     }
 
     fn set_up(&mut self, change: &Replacement, config: &Cluster) {
-        let seat = self.env.book.seat_of(change.old);
-        if !self.processes.nodes[seat].blank {
+        let holder = self.env.book.seat_of(change.old);
+        if !self.processes.nodes[holder].blank {
             if !self.spare_is_free() {
                 return;
             }
-            self.move_disk(seat, self.spare(), true);
+            self.move_disk(holder, self.spare(), true);
             self.replacements.lost = false;
         }
         self.replacements.set_up = Some(change.new.id);
-        self.env.book.seats.insert(change.new.id, seat);
+        self.env.book.seats.insert(change.new.id, holder);
         let file = Arc::new(exchanged(config, change.old, change.new.clone()));
-        self.install(seat, (change.new.id, Vec::new(), file));
+        self.install(holder, (change.new.id, Vec::new(), file));
     }
 
     /// Starts a controller on an empty disk.
@@ -270,7 +274,7 @@ impl World {
         (source.blank, target.blank) = (true, false);
         self.env.book.nodes[to] = std::mem::take(&mut self.env.book.nodes[from]);
         self.env.spare_seat = self.processes.nodes[self.spare()].seat;
-        self.replacements.deaf = false;
+        self.replacements.returned_after_release = false;
         if start {
             self.processes.start(&mut self.env, &mut self.dns, to);
         }

@@ -1,8 +1,8 @@
 //! Dispatches the queued events.
 
+use super::connectivity::note_connectivity;
 use super::cutting::lift;
 use super::event::Event;
-use super::hearing::note_connectivity;
 use super::{World, certificates, old_controllers};
 use crate::action::Outsider;
 
@@ -32,7 +32,7 @@ impl World {
         match event {
             Event::Wake { node, life } if processes.runs(node, life) => self.woken(node),
             Event::Deliver { from, to, ids, frame } => self.deliver(from, to, ids, frame),
-            Event::MembersLook => self.look_at_members(),
+            Event::MembersLook => self.look_at_controllers(),
             Event::CertificatesLook => certificates::look(self),
             Event::OldControllersTurn => old_controllers::turn(self),
             Event::Local { node, life, input } if processes.runs(node, life) => {
@@ -50,7 +50,7 @@ impl World {
             Event::Start { node, life } if processes.life_at(node) == life => {
                 processes.start_at(env, dns, node)
             }
-            Event::WallClock { node, life } if processes.runs(node, life) => self.tell_wall(node),
+            Event::WallClock { node, life } if processes.runs(node, life) => self.pass_wall(node),
             Event::GatewayTick { which } => gateways.tick(env, processes, planes, which),
             Event::UsersTick => self.resolvers.tick(env, processes, planes, gateways, dns),
             Event::DnsServersPoll => dns.look(env, processes, gateways),
@@ -70,8 +70,10 @@ impl World {
                 }
             }
             // A response in flight is lost if its link is cut in the meantime.
-            Event::ClientHears { node, .. } if env.ways.is_shut(node, Outsider::Clients) => {}
-            Event::ClientHears { op, heard, .. } => self.clients.hears(env, op, heard),
+            Event::ClientAnswered { node, .. } if env.ways.is_shut(node, Outsider::Clients) => {}
+            Event::ClientAnswered { op, heard: outcome, .. } => {
+                self.clients.on_response(env, op, outcome)
+            }
             Event::ClientGivesUp { op, tries } => self.clients.gives_up(env, op, tries),
             Event::AgentAsks { node, id, asked } => {
                 if let Some(asked) = old_controllers::intercept(self, node, id, *asked)

@@ -58,7 +58,7 @@ impl Scripted {
     }
 
     /// Runs until the ledger changes, or at most until `until`. Returns whether it changed.
-    /// `script` receives the index of the observer (members first), the target, and the probe's
+    /// `script` receives the index of the observer (controllers first), the target, and the probe's
     /// start time.
     ///
     /// # Errors
@@ -130,10 +130,10 @@ impl Scripted {
         }
     }
 
-    /// Kills the member or observer with this index at `from`, and restarts it at `to`.
+    /// Kills the controller or observer with this index at `from`, and restarts it at `to`.
     pub fn silence(&mut self, place: usize, from: Micros, to: Micros) {
-        let beside = place.checked_sub(self.world.cluster().members.len());
-        let who = beside.map_or(ProcessSelector::Node(place), ProcessSelector::Observer);
+        let standalone = place.checked_sub(self.world.cluster().members.len());
+        let who = standalone.map_or(ProcessSelector::Node(place), ProcessSelector::Observer);
         self.world.act_at(from, Action::Crash { who, down: Some(to.saturating_sub(from)) });
     }
 }

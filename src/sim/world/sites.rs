@@ -1,5 +1,5 @@
-//! The sites of members and observers, and which other sites they reach. The oracles use this to
-//! check an observer's claim that it is not isolated.
+//! The sites of controllers and observers, and which other sites they reach. The oracles use this
+//! to check an observer's claim that it is not isolated.
 
 use biplane_model::SiteName;
 
@@ -8,21 +8,21 @@ use super::processes::Processes;
 use crate::plane::Target;
 use crate::queue::Micros;
 
-/// Returns the site of a member or an observer.
+/// Returns the site of a controller or an observer.
 fn site_of(env: &Env, place: usize) -> Option<&SiteName> {
     let is_spare = env.params.spare && place == env.cluster.members.len();
     let place = if is_spare { env.spare_seat } else { place };
-    let members = env.cluster.members.values().map(|member| &member.site);
-    members.chain(env.cluster.observers.values().map(|observer| &observer.site)).nth(place)
+    let controllers = env.cluster.members.values().map(|controller| &controller.site);
+    controllers.chain(env.cluster.observers.values().map(|observer| &observer.site)).nth(place)
 }
 
-/// Returns the round-trip time from a member or an observer to a site.
+/// Returns the round-trip time from a controller or an observer to a site.
 fn round_trip_to(env: &Env, place: usize, site: Option<&SiteName>) -> Micros {
     let sites = site.zip(site_of(env, place));
     sites.map_or(0, |(there, here)| env.params.distance.between(here, there))
 }
 
-/// Returns the delay that distance adds to a message between two members or observers.
+/// Returns the delay that distance adds to a message between two controllers or observers.
 pub(super) fn travel(env: &Env, from: usize, to: usize) -> Micros {
     if env.params.distance.round_trip == 0 {
         return 0;

@@ -1,7 +1,6 @@
 //! Tests of the oracles: each is given a run that breaks its guarantee, and must report that.
 //!
-//! A view is the state that a controller publishes. Members are at rest when they have converged
-//! and finished all work in progress.
+//! Controllers are at rest when they have converged and finished all work in progress.
 
 mod arranged;
 mod in_force;
@@ -113,8 +112,8 @@ fn shown_at_once(oracle: &mut dyn Oracle, world: &World, nodes: &[usize]) {
 fn report_endpoints_open(oracle: &mut dyn Oracle, world: &World) {
     for route in world.env.cluster.routes.values() {
         for entry in &world.env.book.chain {
-            let door = route.front_door.as_ref().expect("each has one");
-            assert_eq!(oracle.opened(entry.born, door), Ok(()));
+            let public_endpoint = route.front_door.as_ref().expect("each has one");
+            assert_eq!(oracle.opened(entry.born, public_endpoint), Ok(()));
         }
     }
 }
@@ -250,9 +249,9 @@ fn detects_too_few_votes_and_votes_without_probes() {
     // Seven configured observers need four votes, which three cannot provide.
     let mut seven = cluster(&Shape::default());
     for id in 4..=7 {
-        let mut member = seven.members[&MemberId(3)].clone();
-        member.id = MemberId(id);
-        seven.members.insert(member.id, member);
+        let mut controller = seven.members[&MemberId(3)].clone();
+        controller.id = MemberId(id);
+        seven.members.insert(controller.id, controller);
     }
     assert_eq!(show(plain("quorum_decision").as_mut(), &world, &view), Ok(()));
     let mut larger = world_after_two_failovers();
@@ -312,8 +311,8 @@ fn configures(entry: &Committed) -> bool {
     commands.clone().any(|command| matches!(command, Command::Configure(_)))
 }
 
-fn ask(who: usize, wish: ClientOperation) -> Action {
-    Action::Ask { who: ProcessSelector::Node(who), wish }
+fn ask(who: usize, operation: ClientOperation) -> Action {
+    Action::Ask { who: ProcessSelector::Node(who), wish: operation }
 }
 
 #[test]
@@ -439,14 +438,14 @@ fn detects_applied_entries_that_are_not_durable() {
 
 #[test]
 fn detects_lost_acknowledged_write_and_stale_read() {
-    let op = |serial, asked, answered, heard| Op {
+    let op = |serial, asked, answered, received| Op {
         serial,
         wish: ClientOperation::Read,
         asked,
         tries: 1,
         doubled: false,
         answered: Some(answered),
-        heard: Some(heard),
+        heard: Some(received),
     };
     let read = |applied| ClientResponse::Read { applied, groups: Arc::default() };
     let book = Book::new(NODES);

@@ -104,9 +104,10 @@ impl World {
         node.controller = Some(controller);
         self.env.ask_of_turn(|oracle, _| oracle.turned(place, &large));
         self.outputs = self.carry_out_all(place, outputs);
-        if let Some(members) = counted.filter(|_| self.processes.nodes[place].lives()) {
-            self.env
-                .ask_oracles(|oracle, book| oracle.counts(book, place, &members, leads.is_some()));
+        if let Some(controllers) = counted.filter(|_| self.processes.nodes[place].lives()) {
+            self.env.ask_oracles(|oracle, book| {
+                oracle.counts(book, place, &controllers, leads.is_some())
+            });
         }
         self.env.draw(|picture, at| picture.led(at, place, leads.is_some()));
         if let Some(term) = leads {
@@ -149,7 +150,7 @@ impl World {
     /// Handles a wake-up event: runs the process if its timer is due, or queues a later event.
     pub(super) fn woken(&mut self, place: usize) {
         if let Some(nth) = self.processes.observer_number(place) {
-            return self.processes.woken_beside(&mut self.env, &self.planes, &mut self.idle, nth);
+            return self.processes.wake_observer(&mut self.env, &self.planes, &mut self.idle, nth);
         }
         // Ignore a wake-up event that was superseded by one due sooner. If it queued a successor,
         // redundant events would never die out.
@@ -168,9 +169,9 @@ impl World {
     }
 
     /// Passes the wall clock to the process once a second, as the runtime does.
-    pub(super) fn tell_wall(&mut self, place: usize) {
+    pub(super) fn pass_wall(&mut self, place: usize) {
         if let Some(nth) = self.processes.observer_number(place) {
-            return self.processes.tell_wall_beside(
+            return self.processes.pass_wall_to_observer(
                 &mut self.env,
                 &self.planes,
                 &mut self.idle,

@@ -27,8 +27,8 @@ pub(super) struct Resolvers {
 }
 
 impl Resolvers {
-    pub(super) fn new(members: usize) -> Self {
-        Self { all: (0..RESOLVERS).map(|place| Resolver::new(place % members)).collect() }
+    pub(super) fn new(controllers: usize) -> Self {
+        Self { all: (0..RESOLVERS).map(|place| Resolver::new(place % controllers)).collect() }
     }
 
     /// Sends a user of each group through each resolver.

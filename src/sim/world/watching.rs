@@ -95,12 +95,15 @@ impl Mark {
         }
     }
 
-    /// Describes the mark, calling members by their names. Returns `None` for marks that are too
-    /// frequent for a short account.
+    /// Describes the mark, calling controllers by their names. Returns `None` for marks that are
+    /// too frequent for a short account.
     fn words(&self, cluster: &Cluster) -> Option<String> {
         let name = |node: usize| {
-            let member = cluster.members.values().nth(node);
-            member.map_or_else(|| "the old controller".to_owned(), |member| member.name.to_string())
+            let controller = cluster.members.values().nth(node);
+            controller.map_or_else(
+                || "the old controller".to_owned(),
+                |controller| controller.name.to_string(),
+            )
         };
         Some(match self {
             Self::Entered(..) | Self::Notified(_) => return None,
@@ -155,8 +158,8 @@ impl Mark {
 }
 
 /// Formats one line of a run's chronological account: the time in seconds, and the text.
-pub fn line(at: Micros, told: &str) -> String {
-    format!("{:>3}.{:03} {told}", at / SECOND, at % SECOND / MS)
+pub fn line(at: Micros, sentence: &str) -> String {
+    format!("{:>3}.{:03} {sentence}", at / SECOND, at % SECOND / MS)
 }
 
 /// The marks of a run.
@@ -195,7 +198,7 @@ impl Watch {
 
     /// Returns the marks as lines of text.
     pub fn story(&self, cluster: &Cluster) -> Vec<String> {
-        self.told(cluster).map(|(at, told)| line(at, &told)).collect()
+        self.told(cluster).map(|(at, sentence)| line(at, &sentence)).collect()
     }
 
     pub(super) fn mark(&mut self, at: Micros, mark: Mark) {
@@ -434,11 +437,11 @@ impl Watch {
                 if s.kind == Kind::Automatic && partition {
                     counts.see(Class::SwitchoverInPartition);
                 }
-                let beside = |observer| {
+                let standalone = |observer| {
                     let cluster = view.cluster.as_ref();
                     cluster.is_some_and(|cluster| cluster.observers.contains_key(observer))
                 };
-                if s.kind == Kind::Automatic && s.ballots.keys().any(beside) {
+                if s.kind == Kind::Automatic && s.ballots.keys().any(standalone) {
                     counts.see(Class::ObserverBallot);
                 }
             }

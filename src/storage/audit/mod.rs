@@ -14,7 +14,7 @@
 //!
 //! Entries can be missing after a snapshot was installed, the disk was full or a line was damaged.
 //! A new segment then begins, and its first line's `before` differs from the previous line's
-//! `head`. Readers thus see the gap, and other members have the missing entries.
+//! `head`. Readers thus see the gap, and other controllers have the missing entries.
 
 mod mend;
 mod read;

@@ -1,7 +1,6 @@
 //! Reads an archive, even while its node is writing it.
 //!
-//! The archive is a controller's audit log on disk. It consists of segments: files with one log
-//! entry per line.
+//! It consists of segments: files with one log entry per line.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};

@@ -1,7 +1,6 @@
 //! Tests of the archive on a real disk: torn lines, gaps, damage and the size limit.
 //!
-//! The archive is a controller's audit log on disk. It consists of segments: files with one log
-//! entry per line.
+//! It consists of segments: files with one log entry per line.
 
 use biplane_kernel::ledger::Audit;
 

@@ -1,8 +1,7 @@
 //! Lists and reads the segments (files) of a replay journal. The controller may be writing at the
 //! same time.
 //!
-//! A segment holds a header, the kernel's state (its *beginning*), and then *turns*. A turn is one
-//! input of the kernel with a fingerprint of its outputs.
+//! A segment holds a header, the kernel's state (its *beginning*), and then *turns*.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader};

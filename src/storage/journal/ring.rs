@@ -1,7 +1,6 @@
 //! Writes the journal's segments in sequence, and deletes the oldest when the ring is full.
 //!
-//! The *ring* is the set of segment files, whose total size is limited. A *turn* is one input of
-//! the kernel with a fingerprint of its outputs.
+//! The *ring* is the set of segment files, whose total size is limited.
 
 use std::collections::VecDeque;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};

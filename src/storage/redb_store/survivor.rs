@@ -1,4 +1,4 @@
-//! Opens the store of a stopped member for `biplane recover`.
+//! Opens the store of a stopped controller for `biplane recover`.
 
 use std::path::Path;
 
@@ -17,12 +17,12 @@ use crate::{STORE_FILE, StoreError, limits};
 /// (the generation of the restore) of the cluster that replaced it.
 pub(super) const SEALED: &str = "sealed";
 
-/// The store of a surviving member, with its content. It stays locked, so the member cannot run
-/// meanwhile.
+/// The store of a surviving controller, with its content. It stays locked, so the controller cannot
+/// run meanwhile.
 #[derive(Debug)]
 pub struct Survivor {
     store: RedbStore,
-    /// The cluster and member that the store belongs to.
+    /// The cluster and controller that the store belongs to.
     pub identity: Identity,
     /// The lineage that the store belongs to.
     pub lineage: Lineage,

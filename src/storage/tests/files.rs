@@ -59,8 +59,8 @@ fn store_without_permission_is_refused_as_denied() {
         rustix::thread::set_capabilities(None, sets).unwrap();
         RedbStore::open_file(&store, &identity()).unwrap_err().to_string()
     });
-    let said = opening.join().unwrap();
-    assert!(said.contains("access is denied"), "{said}");
+    let output = opening.join().unwrap();
+    assert!(output.contains("access is denied"), "{output}");
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn cluster_file_members_must_match_founders_except_for_replacements() {
         "nothing is spent on a refusal"
     );
     drop(open_dir(dir.path(), &identity()).unwrap());
-    // Only a replacement may change the members: it keeps their number and adds a higher id.
+    // Only a replacement may change the controllers: it keeps their number and adds a higher id.
     let impossible: [&[u64]; 4] = [&[1], &[1, 2], &[0, 1, 2], &[1, 2, 3, 4]];
     impossible.into_iter().for_each(refused);
     let founders = open_dir(dir.path(), &file(&[1, 2, 4])).unwrap().founders().unwrap();
@@ -195,8 +195,8 @@ fn birth_token_over_size_limit_is_refused() {
     let refused = longer.expect_err("a byte too long").to_string();
     assert!(refused.contains("is longer than 256 bytes"), "{refused}");
     // The longest token that `init` creates.
-    let members = (0..9).map(|number| MemberId(u64::MAX - number));
-    assert!(birth_token(&[7; 16], members).len() <= most);
+    let controllers = (0..9).map(|number| MemberId(u64::MAX - number));
+    assert!(birth_token(&[7; 16], controllers).len() <= most);
 }
 
 #[test]

@@ -62,8 +62,9 @@ impl Files {
     /// Returns whether the command succeeded, and its output on one line.
     fn run(&self, args: &[&str]) -> (bool, String) {
         let ended = Command::new(BIPLANE).args(args).current_dir(&self.dir).output().unwrap();
-        let said = String::from_utf8_lossy(&ended.stdout) + String::from_utf8_lossy(&ended.stderr);
-        (ended.status.success(), said.split_whitespace().collect::<Vec<_>>().join(" "))
+        let output =
+            String::from_utf8_lossy(&ended.stdout) + String::from_utf8_lossy(&ended.stderr);
+        (ended.status.success(), output.split_whitespace().collect::<Vec<_>>().join(" "))
     }
 
     fn test(&self) -> (bool, String) {
@@ -88,8 +89,8 @@ fn each_chat_accepts_its_format_and_signature() {
     for (format, path) in WEBHOOKS {
         let pasted = format!("\u{feff}{SECRET}\r\n");
         files.receiver(&format!("{host}{path}"), &format!("format = '{format}'"), Some(&pasted));
-        let (passed, said) = files.test();
-        assert!(passed && said.contains(&format!("in the format {format}")), "{said}");
+        let (passed, output) = files.test();
+        assert!(passed && output.contains(&format!("in the format {format}")), "{output}");
         let chat = files.read(&format!("{format}.chat"));
         assert!(chat.contains("] Alarm: this is a test") && chat.contains("] Over: "), "{chat}");
     }
@@ -103,15 +104,15 @@ fn refusal_fails_the_test_and_shows_neither_key_nor_signature() {
     for ((format, path), code) in WEBHOOKS.into_iter().zip(["401", "300005", "93000", "19001"]) {
         let url = format!("{host}{}", path.replace("${token}", "wrong%2Bkey"));
         files.receiver(&url, &format!("format = '{format}'"), Some(SECRET));
-        let (passed, said) = files.test();
-        assert!(!passed && said.contains(code) && said.contains("***"), "{said}");
-        assert!(!said.contains("wrong"), "{said}");
+        let (passed, output) = files.test();
+        assert!(!passed && output.contains(code) && output.contains("***"), "{output}");
+        assert!(!output.contains("wrong"), "{output}");
     }
     for (format, path) in [WEBHOOKS[1], WEBHOOKS[3]] {
         let other = Some("the secret of another bot");
         files.receiver(&format!("{host}{path}"), &format!("format = '{format}'"), other);
-        let (passed, said) = files.test();
-        assert!(!passed && said.contains("match") && said.contains("***"), "{said}");
+        let (passed, output) = files.test();
+        assert!(!passed && output.contains("match") && output.contains("***"), "{output}");
     }
 }
 
@@ -134,8 +135,8 @@ fn template_is_signed_and_its_answer_is_read() {
         (&long, "code 430102"),
     ] {
         files.write("dingtalk.next", answer);
-        let (passed, said) = files.test();
-        assert!(!passed && said.contains(shown), "{said}");
+        let (passed, output) = files.test();
+        assert!(!passed && output.contains(shown), "{output}");
     }
 }
 
@@ -146,8 +147,8 @@ fn login_page_is_no_confirmation() {
     let (_mock, host) = files.start_mock();
     files.receiver(&format!("{host}/relay?key=${{token}}"), "format = 'wecom'", None);
     files.write("wecom.next", "<html>Please log in</html>");
-    let (passed, said) = files.test();
-    assert!(!passed && said.contains("without a code of WeCom: <html>Please log in"), "{said}");
+    let (passed, output) = files.test();
+    assert!(!passed && output.contains("without a code of WeCom: <html>Please log in"), "{output}");
 }
 
 /// `config check` connects to no receiver, so these addresses are never contacted.
@@ -168,8 +169,8 @@ fn config_check_names_settings_that_do_not_work_as_they_seem() {
         (&feishu, "", None),
     ] {
         files.receiver(url, settings, secret);
-        let said = check("prod/cluster.toml") + &check("prod/a/node.toml");
-        assert!(!said.contains("notify"), "{said}");
+        let output = check("prod/cluster.toml") + &check("prod/a/node.toml");
+        assert!(!output.contains("notify"), "{output}");
     }
     for (url, settings, secret, shown) in [
         (&teams, "", None, "for Teams, write format"),
@@ -181,8 +182,8 @@ fn config_check_names_settings_that_do_not_work_as_they_seem() {
         (&dingtalk.replace("oapi.", "private."), "", None, "write format = \"dingtalk\""),
     ] {
         files.receiver(url, settings, secret);
-        let said = check("prod/cluster.toml") + &check("prod/a/node.toml");
-        assert!(said.contains(shown) && !said.contains(KEY), "{shown}: {said}");
+        let output = check("prod/cluster.toml") + &check("prod/a/node.toml");
+        assert!(output.contains(shown) && !output.contains(KEY), "{shown}: {output}");
     }
 }
 

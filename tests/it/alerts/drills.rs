@@ -18,12 +18,12 @@ fn drill_fails_and_returns_when_prometheus_abort_check_fails() {
     let world = World::steady_of(|text| text + &abort);
     let prometheus = Prometheus::start_at(address, &world, &[]);
     prometheus.knows("biplane_route_epoch");
-    let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1h"]);
+    let (code, output) = world.biplane(&["drill", "start", "shop", "--stay", "1h"]);
     assert!(
         code == Some(1)
-            && said.contains("the check of `abort` fails")
-            && said.contains("not below 2"),
-        "{said}"
+            && output.contains("the check of `abort` fails")
+            && output.contains("not below 2"),
+        "{output}"
     );
     until(LIMIT, || {
         let drill = world.api().get("/v1/drills/last")?;

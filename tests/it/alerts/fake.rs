@@ -70,12 +70,12 @@ impl FakeExporter {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let silent = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&silent);
+        let reported = Arc::clone(&silent);
         say(false);
         std::thread::spawn(move || {
             for stream in listener.incoming() {
                 let Ok(mut stream) = stream else { return };
-                if told.load(Ordering::Relaxed) {
+                if reported.load(Ordering::Relaxed) {
                     return;
                 }
                 let body = metrics.render();

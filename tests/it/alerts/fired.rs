@@ -143,8 +143,8 @@ fn trigger_fencing_alerts(world: &World, prometheus: &mut Prometheus) {
     agent.kill();
     prometheus.fires("an agent is killed", &["BiplaneAgent"]);
     let order = ["switch", "vault", "--to", "west", "--reason", "its host is lost", "--no-wait"];
-    let (code, said) = world.biplane(&order);
-    assert!(code == Some(0), "{said}");
+    let (code, output) = world.biplane(&order);
+    assert!(code == Some(0), "{output}");
     prometheus.fires("a device fails", &["BiplaneDeviceFailed"]);
 }
 

@@ -88,8 +88,8 @@ fn append_to_node_files(world: &World, text: &str) {
 
 fn wait_for_test_alarm(world: &World, exit: i32, words: &str) {
     until(LIMIT, || match world.biplane(&["notify", "test", "pager"]) {
-        (code, said) if code == Some(exit) && said.contains(words) => Ok(()),
-        (_, said) => Err(said),
+        (code, output) if code == Some(exit) && output.contains(words) => Ok(()),
+        (_, output) => Err(output),
     });
 }
 
@@ -103,9 +103,9 @@ fn check_driver(world: &World, ca: &str) {
         world.api_address(0)
     );
     fs::write(dir.join("driver.toml"), text).unwrap();
-    let (_, said) =
+    let (_, output) =
         world.biplane(&["driver", "--check", dir.join("driver.toml").to_str().unwrap()]);
-    assert!(!said.contains("no answer"), "{said}");
+    assert!(!output.contains("no answer"), "{output}");
 }
 
 #[test]

@@ -42,15 +42,15 @@ fn hours(line: impl Fn(i64, i64) -> String) -> Vec<String> {
 #[test]
 fn unusual_values_are_listed_and_scored() {
     let lines = hours(|second, value| format!("{second},{value}\n")).concat();
-    let said =
+    let output =
         report_of(&format!("# anomaly 460000 470000\n# anomaly 0 9\nsecond,orders\n{lines}"), &[]);
     let peak = json!({
         "second": 130 * HOUR, "until": 131 * HOUR, "series": "orders", "side": "high",
         "value": 400.0, "usual_low": 100.0, "usual_high": 192.0,
     });
-    assert_eq!((&said["kind"], &said["alarms"][0]), (&json!("values"), &peak));
-    assert_eq!(said["alarms"][1]["side"], "low");
-    assert_eq!(said["score"], json!({ "anomalies": 2, "found": 1, "false_alarms": 1 }));
+    assert_eq!((&output["kind"], &output["alarms"][0]), (&json!("values"), &peak));
+    assert_eq!(output["alarms"][1]["side"], "low");
+    assert_eq!(output["score"], json!({ "anomalies": 2, "found": 1, "false_alarms": 1 }));
     assert_eq!(
         beginnings(&report_of(&format!("# judged from second 500000\n{lines}"), &[])),
         [200 * HOUR]
@@ -109,14 +109,14 @@ fn planes() -> String {
 
 #[test]
 fn plane_comparison_ranks_culprits_by_call_graph() {
-    let said = report_of(&planes(), &["--calls", "web=cart"]);
-    let [slow, failing] = list(&said, "alarms") else { panic!("{said}") };
-    let told = |alarm: &Value| {
+    let output = report_of(&planes(), &["--calls", "web=cart"]);
+    let [slow, failing] = list(&output, "alarms") else { panic!("{output}") };
+    let reported = |alarm: &Value| {
         json!([alarm["second"], alarm["until"], alarm["plane"], alarm["signal"], alarm["culprits"]])
     };
-    assert_eq!(told(slow), json!([510, 590, "west", "latency", ["cart", "web"]]));
+    assert_eq!(reported(slow), json!([510, 590, "west", "latency", ["cart", "web"]]));
     assert_eq!(slow["values"], json!({ "east": 20_000, "west": 82_000 }));
-    assert_eq!(told(failing), json!([820, 890, "east", "failures", ["cart"]]));
+    assert_eq!(reported(failing), json!([820, 890, "east", "failures", ["cart"]]));
     assert_eq!(report_of(&planes(), &[])["alarms"][0]["culprits"], json!(["web", "cart"]));
     let unlearned = report_of(&planes(), &["--learn", "500"]);
     assert!(
@@ -131,10 +131,10 @@ fn incident_ranking_ignores_the_labelled_culprit() {
     let issue =
         |culprit| json!({ "worse": "latency", "culprit": culprit, "rows": figures(0.9, 0.7) });
     let text = json!({ "calls_whom": { "web": ["cart"] }, "well": figures(0.2, 0.1), "issues": [issue("cart"), issue("web")] });
-    let said = report_of(&text.to_string(), &[]);
-    assert_eq!(said["incidents"][1]["culprits"], json!(["cart", "web"]));
-    assert_eq!(said["incidents"][1]["own_rises"], json!([0.6, 0.1]));
-    assert_eq!(said["score"]["latency"], json!({ "incidents": 2, "first": 1, "among_three": 2 }));
+    let output = report_of(&text.to_string(), &[]);
+    assert_eq!(output["incidents"][1]["culprits"], json!(["cart", "web"]));
+    assert_eq!(output["incidents"][1]["own_rises"], json!([0.6, 0.1]));
+    assert_eq!(output["score"]["latency"], json!({ "incidents": 2, "first": 1, "among_three": 2 }));
 }
 
 #[test]
@@ -157,8 +157,8 @@ fn invalid_file_or_option_is_refused_with_reason() {
         ("{\"issues\": 1}", "line 1"),
         ("{}", "no `issues`"),
     ] {
-        let said = refusal(&[path(&file(text))], 1);
-        assert!(said.contains(why) && said.contains("next:"), "{said}");
+        let output = refusal(&[path(&file(text))], 1);
+        assert!(output.contains(why) && output.contains("next:"), "{output}");
     }
     assert!(refusal(&[path(&file(&planes())), "--calls", "web=card"], 2).contains("`card`"));
     assert!(refusal(&["history.csv", "--query", "up"], 2).contains("cannot be used with"));
@@ -204,8 +204,8 @@ fn overlapping_faults_on_both_planes_are_reported_separately() {
     let text = windows(TWO_SERVICES, |at| {
         format!("{},20,20,{}", latency(at, 19, 59, 600..720), latency(at, 20, 110, 650..900))
     });
-    let said = report_of(&text, &[]);
-    let [shared] = list(&said, "shared") else { panic!("{said}") };
+    let output = report_of(&text, &[]);
+    let [shared] = list(&output, "shared") else { panic!("{output}") };
     let both = list(shared, "separate").iter().map(|it| json!([it["plane"], it["service"]]));
     assert_eq!(both.collect::<Vec<_>>(), [json!(["east", "a"]), json!(["west", "b"])]);
     assert!(shared["plane"].is_null() && shared["service"].is_string(), "{shared}");
@@ -226,10 +226,13 @@ fn date_and_time_may_be_separate_fields() {
             let date = date.replace("DD", &format!("{:02}", second / HOUR / 24 + 1));
             format!("{date}{between}{:02}:00:00{after}{value}\n", second / HOUR % 24)
         });
-        let said = report_of(&(header.to_owned() + &lines.concat()), &[]);
-        assert_eq!(beginnings(&said), [130 * HOUR, 200 * HOUR], "{header}");
-        assert_eq!(said["alarms"][0]["series"], if header.is_empty() { "value" } else { "orders" });
-        assert_eq!(said["notes"], json!([]));
+        let output = report_of(&(header.to_owned() + &lines.concat()), &[]);
+        assert_eq!(beginnings(&output), [130 * HOUR, 200 * HOUR], "{header}");
+        assert_eq!(
+            output["alarms"][0]["series"],
+            if header.is_empty() { "value" } else { "orders" }
+        );
+        assert_eq!(output["notes"], json!([]));
     }
 }
 
@@ -243,8 +246,8 @@ fn ambiguous_file_is_refused_with_reason() {
         ("name,tags,time,v\ncpu,,1772323200,1\n", "times are in column 3"),
         (r#"{"status":"success","data":{"resultType":"matrix"}}"#, "answer of Prometheus"),
     ] {
-        let said = refusal(&[path(&file(text))], 1);
-        assert!(said.split_whitespace().collect::<Vec<_>>().join(" ").contains(why), "{said}");
+        let output = refusal(&[path(&file(text))], 1);
+        assert!(output.split_whitespace().collect::<Vec<_>>().join(" ").contains(why), "{output}");
     }
 }
 
@@ -282,8 +285,8 @@ fn ranking_reports_whether_it_is_weighted_by_calls() {
     let well = |calls: u32| json!({ "ms": [1, 1, 1], "calls": [calls] });
     let issue = json!({ "worse": "ms", "rows": { "a": { "ms": [3] }, "b": { "ms": [9] } } });
     let text = json!({ "well": { "a": well(100), "b": well(1) }, "issues": [issue] }).to_string();
-    let said = &report_of(&text, &[])["incidents"][0];
-    assert_eq!((&said["own_rises"], &said["weighted"]), (&json!([2.0, 8.0]), &json!(true)));
+    let output = &report_of(&text, &[])["incidents"][0];
+    assert_eq!((&output["own_rises"], &output["weighted"]), (&json!([2.0, 8.0]), &json!(true)));
     assert!(text_of(&text).contains("own rise times calls"));
     assert!(!text_of(&text.replace("calls", "other")).contains("calls"));
 }

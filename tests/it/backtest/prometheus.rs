@@ -95,9 +95,9 @@ fn prometheus(dir: &Path) -> (Running, String) {
 }
 
 /// Returns the plane, signal, first culprit and step of each alarm.
-fn alarms(said: &Value) -> Value {
+fn alarms(output: &Value) -> Value {
     let step = |alarm: &Value| (alarm["second"].as_i64().unwrap() - START) / 20;
-    list(said, "alarms")
+    list(output, "alarms")
         .iter()
         .map(|a| json!([a["plane"], a["signal"], a["culprits"][0], step(a)]))
         .collect()
@@ -110,9 +110,12 @@ fn history_is_read_from_prometheus_in_pages() {
     let (mut process, url) = prometheus(dir.path());
     let end = (START + (STEPS - 1) * 20).to_string();
     let long = ["--prometheus", &url, "--step", "20s", "--from", "2024-01-01", "--to", &end];
-    let said = report(&[&long[..], &["--query", "orders{shop=\"a&b\"}"]].concat());
-    assert_eq!((&said["values"], beginnings(&said)), (&json!(STEPS), vec![START + 13_500 * 20]));
-    assert_eq!(said["alarms"][0]["series"], "orders{shop=\"a&b\"}");
+    let output = report(&[&long[..], &["--query", "orders{shop=\"a&b\"}"]].concat());
+    assert_eq!(
+        (&output["values"], beginnings(&output)),
+        (&json!(STEPS), vec![START + 13_500 * 20])
+    );
+    assert_eq!(output["alarms"][0]["series"], "orders{shop=\"a&b\"}");
 
     let short =
         ["--prometheus", &url, "--step", "20s", "--from", "199m", "--to", "2024-01-01T03:19:00Z"];
@@ -150,8 +153,8 @@ fn history_is_read_from_prometheus_in_pages() {
         ([&short[..], &["--latency", "millis"]].concat(), "several series"),
         (vec!["--prometheus", url.trim_end_matches("prom/"), "--query", "up"], "HTTP status 404"),
     ] {
-        let said = refusal(&args, 1);
-        assert!(said.contains(why), "{said}");
+        let output = refusal(&args, 1);
+        assert!(output.contains(why), "{output}");
     }
     assert!(refusal(&short, 2).contains("needs a query"));
     assert!(
@@ -201,8 +204,11 @@ fn login_and_headers_are_sent_and_a_partial_result_is_noted() {
         ["--prometheus", &url, "--query", "up", "--step", "1m", "--from", "89m", "--to", &end];
     let login = ["--user", "Aladdin", "--password-file", &secret];
     let headers = ["--header", "X-Scope-OrgID: shop", "--header-file", &key];
-    let said = report(&[&query[..], &login, &headers].concat());
-    assert!(said["notes"].to_string().contains("The server warns: store west is down"), "{said}");
+    let output = report(&[&query[..], &login, &headers].concat());
+    assert!(
+        output["notes"].to_string().contains("The server warns: store west is down"),
+        "{output}"
+    );
 
     assert!(refusal(&[&query[..], &login].concat(), 1).contains("401"));
     let twice = [&query[..], &login, &["--header", "Authorization=x"]].concat();

@@ -22,23 +22,24 @@ fn unusual_values_find_14_of_23_anomalies_with_at_most_9_false_alarms() {
     let dir = data("signals");
     let (mut anomalies, mut found, mut false_alarms, mut weeks) = (0, 0, 0, Vec::new());
     for file in fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
-        let (text, said) = (fs::read_to_string(&file).unwrap(), report(&[file.to_str().unwrap()]));
+        let (text, output) =
+            (fs::read_to_string(&file).unwrap(), report(&[file.to_str().unwrap()]));
         let windows: Vec<_> =
             (text.lines().filter_map(|line| line.strip_prefix("# anomaly ")?.split_once(' ')))
                 .map(|(from, to)| from.parse::<i64>().unwrap()..=to.parse().unwrap())
                 .collect();
-        let alarms = beginnings(&said);
+        let alarms = beginnings(&output);
         let hits =
             windows.iter().filter(|window| alarms.iter().any(|at| window.contains(at))).count();
         let misses =
             alarms.iter().filter(|at| !windows.iter().any(|window| window.contains(at))).count();
         assert_eq!(
-            said["score"],
+            output["score"],
             json!({ "anomalies": windows.len(), "found": hits, "false_alarms": misses })
         );
         (anomalies, found, false_alarms) =
             (anomalies + windows.len(), found + hits, false_alarms + misses);
-        weeks.push(said["weeks"].as_f64().unwrap());
+        weeks.push(output["weeks"].as_f64().unwrap());
     }
     let weeks: f64 = weeks.iter().sum();
     println!("{found} of {anomalies} anomalies, {false_alarms} false alarms in {weeks:.1} weeks");
@@ -49,10 +50,10 @@ fn unusual_values_find_14_of_23_anomalies_with_at_most_9_false_alarms() {
 #[ignore = "needs the public data sets in ../shared/insight"]
 fn culprit_ranks_first_in_8_failure_and_6_latency_incidents_of_8() {
     let file = data("services.json");
-    let said = report(&[file.to_str().unwrap()]);
-    println!("{}", said["score"]);
-    assert_eq!(said["score"]["failed"], json!({ "incidents": 8, "first": 8, "among_three": 8 }));
-    let latency = &said["score"]["latency"];
+    let output = report(&[file.to_str().unwrap()]);
+    println!("{}", output["score"]);
+    assert_eq!(output["score"]["failed"], json!({ "incidents": 8, "first": 8, "among_three": 8 }));
+    let latency = &output["score"]["latency"];
     assert!(
         latency["incidents"] == 8
             && latency["first"].as_u64() >= Some(6)
@@ -64,7 +65,7 @@ fn culprit_ranks_first_in_8_failure_and_6_latency_incidents_of_8() {
 #[ignore = "needs the public data sets in ../shared/insight"]
 fn comparison_blames_only_the_slowed_plane() {
     let file = data("planes.csv");
-    let (text, said) = (
+    let (text, output) = (
         fs::read_to_string(&file).unwrap(),
         report(&[file.to_str().unwrap(), "--calls", "web=cart"]),
     );
@@ -80,7 +81,7 @@ fn comparison_blames_only_the_slowed_plane() {
         pairs.map(|pair| format!("{} {}", pair[0].1, pair[1].1)).collect()
     };
     let mut named = Vec::new();
-    for alarm in list(&said, "alarms") {
+    for alarm in list(&output, "alarms") {
         let (plane, slower) = (alarm["plane"].as_str().unwrap(), during(alarm));
         assert!(slower.iter().all(|slower| slower.contains(plane)), "{alarm}: {slower:?}");
         let culprit = format!("{plane}.{}=", alarm["culprits"][0].as_str().unwrap());
@@ -91,7 +92,7 @@ fn comparison_blames_only_the_slowed_plane() {
         named.push(slower[0].clone());
     }
     let mut shared = Vec::new();
-    for finding in list(&said, "shared") {
+    for finding in list(&output, "shared") {
         let slower = during(finding);
         assert!(
             slower.iter().all(|slower| slower.contains("all=") || slower.contains("store=")),

@@ -15,13 +15,13 @@ fn comparison_detects_simulated_faults_without_blaming_wrong_plane() {
         .output()
         .unwrap();
     assert!(ended.status.success(), "{ended:?}");
-    let said: Value = serde_json::from_slice(&ended.stdout).unwrap();
-    assert!(list(&said, "wrong_plane").is_empty() && list(&said, "false_alarms").is_empty());
-    assert_eq!(said["calm_days"], 1);
-    let kinds = said["faults"].as_object().unwrap();
+    let output: Value = serde_json::from_slice(&ended.stdout).unwrap();
+    assert!(list(&output, "wrong_plane").is_empty() && list(&output, "false_alarms").is_empty());
+    assert_eq!(output["calm_days"], 1);
+    let kinds = output["faults"].as_object().unwrap();
     assert!(
         kinds.len() == 7 && kinds.values().all(|kind| kind["found"].as_u64() > Some(0)),
-        "{said}"
+        "{output}"
     );
-    assert!(kinds["slow_service"]["median_seconds"].as_u64().unwrap() <= 30, "{said}");
+    assert!(kinds["slow_service"]["median_seconds"].as_u64().unwrap() <= 30, "{output}");
 }

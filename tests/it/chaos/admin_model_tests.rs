@@ -59,8 +59,8 @@ fn stale_read_is_caught() {
 #[test]
 fn lost_acknowledged_switch_is_caught() {
     let history = [timed(2, 5, switched(3, "west", "s3"))];
-    let said = check_group(&truth(), &first(), &history).unwrap_err();
-    assert!(said.contains("lost"), "{said}");
+    let output = check_group(&truth(), &first(), &history).unwrap_err();
+    assert!(output.contains("lost"), "{output}");
 }
 
 #[test]

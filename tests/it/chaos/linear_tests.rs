@@ -46,8 +46,8 @@ fn overlapping_operations_may_take_effect_in_either_order() {
 #[test]
 fn stale_read_is_named_in_the_error() {
     let history = [timed(0, 1, Op::Write(1)), timed(2, 3, Op::Read(0))];
-    let said = check(&Register, 0, &history).unwrap_err();
-    assert!(said.contains("after 1 of 2") && said.contains("Read(0)"), "{said}");
+    let output = check(&Register, 0, &history).unwrap_err();
+    assert!(output.contains("after 1 of 2") && output.contains("Read(0)"), "{output}");
 }
 
 #[test]

@@ -51,15 +51,15 @@ impl Desk {
 
     #[track_caller]
     fn run(&self, script: &str) -> String {
-        self.output(script).unwrap_or_else(|said| {
+        self.output(script).unwrap_or_else(|output| {
             // A summary of the tests shows only the first lines, and the error is the last.
-            panic!("{}\nin:\n{script}\n{said}", said.lines().last().unwrap_or_default())
+            panic!("{}\nin:\n{script}\n{output}", output.lines().last().unwrap_or_default())
         })
     }
 
     #[track_caller]
     fn refuses(&self, script: &str, words: &str) {
-        let said = self.output(script).expect_err(script);
-        assert!(said.contains(words), "{script}\n{said}");
+        let output = self.output(script).expect_err(script);
+        assert!(output.contains(words), "{script}\n{output}");
     }
 }

@@ -7,9 +7,9 @@ use crate::process::require_programs;
 fn init_accepts_host_names_and_keeps_birth_tokens_out_of_manifests() {
     let desk = Desk::new();
     let members = "--members a=A.example.com,b=198.51.100.10,c=2001:db8::10";
-    let said = desk.run(&format!("biplane init prod --kubernetes {members}"));
-    assert!(said.lines().all(|line| line.len() <= 80), "{said}");
-    assert_eq!(said.matches("config/chart/first-start prod/").count(), 3, "{said}");
+    let output = desk.run(&format!("biplane init prod --kubernetes {members}"));
+    assert!(output.lines().all(|line| line.len() <= 80), "{output}");
+    assert_eq!(output.matches("config/chart/first-start prod/").count(), 3, "{output}");
     desk.run(
         "grep -Fx 'peer = \"a.example.com:7410\"' prod/cluster.toml
          grep -Fx 'dns = \"[2001:db8::10]:53\"' prod/cluster.toml

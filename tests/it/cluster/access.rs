@@ -35,8 +35,8 @@ impl Client {
     pub(super) fn run(&self, args: &[&str]) -> (Option<i32>, String) {
         let mut command = Command::new(BIPLANE);
         let ended = command.args(args).env("BIPLANE_DIR", self.dir.path()).output().unwrap();
-        let said = String::from_utf8_lossy(&ended.stdout).into_owned();
-        (ended.status.code(), said + &String::from_utf8_lossy(&ended.stderr))
+        let output = String::from_utf8_lossy(&ended.stdout).into_owned();
+        (ended.status.code(), output + &String::from_utf8_lossy(&ended.stderr))
     }
 }
 
@@ -61,20 +61,20 @@ fn token_is_limited_by_role_and_revoked_on_every_node() {
         admin(&world, &["token", "create", "night", "--role", "operator", "--group", "shop"]);
     let (viewer, operator) =
         (Client::with_token(&world, &viewer), Client::with_token(&world, &operator));
-    let (code, said) = viewer.run(&["status"]);
-    assert!(code == Some(0) && said.contains("shop"), "{said}");
-    let (code, said) = viewer.run(&["switch", "shop", "--dry-run"]);
-    assert!(code == Some(0) && said.contains("shop would switch"), "{said}");
-    let (code, said) = viewer.run(&["switch", "shop"]);
-    assert!(code == Some(1) && said.contains("`watcher` has the role viewer"), "{said}");
-    let (code, said) = operator.run(&["freeze", "shop", "--reason", "night"]);
-    assert_eq!(code, Some(0), "{said}");
-    let (code, said) = operator.run(&["freeze", "--all"]);
-    assert!(code == Some(1) && said.contains("may act on shop only"), "{said}");
-    let (code, said) = operator.run(&["token", "list"]);
-    assert!(code == Some(1) && said.contains("needs one of: admin"), "{said}");
-    let (code, said) = operator.run(&["thaw", "shop"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = viewer.run(&["status"]);
+    assert!(code == Some(0) && output.contains("shop"), "{output}");
+    let (code, output) = viewer.run(&["switch", "shop", "--dry-run"]);
+    assert!(code == Some(0) && output.contains("shop would switch"), "{output}");
+    let (code, output) = viewer.run(&["switch", "shop"]);
+    assert!(code == Some(1) && output.contains("`watcher` has the role viewer"), "{output}");
+    let (code, output) = operator.run(&["freeze", "shop", "--reason", "night"]);
+    assert_eq!(code, Some(0), "{output}");
+    let (code, output) = operator.run(&["freeze", "--all"]);
+    assert!(code == Some(1) && output.contains("may act on shop only"), "{output}");
+    let (code, output) = operator.run(&["token", "list"]);
+    assert!(code == Some(1) && output.contains("needs one of: admin"), "{output}");
+    let (code, output) = operator.run(&["thaw", "shop"]);
+    assert_eq!(code, Some(0), "{output}");
 
     let mut command = Command::new(BIPLANE);
     command.args(["events", "-f"]).env("BIPLANE_DIR", operator.dir.path());
@@ -90,16 +90,16 @@ fn token_is_limited_by_role_and_revoked_on_every_node() {
     let listed = admin(&world, &["token", "list"]);
     assert!(listed.contains("night") && listed.contains("by admin at"), "{listed}");
     until(LIMIT, || {
-        let (code, said) = operator.run(&["status", "--stale"]);
-        let gone = code == Some(1) && said.contains("was revoked");
-        if gone { Ok(()) } else { Err(said) }
+        let (code, output) = operator.run(&["status", "--stale"]);
+        let gone = code == Some(1) && output.contains("was revoked");
+        if gone { Ok(()) } else { Err(output) }
     });
     // The revocation is in the replicated log, so it survives a restart of all nodes.
     (0..3).for_each(|node| world.kill_node(node));
     (0..3).for_each(|node| world.start_node(node));
     world.wait_until_healthy(EAST);
-    let (code, said) = operator.run(&["status"]);
-    assert!(code == Some(1) && said.contains("was revoked"), "{said}");
+    let (code, output) = operator.run(&["status"]);
+    assert!(code == Some(1) && output.contains("was revoked"), "{output}");
     assert_eq!(viewer.run(&["status"]).0, Some(0));
     assert_restarted_node_refuses_revoked_token(&mut world);
 }
@@ -110,8 +110,8 @@ fn assert_restarted_node_refuses_revoked_token(world: &mut World) {
     let second = admin(world, &["token", "create", "second", "--role", "admin"]);
     let second = Client::with_token(world, &second);
     world.kill_node(0);
-    let (code, said) = second.run(&["token", "revoke", "admin"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = second.run(&["token", "revoke", "admin"]);
+    assert_eq!(code, Some(0), "{output}");
     (1..3).for_each(|node| world.kill_node(node));
     world.start_node(0);
     let api = world.api_of(0);
@@ -145,19 +145,19 @@ fn operator_with_certificate(world: &World) -> Client {
 fn client_certificate_authenticates_until_its_name_is_revoked() {
     let world = World::steady();
     let client = operator_with_certificate(&world);
-    let (code, said) = client.run(&["status"]);
-    assert!(code == Some(0) && said.contains("shop"), "{said}");
-    let (code, said) =
+    let (code, output) = client.run(&["status"]);
+    assert!(code == Some(0) && output.contains("shop"), "{output}");
+    let (code, output) =
         client.run(&["switch", "shop", "--to", "west", "--reason", "by certificate"]);
-    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(code, Some(0), "{output}");
     assert_eq!(world.last_ended()["by"], "ann");
-    let (code, said) = client.run(&["token", "list"]);
-    assert!(code == Some(1) && said.contains("`ann` has the role operator"), "{said}");
+    let (code, output) = client.run(&["token", "list"]);
+    assert!(code == Some(1) && output.contains("`ann` has the role operator"), "{output}");
     admin(&world, &["token", "revoke", "ann"]);
     until(LIMIT, || {
-        let (code, said) = client.run(&["status"]);
-        let gone = code == Some(1) && said.contains("`ann` was revoked");
-        if gone { Ok(()) } else { Err(said) }
+        let (code, output) = client.run(&["status"]);
+        let gone = code == Some(1) && output.contains("`ann` was revoked");
+        if gone { Ok(()) } else { Err(output) }
     });
 }
 
@@ -196,12 +196,12 @@ fn certificate_from_foreign_ca_counts_as_failed_login() {
     };
     here(&["init", "other", "--cluster", "world"]);
     here(&["certificate", "eve", "--role", "admin", "--cluster", "world", "--authority", "other"]);
-    let (code, said) = client.run(&["status"]);
-    assert!(code == Some(3) && said.contains("rejects this client's certificate"), "{said}");
+    let (code, output) = client.run(&["status"]);
+    assert!(code == Some(3) && output.contains("rejects this client's certificate"), "{output}");
     until(LIMIT, || {
         let events = world.api().get("/v1/events")?.to_string();
-        let told = events.contains("failed logins at") && events.contains("\"login\"");
-        if told { Ok(()) } else { Err(events) }
+        let reported = events.contains("failed logins at") && events.contains("\"login\"");
+        if reported { Ok(()) } else { Err(events) }
     });
 }
 

@@ -172,8 +172,8 @@ fn old_plane_stops_writing_before_new_plane_starts() {
     assert!(east["may_act"] == true && east["epoch"] == "1.1", "{east}");
     assert_eq!(may_act(&world, "west")["may_act"], false);
     for (to, at) in [(WEST, "west"), (EAST, "east"), (WEST, "west")] {
-        let (code, said) = world.biplane(&["switch", "shop", "--to", at, "--reason", "a drill"]);
-        assert!(code == Some(0) && said.contains(&format!("shop is on {at}")), "{said}");
+        let (code, output) = world.biplane(&["switch", "shop", "--to", at, "--reason", "a drill"]);
+        assert!(code == Some(0) && output.contains(&format!("shop is on {at}")), "{output}");
         storage.wait_for_writes(at);
         world.wait_until_healthy(to);
         let last = world.last_ended();
@@ -223,8 +223,8 @@ fn restarted_agent_first_stops_leftover_service() {
     assert!(!Path::new(&format!("/proc/{}/fd/0", left.trim())).exists(), "both write");
     storage.wait_for_writes("east");
     // The new process holds the lease, and the group still switches normally.
-    let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert_eq!(code, Some(0), "{output}");
     storage.wait_for_writes("west");
     assert_eq!(storage.turns(), ["east", "west"]);
 }
@@ -236,8 +236,8 @@ fn agent_stops_service_without_controllers_and_resumes_with_them() {
         world.signal_node(node, Signal::STOP);
     }
     until(LIMIT, || match may_act(&world, "east") {
-        told if told["may_act"] == false && told["phase"] == "stopped" => Ok(()),
-        told => Err(told.to_string()),
+        reported if reported["may_act"] == false && reported["phase"] == "stopped" => Ok(()),
+        reported => Err(reported.to_string()),
     });
     storage.assert_no_writes_for(Duration::from_millis(300));
     for node in 0..3 {
@@ -272,8 +272,8 @@ fn agent_that_fails_to_start_still_stops_leftover_service() {
     let ended =
         std::process::Command::new(env!("CARGO_BIN_EXE_biplane")).arg("agent").arg(&file).output();
     let ended = ended.unwrap();
-    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
-    assert!(!ended.status.success() && said.contains("gateway.token"), "{said}");
+    let output = String::from_utf8_lossy(&ended.stderr).into_owned();
+    assert!(!ended.status.success() && output.contains("gateway.token"), "{output}");
     let east = || storage.writes().iter().filter(|(plane, _)| plane == "east").count();
     let before = east();
     std::thread::sleep(Duration::from_millis(300));

@@ -126,7 +126,7 @@ fn asking(pager: &Pager) -> World {
     // The change is refused until all members support the required ruleset.
     until(LIMIT, || match world.biplane(&["config", "apply", &file, "--reason", "ask first"]) {
         (Some(0), _) => Ok(()),
-        (_, said) => Err(said),
+        (_, output) => Err(output),
     });
     world.wait_until_healthy(EAST);
     world
@@ -143,27 +143,27 @@ fn group_fails_over_after_notified_operator_approves() {
     // The retry has the same id, so that receivers can deduplicate.
     assert_eq!(pager.turned_away.try_recv().as_ref(), Ok(&raised["id"]));
     until(LIMIT, || {
-        let told = std::fs::read_to_string(world.file("told.log")).unwrap_or_default();
-        if told.contains("\"kind\":\"ask\"") { Ok(()) } else { Err(told) }
+        let reported = std::fs::read_to_string(world.file("told.log")).unwrap_or_default();
+        if reported.contains("\"kind\":\"ask\"") { Ok(()) } else { Err(reported) }
     });
     let pending = run_ok(&world, &["pending"]);
     assert!(pending.contains("open") && pending.contains("shop"), "{pending}");
     let alarms = run_ok(&world, &["alarms"]);
     let id = alarms.split_whitespace().find(|word| word.starts_with('a') && word.contains('-'));
     let id = id.expect("an id").to_owned();
-    let said = run_ok(&world, &["ack", &id, "--reason", "looking"]);
-    assert!(said.contains("acknowledged"), "{said}");
+    let output = run_ok(&world, &["ack", &id, "--reason", "looking"]);
+    assert!(output.contains("acknowledged"), "{output}");
     pager.wait_for_message("acknowledged", "ask");
     assert!(world.switchovers().is_empty(), "nothing moved before the answer");
 
-    let said = run_ok(&world, &["approve", "shop", "--reason", "east is gone"]);
-    assert!(said.contains("shop is on west"), "{said}");
+    let output = run_ok(&world, &["approve", "shop", "--reason", "east is gone"]);
+    assert!(output.contains("shop is on west"), "{output}");
     world.wait_for_users_on(WEST);
     let last = world.last_ended();
     assert_eq!((&last["kind"], &last["by"]), (&"approved".into(), &"admin".into()), "{last:#}");
     pager.wait_for_message("cleared", "ask");
-    let (code, said) = world.biplane(&["approve", "shop"]);
-    assert!(code == Some(1) && said.contains("there is no approval request"), "{said}");
+    let (code, output) = world.biplane(&["approve", "shop"]);
+    assert!(code == Some(1) && output.contains("there is no approval request"), "{output}");
     let events = run_ok(&world, &["events"]);
     assert!(events.contains("approved by admin: east is gone"), "{events}");
 }
@@ -190,11 +190,11 @@ fn new_leader_raises_member_lost_and_clears_it_on_return() {
 #[test]
 fn timed_freeze_expires_and_shows_its_author() {
     let world = World::steady();
-    let said = until(LIMIT, || match world.biplane(&["freeze", "shop", "--for", "3s"]) {
-        (Some(0), said) => Ok(said),
-        (_, said) => Err(said),
+    let output = until(LIMIT, || match world.biplane(&["freeze", "shop", "--for", "3s"]) {
+        (Some(0), output) => Ok(output),
+        (_, output) => Err(output),
     });
-    assert!(said.contains("for 3.0 s"), "{said}");
+    assert!(output.contains("for 3.0 s"), "{output}");
     let group = world.api().get("/v1/groups/shop").unwrap();
     assert_eq!(group["frozen_by"]["by"], "admin", "{group:#}");
     assert!(group["frozen_by"]["until"].is_u64(), "{group:#}");
@@ -202,13 +202,13 @@ fn timed_freeze_expires_and_shows_its_author() {
         let group = world.api().get("/v1/groups/shop")?;
         if group["frozen"].is_null() { Ok(()) } else { Err(group.to_string()) }
     });
-    let (_, said) = world.biplane(&["freeze", "shop", "--for", "1h"]);
-    assert!(said.contains("no automatic switchovers for 1 h"), "{said}");
-    let (_, said) = world.biplane(&["freeze", "shop", "--for", "5m"]);
-    assert!(said.contains("already frozen by admin") && !said.contains("5 min"), "{said}");
+    let (_, output) = world.biplane(&["freeze", "shop", "--for", "1h"]);
+    assert!(output.contains("no automatic switchovers for 1 h"), "{output}");
+    let (_, output) = world.biplane(&["freeze", "shop", "--for", "5m"]);
+    assert!(output.contains("already frozen by admin") && !output.contains("5 min"), "{output}");
     assert_eq!(world.biplane(&["thaw", "shop"]).0, Some(0));
-    let (code, said) = world.biplane(&["freeze", "shop", "--for", "soon"]);
-    assert!(code == Some(2) && said.contains("write for example 90s"), "{said}");
+    let (code, output) = world.biplane(&["freeze", "shop", "--for", "soon"]);
+    assert!(code == Some(2) && output.contains("write for example 90s"), "{output}");
     let body = serde_json::json!({ "on": true, "for_ms": 0 });
     let refused = world.api().post("/v1/groups/shop/freeze", &body).unwrap_err();
     assert!(refused.contains("from 1 to 31536000000"), "{refused}");
@@ -226,8 +226,8 @@ fn failed_logins_are_logged_and_raise_alarm() {
     let name = client.lines().find_map(|line| line.strip_prefix("token = ")).expect("a token file");
     std::fs::write(bad.path().join(name.trim_matches('"')), "no-such-token\n").unwrap();
     let dir = bad.path().to_str().expect("ASCII");
-    let (code, said) = world.biplane(&["status", "--dir", dir]);
-    assert!(code == Some(1), "{said}");
+    let (code, output) = world.biplane(&["status", "--dir", dir]);
+    assert!(code == Some(1), "{output}");
     until(LIMIT, || {
         let events = world.api().get("/v1/events")?.to_string();
         if events.contains("failed logins at") { Ok(()) } else { Err(events) }

@@ -21,11 +21,11 @@ fn audit_export_is_complete_and_verify_detects_tampering() {
 
     let file = world.file("audit.jsonl").to_str().expect("ASCII").to_owned();
     // Retry, because the latest applied entries may not have reached the files yet.
-    let said = until(LIMIT, || match world.biplane(&["audit", "export", &file]) {
-        (Some(0), said) => Ok(said),
-        (_, said) => {
+    let output = until(LIMIT, || match world.biplane(&["audit", "export", &file]) {
+        (Some(0), output) => Ok(output),
+        (_, output) => {
             let _ = std::fs::remove_file(&file);
-            Err(said)
+            Err(output)
         }
     });
     let (code, again) = world.biplane(&["audit", "export", &file]);
@@ -33,29 +33,29 @@ fn audit_export_is_complete_and_verify_detects_tampering() {
         code == Some(1) && again.contains("name a new file"),
         "evidence is not overwritten: {again}"
     );
-    assert!(said.contains("entries, 2 to"), "from the first entry on: {said}");
-    let said = run_ok(&world, &["audit", "verify", &file, "--head", &noted]);
-    assert!(said.starts_with("complete and unchanged: "), "{said}");
+    assert!(output.contains("entries, 2 to"), "from the first entry on: {output}");
+    let output = run_ok(&world, &["audit", "verify", &file, "--head", &noted]);
+    assert!(output.starts_with("complete and unchanged: "), "{output}");
     let whole = std::fs::read_to_string(&file).unwrap();
     assert!(whole.contains("for the auditor") && whole.contains("and back"));
 
     let verify = |text: &str| {
         std::fs::write(&file, text).unwrap();
-        let (code, said) = world.biplane(&["audit", "verify", &file, "--head", &noted]);
-        assert_eq!(code, Some(1), "{said}");
-        said
+        let (code, output) = world.biplane(&["audit", "verify", &file, "--head", &noted]);
+        assert_eq!(code, Some(1), "{output}");
+        output
     };
-    let said = verify(&whole.replacen("for the auditor", "for the auditer", 1));
-    assert!(said.contains("was changed: its hash does not match"), "{said}");
+    let output = verify(&whole.replacen("for the auditor", "for the auditer", 1));
+    assert!(output.contains("was changed: its hash does not match"), "{output}");
     let without: Vec<&str> =
         whole.lines().filter(|line| !line.contains("for the auditor")).collect();
-    let said = verify(&(without.join("\n") + "\n"));
-    assert!(said.contains("entries were removed or changed"), "{said}");
+    let output = verify(&(without.join("\n") + "\n"));
+    assert!(output.contains("entries were removed or changed"), "{output}");
     let lines: Vec<&str> = whole.lines().collect();
-    let said = verify(&(lines[..10].join("\n") + "\n"));
+    let output = verify(&(lines[..10].join("\n") + "\n"));
     assert!(
-        said.contains("the end of the file is missing") && said.contains("the noted head"),
-        "{said}"
+        output.contains("the end of the file is missing") && output.contains("the noted head"),
+        "{output}"
     );
     world.wait_for_users_on(EAST);
 }

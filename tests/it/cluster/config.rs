@@ -10,20 +10,20 @@ use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 
 pub(super) fn run_ok(world: &World, args: &[&str]) -> String {
-    let (code, said) = world.biplane(args);
-    assert_eq!(code, Some(0), "{args:?}: {said}");
-    said
+    let (code, output) = world.biplane(args);
+    assert_eq!(code, Some(0), "{args:?}: {output}");
+    output
 }
 
 /// Returns the active cluster file, waiting until a leader has logged its text.
 pub(super) fn in_force(world: &World) -> String {
     until(LIMIT, || match world.biplane(&["config", "show"]) {
         // The version number follows the text, on standard error.
-        (Some(0), said) => match said.rsplit_once("biplane: configuration ") {
+        (Some(0), output) => match output.rsplit_once("biplane: configuration ") {
             Some((text, number)) if number.contains("--version") => Ok(text.to_owned()),
-            _ => Err(said),
+            _ => Err(output),
         },
-        (_, said) => Err(said),
+        (_, output) => Err(output),
     })
 }
 
@@ -66,29 +66,29 @@ fn running_cluster_applies_and_rolls_back_configuration() {
     assert_eq!(first, own, "the text is that of the file, comments and all");
     let file = written(&world, &with_blog(&first), &[("ttl = 1", "ttl = 2")]);
 
-    let said = run_ok(&world, &["config", "diff", &file]);
+    let output = run_ok(&world, &["config", "diff", &file]);
     assert!(
-        said.contains("+ groups.blog\n")
-            && said.contains("preferred_plane = \"west\"\n")
-            && said.contains("~ groups.shop.services: - \"pay\"\n")
-            && said.contains("~ zones.\"world.test\".ttl: 1 → 2\n"),
-        "{said}"
+        output.contains("+ groups.blog\n")
+            && output.contains("preferred_plane = \"west\"\n")
+            && output.contains("~ groups.shop.services: - \"pay\"\n")
+            && output.contains("~ zones.\"world.test\".ttl: 1 → 2\n"),
+        "{output}"
     );
-    assert!(!said.contains("nanos"), "{said}");
+    assert!(!output.contains("nanos"), "{output}");
     assert_eq!(version(&world), 1, "a dry run changes nothing");
     world.wait_until_healthy(EAST);
 
     let apply = ["config", "apply", &file, "--version", "1", "--reason", "a blog"];
-    let said = run_ok(&world, &apply);
-    assert!(said.contains("configuration 2 is active. Each controller"), "{said}");
+    let output = run_ok(&world, &apply);
+    assert!(output.contains("configuration 2 is active. Each controller"), "{output}");
     let wanted = std::fs::read_to_string(&file).unwrap();
     until(LIMIT, || {
         let now = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
         if now == wanted { Ok(()) } else { Err("no node has written its file anew".to_owned()) }
     });
-    let said = run_ok(&world, &apply);
-    assert!(said.contains("configuration 2 is already active: nothing has changed"), "{said}");
-    assert!(!said.contains("refused"), "{said}");
+    let output = run_ok(&world, &apply);
+    assert!(output.contains("configuration 2 is already active: nothing has changed"), "{output}");
+    assert!(!output.contains("refused"), "{output}");
     assert_eq!(version(&world), 2, "the same again is no other");
     for (node, name) in NODES.iter().enumerate() {
         until(LIMIT, || {
@@ -105,8 +105,8 @@ fn running_cluster_applies_and_rolls_back_configuration() {
         let log = world.node_mut(node).output_so_far();
         assert!(!log.iter().any(|line| line.contains("cluster file differs")), "{log:?}");
     }
-    let said = run_ok(&world, &["config", "show", "--list"]);
-    assert!(said.contains("a blog"), "{said}");
+    let output = run_ok(&world, &["config", "show", "--list"]);
+    assert!(output.contains("a blog"), "{output}");
 
     // The new configuration is in effect: the smaller `shop` group fails over when its plane dies.
     world.kill_plane(EAST);
@@ -135,8 +135,8 @@ fn invalid_configuration_is_refused_and_differing_file_only_warns() {
     let mut world = World::steady();
     let first = in_force(&world);
     let refused = |args: &[&str], words: &str| {
-        let (code, said) = world.biplane(args);
-        assert!(code == Some(1) && said.contains(words), "{args:?} {code:?}: {said}");
+        let (code, output) = world.biplane(args);
+        assert!(code == Some(1) && output.contains(words), "{args:?} {code:?}: {output}");
     };
     let other = written(&world, &first, &[("cluster = \"world\"", "cluster = \"other\"")]);
     refused(&["config", "apply", &other], "cannot be changed while the cluster runs");

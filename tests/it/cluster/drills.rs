@@ -22,38 +22,38 @@ fn drill_is(world: &World, field: &str, value: &str) -> Value {
 #[test]
 fn drill_switches_there_and_back_without_failed_requests() {
     let world = World::steady();
-    let (code, said) = world.biplane(&["drill", "plan", "shop"]);
-    assert!(code == Some(0) && said.contains("\nno obstacles now\n"), "{said}");
+    let (code, output) = world.biplane(&["drill", "plan", "shop"]);
+    assert!(code == Some(0) && output.contains("\nno obstacles now\n"), "{output}");
     let (over, gateway) = (AtomicBool::new(false), world.gateway());
-    let (said, heard) = std::thread::scope(|scope| {
+    let (output, received) = std::thread::scope(|scope| {
         let over = &over;
         let users = scope.spawn(move || {
-            let mut heard = Vec::new();
+            let mut received = Vec::new();
             while !over.load(Ordering::Relaxed) {
-                heard.push(get(gateway));
+                received.push(get(gateway));
             }
-            heard
+            received
         });
         let args =
             ["drill", "start", "shop", "--stay", "1s", "--goal", "10s", "--reason", "weekly"];
-        let (code, said) = world.biplane(&args);
+        let (code, output) = world.biplane(&args);
         over.store(true, Ordering::Relaxed);
-        assert_eq!(code, Some(0), "{said}");
-        (said, users.join().unwrap())
+        assert_eq!(code, Some(0), "{output}");
+        (output, users.join().unwrap())
     });
-    assert!(said.contains("shop is served by west") && said.contains("succeeded"), "{said}");
-    assert!(heard.contains(&UserOutcome::Plane(WEST)), "users were there");
+    assert!(output.contains("shop is served by west") && output.contains("succeeded"), "{output}");
+    assert!(received.contains(&UserOutcome::Plane(WEST)), "users were there");
     let lost: Vec<&UserOutcome> =
-        heard.iter().filter(|heard| matches!(heard, UserOutcome::Fault(_))).collect();
-    assert!(lost.is_empty(), "{lost:?} of {}", heard.len());
+        received.iter().filter(|received| matches!(received, UserOutcome::Fault(_))).collect();
+    assert!(lost.is_empty(), "{lost:?} of {}", received.len());
     world.wait_until_healthy(EAST);
     let report = world.api().get("/v1/drills/last").unwrap();
     assert_eq!((&report["verdict"], &report["by"]), (&"succeeded".into(), &"admin".into()));
     assert_eq!(report["there"]["drill"], report["id"], "{report:#}");
     until(LIMIT, || {
-        let told = metrics(&world, 0);
+        let reported = metrics(&world, 0);
         let known = "biplane_drill_succeeded_timestamp_seconds{group=\"shop\"} ";
-        if told.contains(known) { Ok(()) } else { Err(told) }
+        if reported.contains(known) { Ok(()) } else { Err(reported) }
     });
     // The gateway's count of lost connections matches what the users saw.
     until(LIMIT, || {
@@ -61,44 +61,44 @@ fn drill_switches_there_and_back_without_failed_requests() {
         let lost = ["there", "home_again"].map(|way| report[way]["connections_lost"].as_u64());
         if lost == [Some(0); 2] { Ok(()) } else { Err(format!("{lost:?}")) }
     });
-    let (code, said) = world.biplane(&["drill", "list", "--group", "shop"]);
-    assert!(code == Some(0) && said.contains("succeeded"), "{said}");
-    let (code, said) = world.biplane(&["drill", "report"]);
-    assert!(code == Some(0) && said.contains("drill: d"), "{said}");
+    let (code, output) = world.biplane(&["drill", "list", "--group", "shop"]);
+    assert!(code == Some(0) && output.contains("succeeded"), "{output}");
+    let (code, output) = world.biplane(&["drill", "report"]);
+    assert!(code == Some(0) && output.contains("drill: d"), "{output}");
 }
 
 #[test]
 fn aborted_drill_switches_back_and_freeze_blocks_new_drill() {
     let world = World::steady();
-    let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1h", "--no-wait"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["drill", "start", "shop", "--stay", "1h", "--no-wait"]);
+    assert_eq!(code, Some(0), "{output}");
     drill_is(&world, "state", "away");
     world.wait_for_users_on(WEST);
-    let (_, said) = world.biplane(&["status"]);
-    assert!(said.contains("practises a switchover of shop"), "{said}");
-    let (code, said) = world.biplane(&["drill", "start", "shop"]);
-    assert!(code == Some(1) && said.contains("is in progress"), "{said}");
+    let (_, output) = world.biplane(&["status"]);
+    assert!(output.contains("practises a switchover of shop"), "{output}");
+    let (code, output) = world.biplane(&["drill", "start", "shop"]);
+    assert!(code == Some(1) && output.contains("is in progress"), "{output}");
     // The latest drill is the refused one, but `abort` must find the running one.
-    let (code, said) = world.biplane(&["drill", "abort", "--reason", "enough"]);
-    assert!(code == Some(0) && said.contains("interrupted"), "{said}");
+    let (code, output) = world.biplane(&["drill", "abort", "--reason", "enough"]);
+    assert!(code == Some(0) && output.contains("interrupted"), "{output}");
     world.wait_until_healthy(EAST);
     world.biplane(&["freeze", "shop", "--reason", "a release"]);
-    let (code, said) = world.biplane(&["drill", "start", "shop"]);
-    assert!(code == Some(1) && said.contains("frozen: a release"), "{said}");
-    let (code, said) = world.biplane(&["drill", "abort"]);
-    assert!(code == Some(1) && said.contains("no drill is running"), "{said}");
-    let (code, said) = world.biplane(&["drill", "start", "shop", "--no-wait"]);
-    assert!(code == Some(1) && said.contains("refused"), "{said}");
+    let (code, output) = world.biplane(&["drill", "start", "shop"]);
+    assert!(code == Some(1) && output.contains("frozen: a release"), "{output}");
+    let (code, output) = world.biplane(&["drill", "abort"]);
+    assert!(code == Some(1) && output.contains("no drill is running"), "{output}");
+    let (code, output) = world.biplane(&["drill", "start", "shop", "--no-wait"]);
+    assert!(code == Some(1) && output.contains("refused"), "{output}");
 }
 
 #[test]
 fn scheduled_drill_runs_and_is_recorded_as_scheduled() {
     let regular = "[groups.shop.drill]\nat = \"* * * * *\"\nstay = \"1s\"\n";
     let world = World::steady_of(|text| format!("{text}\n{regular}"));
-    let (_, said) = world.biplane(&["drill", "list"]);
+    let (_, output) = world.biplane(&["drill", "list"]);
     let ended = until(LIMIT.max(Duration::from_secs(90)), || {
         let last = world.api().get("/v1/drills/last")?;
-        if last["state"] == "ended" { Ok(last) } else { Err(format!("{last}; {said}")) }
+        if last["state"] == "ended" { Ok(last) } else { Err(format!("{last}; {output}")) }
     });
     assert_eq!((&ended["verdict"], &ended["by"]), (&"succeeded".into(), &"schedule".into()));
     assert!(ended["scheduled"].is_u64() || ended["scheduled"].is_string(), "{ended:#}");
@@ -110,8 +110,8 @@ fn controller_drill_changes_leader_without_switchover() {
     let world = World::steady();
     let before = world.leader();
     let args = ["drill", "start", "shop", "--kind", "controllers", "--stay", "500ms"];
-    let (code, said) = world.biplane(&args);
-    assert!(code == Some(0) && said.contains("another controller led after"), "{said}");
+    let (code, output) = world.biplane(&args);
+    assert!(code == Some(0) && output.contains("another controller led after"), "{output}");
     assert_ne!(world.leader(), before);
     world.wait_until_healthy(EAST);
     let report = world.api().get("/v1/drills/last").unwrap();
@@ -121,8 +121,8 @@ fn controller_drill_changes_leader_without_switchover() {
 #[test]
 fn plane_failure_during_drill_moves_users_back_immediately() {
     let mut world = World::steady();
-    let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1h", "--no-wait"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["drill", "start", "shop", "--stay", "1h", "--no-wait"]);
+    assert_eq!(code, Some(0), "{output}");
     drill_is(&world, "state", "away");
     world.kill_plane(WEST);
     world.wait_for_users_on(EAST);
@@ -136,8 +136,8 @@ fn plane_failure_during_drill_moves_users_back_immediately() {
 fn outage_drill_causes_failover_recorded_as_simulated() {
     let world = World::steady();
     let args = ["drill", "start", "shop", "--kind", "outage", "--stay", "1s"];
-    let (code, said) = world.biplane(&args);
-    assert!(code == Some(0) && said.contains("succeeded"), "{said}");
+    let (code, output) = world.biplane(&args);
+    assert!(code == Some(0) && output.contains("succeeded"), "{output}");
     let report = world.api().get("/v1/drills/last").unwrap();
     let there = &report["there"];
     assert_eq!((&there["kind"], &there["drill"]), (&"automatic".into(), &report["id"]));

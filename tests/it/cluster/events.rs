@@ -23,14 +23,14 @@ fn follow(world: &World, stop: Arc<AtomicBool>) -> std::thread::JoinHandle<(Vec<
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let mut watch = client.events(Some(EventId::default()));
-            let (mut heard, mut moves) = (Vec::new(), 0);
+            let (mut received, mut moves) = (Vec::new(), 0);
             loop {
                 match tokio::time::timeout(Duration::from_secs(2), watch.next()).await {
-                    Ok(EventUpdate::Event(event)) => heard.push(event.id.to_string()),
+                    Ok(EventUpdate::Event(event)) => received.push(event.id.to_string()),
                     Ok(EventUpdate::Lost { .. }) => moves += 1,
-                    Ok(EventUpdate::Gap) => panic!("a gap after {:?}", heard.last()),
+                    Ok(EventUpdate::Gap) => panic!("a gap after {:?}", received.last()),
                     // The stream is idle, which means the end only if `stop` is set.
-                    Err(_) if stop.load(Ordering::Relaxed) => return (heard, moves),
+                    Err(_) if stop.load(Ordering::Relaxed) => return (received, moves),
                     Err(_) => {}
                 }
             }
@@ -69,15 +69,15 @@ fn event_stream_has_no_gaps_or_duplicates_across_reconnects() {
     }
     world.wait_for_users_on(EAST);
     stop.store(true, Ordering::Relaxed);
-    let (heard, moves) = watcher.join().unwrap();
+    let (received, moves) = watcher.join().unwrap();
     assert!(moves >= 1, "the watcher was never moved");
     let kept = until(LIMIT, || world.api().get("/v1/events"));
     assert_eq!(kept["gap"], false);
     let list = kept["events"].as_array().unwrap();
     let logged: Vec<&str> = list.iter().filter_map(|event| event["id"].as_str()).collect();
     // Unrelated events may have been logged after the watcher stopped.
-    let (till_then, later) = logged.split_at(heard.len().min(logged.len()));
-    assert_eq!(heard, till_then, "heard and kept");
+    let (till_then, later) = logged.split_at(received.len().min(logged.len()));
+    assert_eq!(received, till_then, "heard and kept");
     let after = &list[list.len() - later.len()..];
     assert!(after.iter().all(|event| event["kind"] != "freeze"), "not heard: {after:?}");
     let freezes = list.iter().filter(|event| event["kind"] == "freeze").count();

@@ -38,12 +38,14 @@ fn last_node_keeps_serving_dns_but_cannot_switch() {
 
 /// Checks the CLI's output when `c` is the only node left.
 fn assert_cli_reports_lost_quorum(world: &World) {
-    let said = until(LIMIT, || match world.biplane(&["status"]) {
+    let output = until(LIMIT, || match world.biplane(&["status"]) {
         // Retry, because a member is listed as missing only after a period of silence.
-        (Some(1), said) if said.contains("missing:    a (site") && said.contains(", b (site") => {
-            Ok(said)
+        (Some(1), output)
+            if output.contains("missing:    a (site") && output.contains(", b (site") =>
+        {
+            Ok(output)
         }
-        (code, said) => Err(format!("{code:?}: {said}")),
+        (code, output) => Err(format!("{code:?}: {output}")),
     });
     for part in [
         "NO QUORUM for ",
@@ -54,7 +56,7 @@ fn assert_cli_reports_lost_quorum(world: &World) {
         "shop   east",
         "nothing was changed",
     ] {
-        assert!(said.contains(part), "`{part}` is missing:\n{said}");
+        assert!(output.contains(part), "`{part}` is missing:\n{output}");
     }
     let (code, json) = world.biplane(&["status", "--json"]);
     let status = json.split("\n{\"error\"").next().unwrap_or_default();
@@ -70,15 +72,15 @@ fn assert_cli_reports_lost_quorum(world: &World) {
         &["shift", "list"],
     ];
     for words in shows {
-        let (code, said) = world.biplane(words);
+        let (code, output) = world.biplane(words);
         let why =
-            said.contains("the output is the state that one controller knows, and may be old");
-        assert!(code == Some(1) && why, "{words:?}: {said}");
-        assert!(!said.contains("stale=true"), "no command has this parameter: {said}");
+            output.contains("the output is the state that one controller knows, and may be old");
+        assert!(code == Some(1) && why, "{words:?}: {output}");
+        assert!(!output.contains("stale=true"), "no command has this parameter: {output}");
     }
     // This must work without a quorum, because a replacement cluster is built from its output.
-    let (code, said) = world.biplane(&["config", "show"]);
-    assert!(code == Some(1) && said.contains("[groups.shop]"), "{said}");
+    let (code, output) = world.biplane(&["config", "show"]);
+    assert!(code == Some(1) && output.contains("[groups.shop]"), "{output}");
 }
 
 #[test]

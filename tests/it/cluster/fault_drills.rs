@@ -20,16 +20,16 @@ fn injects(site: &Storefront, gateway: usize) -> bool {
 #[test]
 fn injected_errors_are_noticed_and_marked_and_end_without_controllers() {
     let mut site = Storefront::start(SETTINGS, "");
-    let (code, said) = site.says(&words("drill start shop --kind delay"), "set `mirror`");
-    assert_eq!(code, Some(1), "{said}");
+    let (code, output) = site.says(&words("drill start shop --kind delay"), "set `mirror`");
+    assert_eq!(code, Some(1), "{output}");
 
     let users = site.users(REQUESTS);
     until(LIMIT, || {
         (site.pages[EAST].requests() > 50).then_some(()).ok_or_else(|| "no users".to_owned())
     });
     let drill = words("drill start shop --kind errors --percent 50 --goal 50s --stay 1s");
-    let said = run_ok(&site.world, &drill);
-    println!("{said}");
+    let output = run_ok(&site.world, &drill);
+    println!("{output}");
     let report = site.world.api().get("/v1/drills/last").unwrap();
     let id = report["id"].as_str().unwrap();
     assert!(report["fault"]["evidence"].as_str().unwrap().contains("passed on west"), "{report:#}");
@@ -83,8 +83,8 @@ fn injected_delay_is_noticed_through_mirroring_and_cured_by_a_shift() {
     });
     site.says(&words("drill plan shop --kind delay"), "no obstacles");
     let drill = words("drill start shop --kind delay --delay 60ms --for 150s --stay 1s");
-    let said = run_ok(&site.world, &drill);
-    println!("{said}");
+    let output = run_ok(&site.world, &drill);
+    println!("{output}");
     let report = site.world.api().get("/v1/drills/last").unwrap();
     assert!(report["fault"]["evidence"].as_str().unwrap().contains("slow on east"), "{report:#}");
     assert!(report["fault"]["shift"].is_string(), "{report:#}");

@@ -159,16 +159,16 @@ fn making_group_exclusive_cuts_connections_opened_while_shared() {
         let file = file.to_str().expect("ASCII").to_owned();
         // Retry until the old lease has expired.
         until(LIMIT, || match world.biplane(&["config", "apply", &file]) {
-            (Some(0), said) => Ok(said),
-            (_, said) => Err(said),
+            (Some(0), output) => Ok(output),
+            (_, output) => Err(output),
         })
     };
     let exclusive = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
     let of_kind =
         |line: &&str| !line.starts_with("kind = \"exclusive\"") && !line.starts_with("lease =");
     let shared: Vec<&str> = exclusive.lines().filter(of_kind).collect();
-    let said = apply(&shared.join("\n"));
-    assert!(said.contains("warning: shop is no longer started by agents"), "{said}");
+    let output = apply(&shared.join("\n"));
+    assert!(output.contains("warning: shop is no longer started by agents"), "{output}");
     stores.is_written_to(EAST);
     let cuts = writer.cuts();
     apply(&exclusive);
@@ -178,8 +178,8 @@ fn making_group_exclusive_cuts_connections_opened_while_shared() {
     });
     world.wait_until_healthy(EAST);
     let before = stores.all().len();
-    let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert_eq!(code, Some(0), "{output}");
     stores.is_written_to(WEST);
     assert!(residue(&stores.all()[before..], EAST) <= COPY_BYTES, "east is written to late");
 }
@@ -189,8 +189,8 @@ fn lease_holding_gateway_forwards_to_one_plane_at_a_time() {
     let (world, stores, mut gateway, writer) = with_stores();
     for (old, new) in [(EAST, WEST), (WEST, EAST)] {
         let (before, cuts) = (stores.all().len(), writer.cuts());
-        let (code, said) = world.biplane(&["switch", "shop", "--to", PLANES[new]]);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, output) = world.biplane(&["switch", "shop", "--to", PLANES[new]]);
+        assert_eq!(code, Some(0), "{output}");
         stores.is_written_to(new);
         world.wait_until_healthy(new);
         assert!(writer.cuts() > cuts, "what was open to the old plane is cut");
@@ -206,8 +206,8 @@ fn lease_holding_gateway_forwards_to_one_plane_at_a_time() {
     // A gateway that shuts down cleanly releases its lease, so the switchover does not wait for it.
     gateway.signal(Signal::TERM);
     assert!(gateway.ended(LIMIT).success());
-    let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert_eq!(code, Some(0), "{output}");
     let last = world.last_ended();
     assert!(super::agents::waited(&last) < super::agents::WAIT_MS, "{last:#}");
 }
@@ -216,8 +216,8 @@ fn lease_holding_gateway_forwards_to_one_plane_at_a_time() {
 fn gateway_paused_beyond_its_lease_forwards_at_most_one_buffer() {
     let (world, stores, gateway, writer) = with_stores();
     gateway.signal(Signal::STOP);
-    let (code, said) = world.biplane(&["switch", "shop", "--to", "west", "--forced"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["switch", "shop", "--to", "west", "--forced"]);
+    assert_eq!(code, Some(0), "{output}");
     let last = world.last_ended();
     assert!(super::agents::waited(&last) >= super::agents::WAIT_MS - 1, "{last:#}");
     // The writer has meanwhile queued more data at the gateway than the gateway may forward.

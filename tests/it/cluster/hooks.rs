@@ -74,27 +74,27 @@ fn hooks_run_around_switchover_and_can_be_paused_or_skipped() {
     let manner = |words: &str| fs::write(world.file("manner"), words).unwrap();
     // The hook fails: the route stays, and the command says why.
     manner("badly");
-    let (exit, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert_eq!(exit, Some(1), "{said}");
-    assert!(said.contains("hook `before` failed") && said.contains("night shift"), "{said}");
+    let (exit, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert_eq!(exit, Some(1), "{output}");
+    assert!(output.contains("hook `before` failed") && output.contains("night shift"), "{output}");
     assert!(world.seen_on(EAST).is_ok());
     // While the hook runs, the operator pauses and resumes the switchover, and then skips the hook.
     manner("waits");
-    let (exit, said) = world.biplane(&["switch", "shop", "--to", "west", "--no-wait"]);
-    assert_eq!(exit, Some(0), "{said}");
+    let (exit, output) = world.biplane(&["switch", "shop", "--to", "west", "--no-wait"]);
+    assert_eq!(exit, Some(0), "{output}");
     last_is(&world, "preparing");
-    let (exit, said) = world.biplane(&["switchover", "pause", "last"]);
-    assert_eq!(exit, Some(0), "{said}");
+    let (exit, output) = world.biplane(&["switchover", "pause", "last"]);
+    assert_eq!(exit, Some(0), "{output}");
     last_is(&world, "paused");
-    let (exit, said) = world.biplane(&["switchover", "retry", "last"]);
-    assert!(exit != Some(0) && said.contains("paused"), "{said}");
+    let (exit, output) = world.biplane(&["switchover", "retry", "last"]);
+    assert!(exit != Some(0) && output.contains("paused"), "{output}");
     let (exit, _) =
         world.biplane(&["switchover", "resume", "last", "--reason", "the shift is over"]);
     assert_eq!(exit, Some(0));
     last_is(&world, "preparing");
     assert!(world.seen_on(EAST).is_ok());
-    let (exit, said) = world.biplane(&["switchover", "skip", "last"]);
-    assert_eq!(exit, Some(0), "{said}");
+    let (exit, output) = world.biplane(&["switchover", "skip", "last"]);
+    assert_eq!(exit, Some(0), "{output}");
     manner("well");
     last_is(&world, "done");
     world.wait_for_users_on(WEST);
@@ -107,8 +107,8 @@ fn hooks_run_around_switchover_and_can_be_paused_or_skipped() {
     let (_, explained) = world.biplane(&["explain", "last"]);
     assert!(explained.contains("hook `before`: skipped by admin"), "{explained}");
     // Switch back, with both hooks succeeding.
-    let (exit, said) = world.biplane(&["switch", "shop", "--to", "east"]);
-    assert_eq!(exit, Some(0), "{said}");
+    let (exit, output) = world.biplane(&["switch", "shop", "--to", "east"]);
+    assert_eq!(exit, Some(0), "{output}");
     world.wait_for_users_on(EAST);
     let told = until(LIMIT, || {
         let told = told(&world);

@@ -18,22 +18,24 @@ fn start(world: &World, command: &str, file: &str) -> Running {
 /// Waits until `biplane alarms` shows all of `words`.
 fn alarms_show(world: &World, words: &[&str]) {
     until(2 * LIMIT, || {
-        let (_, said) = world.biplane(&["alarms", "--json"]);
-        if words.iter().all(|word| said.contains(word)) { Ok(()) } else { Err(said) }
+        let (_, output) = world.biplane(&["alarms", "--json"]);
+        if words.iter().all(|word| output.contains(word)) { Ok(()) } else { Err(output) }
     });
 }
 
 fn alarms_lack(world: &World, kinds: &[&str]) {
     until(2 * LIMIT, || match world.biplane(&["alarms", "--json"]) {
-        (Some(0), said) if kinds.iter().all(|it| !said.contains(&format!("\"{it}\""))) => Ok(()),
-        (_, said) => Err(said),
+        (Some(0), output) if kinds.iter().all(|it| !output.contains(&format!("\"{it}\""))) => {
+            Ok(())
+        }
+        (_, output) => Err(output),
     });
 }
 
 fn retried(world: &World, args: &[&str]) -> String {
     until(LIMIT, || match world.biplane(args) {
-        (Some(0), said) => Ok(said),
-        (_, said) => Err(said),
+        (Some(0), output) => Ok(output),
+        (_, output) => Err(output),
     })
 }
 
@@ -85,8 +87,8 @@ fn gateway_agent_and_client_follow_moved_controllers_also_after_restart() {
         &world,
         &["outdated-file", "gateway gateway-1", "agent agent-west", "gateway lb-file"],
     );
-    let said = retried(&world, &["status"]);
-    assert!(said.contains("client.toml is outdated: replace"), "{said}");
+    let output = retried(&world, &["status"]);
+    assert!(output.contains("client.toml is outdated: replace"), "{output}");
 
     // With `a` dead, none of the addresses in the settings of the gateway, the agents, the driver
     // and the client leads to a controller.
@@ -132,8 +134,8 @@ fn stopped_driver_is_not_hidden_by_another_of_its_name() {
     });
     alarms_show(&world, &["duplicate", "lb-proxy"]);
     drivers[0].kill();
-    let (_, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert!(said.contains("lb-proxy"), "{said}");
+    let (_, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert!(output.contains("lb-proxy"), "{output}");
     assert_eq!(read(&world, "proxy-1").trim(), "east");
     retried(&world, &["gateway", "remove", "lb-proxy"]);
     alarms_lack(&world, &["duplicate"]);

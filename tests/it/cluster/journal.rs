@@ -63,18 +63,20 @@ fn journal_has_contiguous_segments_and_replay_detects_corruption() {
     let dir = world.journal(NODES[0]);
     let dir = dir.to_str().expect("ASCII");
     until(LIMIT, || match world.biplane(&["replay", dir, "--tell"]) {
-        (Some(0), said) if said.contains("  leader  ") && said.contains("0000000002-000001") => {
+        (Some(0), output)
+            if output.contains("  leader  ") && output.contains("0000000002-000001") =>
+        {
             Ok(())
         }
-        (code, said) => Err(format!("{code:?}: {said}")),
+        (code, output) => Err(format!("{code:?}: {output}")),
     });
     // A node that shuts down cleanly closes its journal.
     world.signal_node(0, rustix::process::Signal::TERM);
     world.node_ended(0);
-    let (code, said) = world.biplane(&["replay", dir]);
+    let (code, output) = world.biplane(&["replay", dir]);
     assert!(
-        code == Some(0) && said.contains("stopped") && said.contains("same outputs again"),
-        "{said}"
+        code == Some(0) && output.contains("stopped") && output.contains("same outputs again"),
+        "{output}"
     );
     // Flip one bit.
     let last = files(Path::new(dir)).pop().unwrap();
@@ -83,10 +85,10 @@ fn journal_has_contiguous_segments_and_replay_detects_corruption() {
     let middle = bad.len() / 2;
     bad[middle] ^= 1;
     std::fs::write(&last, bad).unwrap();
-    let (code, said) = world.biplane(&["replay", dir]);
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains("UNREADABLE") && said.contains("damaged at byte"), "{said}");
+    let (code, output) = world.biplane(&["replay", dir]);
+    assert_eq!(code, Some(1), "{output}");
+    assert!(output.contains("UNREADABLE") && output.contains("damaged at byte"), "{output}");
     std::fs::write(&last, good).unwrap();
-    let (code, said) = world.biplane(&["replay", "/nowhere"]);
-    assert!(code == Some(1) && said.contains("data_dir"), "{said}");
+    let (code, output) = world.biplane(&["replay", "/nowhere"]);
+    assert!(code == Some(1) && output.contains("data_dir"), "{output}");
 }

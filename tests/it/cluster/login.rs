@@ -84,9 +84,9 @@ impl Laptop {
     #[track_caller]
     fn says(&self, args: &[&str], code: i32, part: &str) -> String {
         let ended = Command::new(BIPLANE).args(args).env("BIPLANE_DIR", &self.0).output().unwrap();
-        let said = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
-        assert!(ended.status.code() == Some(code) && said.contains(part), "{args:?}: {said}");
-        said
+        let output = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
+        assert!(ended.status.code() == Some(code) && output.contains(part), "{args:?}: {output}");
+        output
     }
 }
 
@@ -111,8 +111,8 @@ fn command_line_logs_in_by_the_device_flow_and_one_person_never_counts_as_two() 
     page.press("Confirm");
     browser::sign_in(&mut page, "ann");
     page.shows("The device is logged in.");
-    let said = login.wait_for_line("logged in as ann-sso-", LIMIT);
-    assert!(said.ends_with(": operator for shop") && login.ended(LIMIT).success(), "{said}");
+    let output = login.wait_for_line("logged in as ann-sso-", LIMIT);
+    assert!(output.ends_with(": operator for shop") && login.ended(LIMIT).success(), "{output}");
     assert_eq!(ann.0.join("login").metadata().unwrap().permissions().mode() & 0o777, 0o600);
     ann.says(&["freeze", "pay"], 1, "may act on shop only");
     ann.says(&["config", "check", ann.0.join("client.toml").to_str().unwrap()], 0, ": ok");
@@ -253,7 +253,7 @@ fn config_check_finds_faults_in_oidc_and_never_shows_a_pasted_secret() {
     check("roles.sre = { role = 'operator', groups = ['shpo'] }", 0, "has no group `shpo`");
     check("roles.sre = 'admin'\nconsoles.z = 'https://z.test'", 0, "has no controller `z`");
     check("roles.sre = 'admin'\nca = 'missing.crt'", 0, "`ca` in [oidc]");
-    let said =
+    let output =
         check("roles.sre = 'admin'\nclient_secret = 'PASTED'", 0, "must name a readable file");
-    assert!(!said.contains("PASTED"), "{said}");
+    assert!(!output.contains("PASTED"), "{output}");
 }

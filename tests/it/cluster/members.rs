@@ -23,14 +23,14 @@ fn path(world: &World, name: &str) -> String {
 /// is gone.
 fn taken(world: &World, args: &[&str]) -> String {
     until(LIMIT, || match world.biplane(args) {
-        (Some(0), said) => Ok(said),
-        (_, said) => Err(said),
+        (Some(0), output) => Ok(output),
+        (_, output) => Err(output),
     })
 }
 
 fn refused(world: &World, args: &[&str], words: &str) {
-    let (code, said) = world.biplane(args);
-    assert!(code == Some(1) && said.contains(words), "{args:?}: {code:?}: {said}");
+    let (code, output) = world.biplane(args);
+    assert!(code == Some(1) && output.contains(words), "{args:?}: {code:?}: {output}");
 }
 
 /// Waits until the voting controllers have exactly these names and ids, and every replacement has
@@ -120,8 +120,8 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
     // A file that lists the replaced controllers can still be applied. The current controllers stay
     // in the configuration.
     std::fs::write(world.file("git.toml"), first_file.replace("ttl = 1", "ttl = 2")).unwrap();
-    let said = taken(&world, &["config", "apply", &path(&world, "git.toml")]);
-    assert!(said.contains("controllers that have been replaced, so [controllers]"), "{said}");
+    let output = taken(&world, &["config", "apply", &path(&world, "git.toml")]);
+    assert!(output.contains("controllers that have been replaced, so [controllers]"), "{output}");
     taken(&world, &["config", "apply", "--kept", "1"]);
     let active = taken(&world, &["config", "show"]);
     assert!(active.contains("id = 104") && active.contains("ttl = 1\n"), "{active}");
@@ -174,8 +174,8 @@ fn live_controllers_can_be_replaced_under_new_name_or_moved() {
     taken(&world, &held);
     let mut learner = Running::biplane(&["node", &format!("{out}/node.toml")]);
     until(LIMIT, || match world.biplane(&["member", "list"]) {
-        (_, said) if said.contains("is held as a learner") => Ok(()),
-        (_, said) => Err(said),
+        (_, output) if output.contains("is held as a learner") => Ok(()),
+        (_, output) => Err(output),
     });
     let again = [
         "member",
@@ -194,8 +194,8 @@ fn live_controllers_can_be_replaced_under_new_name_or_moved() {
 
     taken(&world, &held);
     let _new = Running::biplane(&["node", &format!("{out}/node.toml")]);
-    let said = done(&world, &["member", "promote", "d"]);
-    assert!(said.contains("controller d (id 5) votes"), "{said}");
+    let output = done(&world, &["member", "promote", "d"]);
+    assert!(output.contains("controller d (id 5) votes"), "{output}");
     assert_eq!(world.node_mut(2).ended(LIMIT).code(), REPLACED);
     world.start_node(2);
     assert_eq!(world.node_mut(2).ended(LIMIT).code(), REPLACED, "it never starts again");

@@ -18,15 +18,15 @@ fn copies_find_a_broken_page_on_the_standby_and_slow_pages_on_the_active_plane()
 
     site.pages[WEST].cart_status.store(404, Ordering::Relaxed);
     let broken = "as east did; /api/cart fails there with status 404";
-    let (code, said) = site.says(&ready, broken);
-    assert!(code == Some(1) && said.contains("no record of users on west"), "{said}");
-    let (_, said) =
+    let (code, output) = site.says(&ready, broken);
+    assert!(code == Some(1) && output.contains("no record of users on west"), "{output}");
+    let (_, output) =
         site.says(&["explain", "shop"], "switching to west would not help: west answered");
-    assert!(said.contains(broken), "{said}");
+    assert!(output.contains(broken), "{output}");
     site.pages[WEST].cart_status.store(200, Ordering::Relaxed);
     until(LIMIT, || {
-        let (code, said) = site.world.biplane(&ready);
-        if code == Some(0) { Ok(()) } else { Err(said) }
+        let (code, output) = site.world.biplane(&ready);
+        if code == Some(0) { Ok(()) } else { Err(output) }
     });
 
     // The health checks stay quick, so only the copies can show this.
@@ -36,8 +36,8 @@ fn copies_find_a_broken_page_on_the_standby_and_slow_pages_on_the_active_plane()
     });
     // A busy machine widens the learned range, so `tests/run` runs nothing beside this test.
     site.pages[EAST].delay_ms.store(100, Ordering::Relaxed);
-    let (_, said) = site.says(&compare, "mirrored traffic of shop is slow on east");
-    assert!(said.contains("the active plane east is worse"), "{said}");
+    let (_, output) = site.says(&compare, "mirrored traffic of shop is slow on east");
+    assert!(output.contains("the active plane east is worse"), "{output}");
 
     run_ok(&site.world, &["drain", "west", "--reason", "test"]);
     until(LIMIT, || {

@@ -83,18 +83,18 @@ fn paused_plane_causes_failover() {
 fn cli_distinguishes_wrong_port_ca_and_token() {
     let world = World::steady();
     let dir = world.cluster_dir();
-    let said = |words: &str| {
+    let output = |words: &str| {
         let mut command = std::process::Command::new(super::process::BIPLANE);
         let ended = command.args(["status", "--dir"]).arg(&dir).output().unwrap();
         assert!(!ended.status.success());
-        let said = String::from_utf8(ended.stderr).unwrap();
-        assert!(said.contains(words), "{said}");
+        let output = String::from_utf8(ended.stderr).unwrap();
+        assert!(output.contains(words), "{output}");
     };
     let changed = |file: &str, text: &str, words: &str| {
         let path = dir.join(file);
         let was = std::fs::read_to_string(&path).unwrap();
         std::fs::write(&path, text).unwrap();
-        said(words);
+        output(words);
         std::fs::write(&path, was).unwrap();
     };
     let client = |port: SocketAddr| {
@@ -123,39 +123,39 @@ fn operator_freezes_drains_and_switches_with_the_cli() {
         (&["drain", "west", "--reason", "works"], "works"),
     ];
     for (command, shown) in guards {
-        let (code, said) = biplane(command);
-        assert_eq!(code, Some(0), "{said}");
-        let (_, said) = biplane(&["status"]);
-        assert!(said.contains(shown), "{said}");
+        let (code, output) = biplane(command);
+        assert_eq!(code, Some(0), "{output}");
+        let (_, output) = biplane(&["status"]);
+        assert!(output.contains(shown), "{output}");
     }
-    let (code, said) = biplane(&["switch", "shop", "--to", "west"]);
-    assert!(code == Some(1) && said.contains("works"), "{said}");
+    let (code, output) = biplane(&["switch", "shop", "--to", "west"]);
+    assert!(code == Some(1) && output.contains("works"), "{output}");
     for command in [&["thaw", "shop"][..], &["thaw", "--all"], &["undrain", "west"]] {
-        let (code, said) = biplane(command);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, output) = biplane(command);
+        assert_eq!(code, Some(0), "{output}");
     }
-    let (_, said) = biplane(&["status"]);
-    assert!(!said.contains("frozen") && !said.contains("works"), "{said}");
-    let (code, said) = biplane(&["switch", "shop", "--dry-run"]);
-    assert!(code == Some(0) && said.contains("from east to west"), "{said}");
+    let (_, output) = biplane(&["status"]);
+    assert!(!output.contains("frozen") && !output.contains("works"), "{output}");
+    let (code, output) = biplane(&["switch", "shop", "--dry-run"]);
+    assert!(code == Some(0) && output.contains("from east to west"), "{output}");
     world.seen_on(EAST).unwrap();
-    let (code, said) = biplane(&["switch", "shop", "--to", "west", "--reason", "a drill"]);
-    assert!(code == Some(0) && said.contains("shop is on west"), "{said}");
+    let (code, output) = biplane(&["switch", "shop", "--to", "west", "--reason", "a drill"]);
+    assert!(code == Some(0) && output.contains("shop is on west"), "{output}");
     world.seen_on(WEST).unwrap();
-    let (code, said) = biplane(&["switch", "shop", "--to", "west"]);
-    assert_eq!(code, Some(1), "it is there already: {said}");
-    let (code, said) = biplane(&["switch", "shop", "--to", "east", "--epoch", "1.1"]);
-    assert_eq!(code, Some(1), "an old epoch: {said}");
-    let (code, said) = biplane(&["explain", "last"]);
-    assert!(code == Some(0) && said.contains("a drill"), "{said}");
-    let (code, said) = biplane(&["explain", "shop"]);
-    assert!(code == Some(0) && said.contains("shop has been on west"), "{said}");
-    let (code, said) = biplane(&["status", "--json"]);
-    let status: Value = serde_json::from_str(&said).unwrap();
-    assert!(code == Some(0) && status["groups"][0]["plane"] == "west", "{said}");
-    let (code, said) = biplane(&["switch", "shop", "--json"]);
-    let record: Value = serde_json::from_str(&said).unwrap();
-    assert!(code == Some(0) && record["state"] == "done", "{said}");
+    let (code, output) = biplane(&["switch", "shop", "--to", "west"]);
+    assert_eq!(code, Some(1), "it is there already: {output}");
+    let (code, output) = biplane(&["switch", "shop", "--to", "east", "--epoch", "1.1"]);
+    assert_eq!(code, Some(1), "an old epoch: {output}");
+    let (code, output) = biplane(&["explain", "last"]);
+    assert!(code == Some(0) && output.contains("a drill"), "{output}");
+    let (code, output) = biplane(&["explain", "shop"]);
+    assert!(code == Some(0) && output.contains("shop has been on west"), "{output}");
+    let (code, output) = biplane(&["status", "--json"]);
+    let status: Value = serde_json::from_str(&output).unwrap();
+    assert!(code == Some(0) && status["groups"][0]["plane"] == "west", "{output}");
+    let (code, output) = biplane(&["switch", "shop", "--json"]);
+    let record: Value = serde_json::from_str(&output).unwrap();
+    assert!(code == Some(0) && record["state"] == "done", "{output}");
     world.wait_until_healthy(EAST);
 }
 

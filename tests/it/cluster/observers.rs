@@ -45,9 +45,9 @@ fn wait_for_observer(world: &World, name: &str, role: &str, report: &str) {
         let group = &status["groups"][0];
         let plane = group["plane"].as_str().ok_or("no plane")?.to_owned();
         for service in listed(&group["services"]) {
-            let says = &service["planes"][&plane]["reports"][name];
-            if *says != report {
-                return Err(format!("{name} says {says} of {}", service["name"]));
+            let expected = &service["planes"][&plane]["reports"][name];
+            if *expected != report {
+                return Err(format!("{name} says {expected} of {}", service["name"]));
             }
         }
         Ok(())
@@ -106,9 +106,9 @@ fn observer_needs_own_certificate_and_entry_in_configuration() {
         std::fs::write(&file, text).unwrap();
         world.start_observer("probe-2");
         let ended = world.observer("probe-2").ended(LIMIT);
-        let said = world.observer("probe-2").said.join("\n");
-        assert_eq!(ended.code(), Some(1), "{said}");
-        assert!(said.contains("is not the certificate of observer probe-2"), "{said}");
+        let output = world.observer("probe-2").said.join("\n");
+        assert_eq!(ended.code(), Some(1), "{output}");
+        assert!(output.contains("is not the certificate of observer probe-2"), "{output}");
     }
     let made = Command::new(BIPLANE)
         .args(["certificate", "probe-2", "--observer", "--cluster", "world", "--authority", ".."])
@@ -127,10 +127,10 @@ fn observer_needs_own_certificate_and_entry_in_configuration() {
     let (without, _) = with.split_once("[observers.probe-2]").expect("it is the last");
     let file = written(&world, without, &[]);
     run_ok(&world, &["config", "apply", &file]);
-    let said = world
+    let output = world
         .observer("probe-2")
         .wait_for_line("not that of an observer of the configuration", LIMIT);
-    assert!(said.contains("refuses this member"), "{said}");
+    assert!(output.contains("refuses this member"), "{output}");
     assert!(!run_ok(&world, &["status"]).contains("probe-2"));
     let file = written(&world, &with, &[]);
     run_ok(&world, &["config", "apply", &file]);

@@ -25,12 +25,12 @@ fn node_refuses_to_start_if_cluster_file_lacks_members() {
     world.kill_node(1);
     fs::write(&file, kept).unwrap();
     world.start_node(1);
-    let said = world.node_refuses(1);
+    let output = world.node_refuses(1);
     assert!(
-        said.contains("names the members 2, but this cluster was created with 1, 2, 3"),
-        "{said}"
+        output.contains("names the members 2, but this cluster was created with 1, 2, 3"),
+        "{output}"
     );
-    assert!(said.contains("Put the members back"), "{said}");
+    assert!(output.contains("Put the members back"), "{output}");
     fs::write(&file, whole.replacen("[planes.", "# Another text, the same meaning.\n[planes.", 1))
         .unwrap();
     world.start_node(1);
@@ -78,7 +78,7 @@ fn member_with_newer_log_leaves_rolled_back_majority() {
     world.start_node(2);
     world.node_mut(2).wait_for_line("has forgotten what it had acknowledged", LIMIT);
     until(LIMIT, || match world.api_of(2).text("/readyz") {
-        Ok(said) => Err(format!("ready: {said}")),
+        Ok(output) => Err(format!("ready: {output}")),
         Err(why) if why.contains("not ready: it takes no part") => Ok(()),
         Err(why) => Err(why),
     });

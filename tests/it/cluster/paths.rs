@@ -33,10 +33,10 @@ fn set_west_upstream(world: &World, host: &str) {
 /// line.
 fn ready_says(world: &World, code: i32, words: &str) -> String {
     until(LIMIT, || {
-        let (exit, said) = world.biplane(&["ready", "shop"]);
-        assert!(said.lines().all(|line| line.chars().count() <= 80), "{said}");
-        let said = one_line(&said);
-        if exit == Some(code) && said.contains(words) { Ok(said) } else { Err(said) }
+        let (exit, output) = world.biplane(&["ready", "shop"]);
+        assert!(output.lines().all(|line| line.chars().count() <= 80), "{output}");
+        let output = one_line(&output);
+        if exit == Some(code) && output.contains(words) { Ok(output) } else { Err(output) }
     })
 }
 
@@ -50,16 +50,16 @@ fn with_user(world: &World, args: &[&str]) -> (Option<i32>, String, Vec<UserOutc
     let (over, gateway) = (AtomicBool::new(false), world.gateway());
     std::thread::scope(|scope| {
         let user = scope.spawn(|| {
-            let mut heard = Vec::new();
+            let mut received = Vec::new();
             while !over.load(Ordering::Relaxed) {
-                heard.push(get(gateway));
+                received.push(get(gateway));
                 std::thread::sleep(Duration::from_millis(20));
             }
-            heard
+            received
         });
-        let (code, said) = world.biplane(args);
+        let (code, output) = world.biplane(args);
         over.store(true, Ordering::Relaxed);
-        (code, one_line(&said), user.join().unwrap())
+        (code, one_line(&output), user.join().unwrap())
     })
 }
 
@@ -71,13 +71,13 @@ fn wrong_upstream_blocks_readiness_and_planned_switchovers_until_fixed() {
         [("127.0.0.13", "cannot reach west at 127.0.0.13"), ("127.0.0.11", "of west leads to east")]
     {
         set_west_upstream(&world, host);
-        let said = ready_says(&world, 1, fault);
-        assert!(said.contains("next: ") && said.contains("`upstream`"), "{said}");
+        let output = ready_says(&world, 1, fault);
+        assert!(output.contains("next: ") && output.contains("`upstream`"), "{output}");
         assert!(one_line(&run_ok(&world, &["status"])).contains(fault));
         for args in [&["drill", "start", "shop", "--stay", "1s"][..], &["switch", "shop"]] {
-            let (code, said, heard) = with_user(&world, args);
-            assert!(code == Some(1) && said.contains(fault), "{args:?}: {said}");
-            assert!(heard.iter().all(|it| *it == UserOutcome::Plane(EAST)), "{heard:?}");
+            let (code, output, received) = with_user(&world, args);
+            assert!(code == Some(1) && output.contains(fault), "{args:?}: {output}");
+            assert!(received.iter().all(|it| *it == UserOutcome::Plane(EAST)), "{received:?}");
         }
     }
     let gauge = |value: &str| {
@@ -90,8 +90,8 @@ fn wrong_upstream_blocks_readiness_and_planned_switchovers_until_fixed() {
     set_west_upstream(&world, "127.0.0.12");
     ready_says(&world, 0, "no record of users on west");
     gauge("1");
-    let (code, said, heard) = with_user(&world, &["drill", "start", "shop", "--stay", "1s"]);
-    assert!(code == Some(0) && heard.contains(&UserOutcome::Plane(WEST)), "{said}");
+    let (code, output, received) = with_user(&world, &["drill", "start", "shop", "--stay", "1s"]);
+    assert!(code == Some(0) && received.contains(&UserOutcome::Plane(WEST)), "{output}");
     assert_eq!(world.api().get("/v1/drills/last").unwrap()["verification"]["result"], "verified");
     ready_says(&world, 0, "west last served users at");
 }
@@ -116,12 +116,12 @@ fn failover_to_unreachable_upstream_is_unverified_and_raises_alarm() {
     );
     for args in [&["report", "last"][..], &["explain", "last"], &["alarms"]] {
         until(LIMIT, || {
-            let said = one_line(&world.biplane(args).1);
+            let output = one_line(&world.biplane(args).1);
             assert!(
-                !said.contains("users were served") && !said.contains("No action is needed"),
-                "{said}"
+                !output.contains("users were served") && !output.contains("No action is needed"),
+                "{output}"
             );
-            if said.contains("cannot reach west at 127.0.0.13") { Ok(()) } else { Err(said) }
+            if output.contains("cannot reach west at 127.0.0.13") { Ok(()) } else { Err(output) }
         });
     }
     set_west_upstream(&world, "127.0.0.12");
@@ -138,10 +138,10 @@ fn forced_switchover_to_wrong_upstream_exits_1_and_is_reversible() {
     let world = with_gateway_only();
     set_west_upstream(&world, "127.0.0.11");
     ready_says(&world, 1, "leads to east");
-    let (code, said, heard) =
+    let (code, output, received) =
         with_user(&world, &["switch", "shop", "--to", "west", "--forced", "--reason", "test"]);
-    assert!(code == Some(1) && said.contains("not all users reach west"), "{said}");
-    assert!(!heard.contains(&UserOutcome::Plane(WEST)), "{heard:?}");
+    assert!(code == Some(1) && output.contains("not all users reach west"), "{output}");
+    assert!(!received.contains(&UserOutcome::Plane(WEST)), "{received:?}");
     run_ok(&world, &["switch", "shop", "--to", "east"]);
     assert_eq!(world.last_ended()["verification"]["result"], "verified");
 }
@@ -152,14 +152,14 @@ fn drill_of_group_without_paths_exits_0_but_is_unverified() {
         let services = text.replace("[\"web\", \"cart\", \"pay\"]", "[\"web\", \"cart\"]");
         services + "[groups.batch]\nservices = [\"pay\"]\nmode = \"auto\"\ndwell = \"0s\"\n"
     });
-    let (code, said) = world.biplane(&["drill", "start", "batch", "--stay", "1s"]);
-    let said = one_line(&said);
-    assert!(code == Some(0) && said.contains("route changed, not verified"), "{said}");
-    assert!(!said.contains("users were served") && !said.contains("is served by"), "{said}");
-    let (code, said) = world.biplane(&["ready"]);
+    let (code, output) = world.biplane(&["drill", "start", "batch", "--stay", "1s"]);
+    let output = one_line(&output);
+    assert!(code == Some(0) && output.contains("route changed, not verified"), "{output}");
+    assert!(!output.contains("users were served") && !output.contains("is served by"), "{output}");
+    let (code, output) = world.biplane(&["ready"]);
     assert!(
-        code == Some(1) && said.contains("no DNS name, gateway or driver carries batch"),
-        "{said}"
+        code == Some(1) && output.contains("no DNS name, gateway or driver carries batch"),
+        "{output}"
     );
 }
 
@@ -173,9 +173,9 @@ fn gateway_restarted_with_wrong_token_is_reported_and_prevents_verification() {
     std::fs::write(world.file("gateway.token"), &token[..token.len() - 4]).unwrap();
     world.start_gateway();
     ready_says(&world, 1, "gateway gateway-1 has signed off, but");
-    let (code, said, heard) = with_user(&world, &["switch", "shop"]);
-    assert!(code == Some(0) && said.contains("gateway-1 has signed off"), "{said}");
-    assert!(heard.iter().all(|it| *it == UserOutcome::Plane(EAST)), "{heard:?}");
+    let (code, output, received) = with_user(&world, &["switch", "shop"]);
+    assert!(code == Some(0) && output.contains("gateway-1 has signed off"), "{output}");
+    assert!(received.iter().all(|it| *it == UserOutcome::Plane(EAST)), "{received:?}");
     assert_eq!(world.last_ended()["verification"]["result"], "unverified");
     run_ok(&world, &["gateway", "remove", "gateway-1"]);
     assert!(!ready_says(&world, 1, "no gateway or driver carries").contains("signed off"));

@@ -186,7 +186,7 @@ fn exercise_checks(with_prometheus: bool) {
     let file = with_senses(&world, &health, prometheus.as_ref());
     until(LIMIT, || match world.biplane(&["config", "apply", &file]) {
         (Some(0), _) => Ok(()),
-        (_, said) => Err(said),
+        (_, output) => Err(output),
     });
 
     says(&world, 0, "certificate", "up, ", "TLS ");

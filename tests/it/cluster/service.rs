@@ -17,7 +17,7 @@ fn node_sends_ready_watchdog_and_stopping_notifications() {
     let path = dir.path().join("notify");
     let manager = UnixDatagram::bind(&path).unwrap();
     manager.set_read_timeout(Some(LIMIT)).unwrap();
-    let hear = || {
+    let receive = || {
         let mut text = [0; 64];
         let len = manager.recv(&mut text).unwrap();
         String::from_utf8_lossy(&text[..len]).trim().to_owned()
@@ -31,8 +31,8 @@ fn node_sends_ready_watchdog_and_stopping_notifications() {
     command.args(["--parent", &std::process::id().to_string()]);
     command.env("NOTIFY_SOCKET", &path).env("WATCHDOG_USEC", "200000");
     let mut node = Running::start(&mut command);
-    assert_eq!(hear(), "READY=1");
-    assert_eq!((hear(), hear()), ("WATCHDOG=1".to_owned(), "WATCHDOG=1".to_owned()));
+    assert_eq!(receive(), "READY=1");
+    assert_eq!((receive(), receive()), ("WATCHDOG=1".to_owned(), "WATCHDOG=1".to_owned()));
     // A paused process sends no watchdog pings.
     node.signal(Signal::STOP);
     manager.set_read_timeout(Some(Duration::from_millis(600))).unwrap();
@@ -40,9 +40,9 @@ fn node_sends_ready_watchdog_and_stopping_notifications() {
     while manager.recv(&mut text).is_ok() {}
     node.signal(Signal::CONT);
     manager.set_read_timeout(Some(LIMIT)).unwrap();
-    assert_eq!(hear(), "WATCHDOG=1");
+    assert_eq!(receive(), "WATCHDOG=1");
     node.signal(Signal::TERM);
-    while hear() != "STOPPING=1" {}
+    while receive() != "STOPPING=1" {}
     assert!(node.ended(LIMIT).success());
     world.start_node(0);
     world.wait_until_healthy(EAST);

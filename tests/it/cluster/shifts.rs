@@ -46,10 +46,10 @@ fn serve(mut stream: TcpStream, asked: &AtomicUsize, errors: &AtomicUsize) {
         return;
     }
     let error = asked.fetch_add(1, Ordering::Relaxed) % 100 < errors.load(Ordering::Relaxed);
-    let said = if error { "500 Internal Server Error" } else { "200 OK" };
+    let output = if error { "500 Internal Server Error" } else { "200 OK" };
     let _ = write!(
         stream,
-        "HTTP/1.1 {said}\r\nx-plane: west\r\ncontent-length: 0\r\nconnection: close\r\n\r\n"
+        "HTTP/1.1 {output}\r\nx-plane: west\r\ncontent-length: 0\r\nconnection: close\r\n\r\n"
     );
 }
 
@@ -131,8 +131,8 @@ fn repeated_switchovers_lose_none_of_ten_thousand_requests() {
             }
         }
         users.over.store(true, Ordering::Relaxed);
-        for (code, said) in ends {
-            assert_eq!(code, Some(0), "{said}");
+        for (code, expected) in ends {
+            assert_eq!(code, Some(0), "{expected}");
         }
     });
     let [east, west, lost] = users.seen();
@@ -169,8 +169,8 @@ fn shift_rolls_back_on_errors_and_completes_on_healthy_plane() {
 /// shift is rolled back.
 fn turns_bad(world: &World, door: &WestUpstream, users: &Users) {
     let args = ["shift", "start", "shop", "--steps", "25,50", "--bake", "1h", "--no-wait"];
-    let (code, said) = world.biplane(&args);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&args);
+    assert_eq!(code, Some(0), "{output}");
     shift_is(world, "begun", |shift| share(shift) == 25);
     until(LIMIT, || if users.seen()[1] > 0 { Ok(()) } else { Err("nobody is on west".to_owned()) });
     let before = users.seen();
@@ -190,17 +190,17 @@ fn turns_bad(world: &World, door: &WestUpstream, users: &Users) {
         "{over:#}"
     );
     door.bad.store(0, Ordering::Relaxed);
-    let (code, said) = world.biplane(&["shift", "status"]);
-    assert!(code == Some(0) && said.contains("west is worse"), "{said}");
+    let (code, output) = world.biplane(&["shift", "status"]);
+    assert!(code == Some(0) && output.contains("west is worse"), "{output}");
     world.wait_until_healthy(EAST);
 }
 
 fn goes_well(world: &World, users: &Users) {
     let before = users.seen();
     let args = ["shift", "start", "shop", "--steps", "50", "--bake", "1s", "--answers", "500"];
-    let (code, said) = world.biplane(&args);
+    let (code, output) = world.biplane(&args);
     // No health check covers the port of `WestUpstream`.
-    assert!(code == Some(0) && said.contains("no check shows that this is west"), "{said}");
+    assert!(code == Some(0) && output.contains("no check shows that this is west"), "{output}");
     until(LIMIT, || {
         world.api().get("/v1/groups/shop").and_then(|group| {
             if group["plane"] == "west" { Ok(()) } else { Err(group.to_string()) }

@@ -141,13 +141,13 @@ impl Storefront {
     /// Repeats a command until it prints `words`. Returns its exit code, and its output as one line.
     pub(super) fn says(&self, args: &[&str], words: &str) -> (Option<i32>, String) {
         until(3 * LIMIT, || {
-            let (code, said) = self.world.biplane(args);
-            let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
-            if said.contains(words) {
-                return Ok((code, said));
+            let (code, output) = self.world.biplane(args);
+            let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
+            if output.contains(words) {
+                return Ok((code, output));
             }
             std::thread::sleep(Duration::from_millis(200));
-            Err(format!("no `{words}` in: {said}"))
+            Err(format!("no `{words}` in: {output}"))
         })
     }
 

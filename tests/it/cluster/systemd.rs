@@ -58,11 +58,11 @@ impl Machine {
             .args(["-t", &self.one, "-m", "-p", "-C", "-r", "-w", "sh", "-ec", script])
             .output()
             .map_err(cannot)?;
-        let said = String::from_utf8_lossy(&ended.stdout).trim().to_owned();
+        let output = String::from_utf8_lossy(&ended.stdout).trim().to_owned();
         if ended.status.success() {
-            return Ok(said);
+            return Ok(output);
         }
-        Err(format!("{script}: {said} {}", String::from_utf8_lossy(&ended.stderr)))
+        Err(format!("{script}: {output} {}", String::from_utf8_lossy(&ended.stderr)))
     }
 
     fn shows(&self, unit: &str, property: &str) -> String {

@@ -40,8 +40,8 @@ fn output_during_an_outage_fits_a_terminal_and_stays_one_line_for_each_row_in_a_
     let mut world = World::steady_of(|text| text.replace("mode = \"auto\"", "mode = \"ask\""));
     world.kill_plane(EAST);
     until(LIMIT, || match world.biplane(&["alarms"]) {
-        (Some(0), said) if said.contains("may shop be moved") => Ok(()),
-        (_, said) => Err(said),
+        (Some(0), output) if output.contains("may shop be moved") => Ok(()),
+        (_, output) => Err(output),
     });
     let looks = [
         "status",
@@ -69,14 +69,14 @@ fn output_during_an_outage_fits_a_terminal_and_stays_one_line_for_each_row_in_a_
     let piped = run_ok(&world, &["switchover", "list", "shop"]);
     assert_eq!(piped.lines().count(), 1 + records.len(), "{piped}");
     assert!(piped.lines().last().unwrap().contains("shop   west  approved"), "{piped}");
-    let (code, said) = world.biplane(&["switchover", "list", "shpo"]);
-    assert!(code == Some(1) && said.contains("did you mean `shop`?"), "{said}");
+    let (code, output) = world.biplane(&["switchover", "list", "shpo"]);
+    assert!(code == Some(1) && output.contains("did you mean `shop`?"), "{output}");
 
     // The plane that was left over fails too, and then the quorum.
     world.kill_plane(WEST);
     until(LIMIT, || match world.biplane(&["explain", "shop"]) {
-        (_, said) if said.contains("both planes are unhealthy") => Ok(()),
-        (_, said) => Err(said),
+        (_, output) if output.contains("both planes are unhealthy") => Ok(()),
+        (_, output) => Err(output),
     });
     assert_fit(&world, &looks);
     world.kill_node(0);

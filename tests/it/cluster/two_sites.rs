@@ -31,8 +31,8 @@ fn two_sites_disable_automatic_failover_but_allow_switch_and_approval() {
     let explained = run_ok(&world, &["explain", "shop"]);
     assert!(explained.contains("run at three sites or more"), "{explained}");
     assert!(world.switchovers().is_empty(), "nothing moves by itself");
-    let said = run_ok(&world, &["switch", "shop", "--to", "west", "--reason", "east is gone"]);
-    assert!(said.contains("shop is on west"), "{said}");
+    let output = run_ok(&world, &["switch", "shop", "--to", "west", "--reason", "east is gone"]);
+    assert!(output.contains("shop is on west"), "{output}");
     world.start_plane(EAST);
     world.wait_until_healthy(WEST);
 
@@ -40,11 +40,11 @@ fn two_sites_disable_automatic_failover_but_allow_switch_and_approval() {
     run_ok(&world, &["config", "apply", &ask]);
     world.kill_plane(WEST);
     until(LIMIT, || match world.biplane(&["pending"]) {
-        (Some(0), said) if said.contains("shop") => Ok(()),
-        (_, said) => Err(said),
+        (Some(0), output) if output.contains("shop") => Ok(()),
+        (_, output) => Err(output),
     });
-    let said = run_ok(&world, &["approve", "shop"]);
-    assert!(said.contains("shop is on east"), "{said}");
+    let output = run_ok(&world, &["approve", "shop"]);
+    assert!(output.contains("shop is on east"), "{output}");
     let last = world.last_ended();
     assert_eq!((&last["kind"], &last["state"]), (&"approved".into(), &"done".into()), "{last:#}");
     assert!(run_ok(&world, &["status"]).contains(OFF));

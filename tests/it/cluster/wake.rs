@@ -46,9 +46,9 @@ fn wait_for_hook(world: &World, line: &str) {
 /// Runs a command until its output has `words`, however its lines are wrapped. Returns its exit code.
 fn wait_for_words(world: &World, command: &[&str], words: &str) -> Option<i32> {
     until(LIMIT, || {
-        let (exit, said) = world.biplane(command);
-        let line = said.split_whitespace().collect::<Vec<_>>().join(" ");
-        if line.contains(words) { Ok(exit) } else { Err(said) }
+        let (exit, output) = world.biplane(command);
+        let line = output.split_whitespace().collect::<Vec<_>>().join(" ");
+        if line.contains(words) { Ok(exit) } else { Err(output) }
     })
 }
 
@@ -84,8 +84,8 @@ fn failover_wakes_the_standby_across_a_change_of_leader_and_so_does_the_next() {
 fn planned_moves_keep_users_on_the_active_plane_until_the_standby_is_awake() {
     let mut world = sleeping_with_stub();
     fs::write(world.file("broken"), "").unwrap();
-    let (exit, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert!(exit == Some(1) && said.contains("no quota left"), "{said}");
+    let (exit, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert!(exit == Some(1) && output.contains("no quota left"), "{output}");
     wait_for_words(&world, &["alarms"], "the waking of west failed");
     assert_ne!(wait_for_words(&world, &["ready", "shop"], "no quota left"), Some(0));
     world.seen_on(EAST).unwrap();
@@ -94,8 +94,8 @@ fn planned_moves_keep_users_on_the_active_plane_until_the_standby_is_awake() {
     world.biplane(&["switch", "shop", "--to", "west", "--no-wait"]);
     wait_for_hook(&world, "wake west planned 1.1");
     assert_eq!(world.biplane(&["switchover", "abort", "last"]).0, Some(0));
-    let (exit, said) = world.biplane(&["switch", "shop", "--to", "west", "--no-wait"]);
-    assert_eq!(exit, Some(0), "{said}");
+    let (exit, output) = world.biplane(&["switch", "shop", "--to", "west", "--no-wait"]);
+    assert_eq!(exit, Some(0), "{output}");
     world.seen_on(EAST).unwrap();
     world.start_plane(WEST);
     world.wait_for_users_on(WEST);

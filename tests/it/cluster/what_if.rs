@@ -42,9 +42,9 @@ pub(super) fn journal(world: &mut World) -> String {
 
 /// Replays a journal with `options`, and returns the recorded and the simulated timeline of `shop`.
 pub(super) fn courses(world: &World, journal: &str, options: &[&str]) -> (Value, Value) {
-    let (code, said) = world.biplane(&[&["replay", journal, "--json"], options].concat());
-    assert_eq!(code, Some(0), "{said}");
-    let shop = &serde_json::from_str::<Value>(&said).unwrap()["groups"][0];
+    let (code, output) = world.biplane(&[&["replay", journal, "--json"], options].concat());
+    assert_eq!(code, Some(0), "{output}");
+    let shop = &serde_json::from_str::<Value>(&output).unwrap()["groups"][0];
     assert_eq!(shop["group"], "shop");
     println!("{options:?}: {} ms, what if {} ms", down(&shop["recorded"]), down(&shop["what_if"]));
     (shop["recorded"].clone(), shop["what_if"].clone())
@@ -60,8 +60,8 @@ fn all<'a>(course: &'a Value, list: &str, field: &str) -> Vec<&'a str> {
 }
 
 fn refused(world: &World, args: &[&str], why: &str) {
-    let (code, said) = world.biplane(&[&["replay"], args].concat());
-    assert!(code == Some(1) && said.contains(why) && said.contains("next: "), "{said}");
+    let (code, output) = world.biplane(&[&["replay"], args].concat());
+    assert!(code == Some(1) && output.contains(why) && output.contains("next: "), "{output}");
 }
 
 #[test]
@@ -70,8 +70,8 @@ fn recorded_failover_replays_under_same_and_different_policies() {
     let (file, live) = (world.file("cluster.toml"), world.journal("a"));
     let file = file.to_str().expect("ASCII");
     until(LIMIT, || match world.biplane(&["replay", live.to_str().unwrap(), "--what-if", file]) {
-        (Some(1), said) if said.contains("the journal has no incident") => Ok(()),
-        (_, said) => Err(said),
+        (Some(1), output) if output.contains("the journal has no incident") => Ok(()),
+        (_, output) => Err(output),
     });
     world.kill_plane(EAST);
     world.wait_for_users_on(WEST);
@@ -122,10 +122,10 @@ fn recorded_failover_replays_under_same_and_different_policies() {
 }
 
 fn assert_monthly_report_compares_downtime(world: &World) {
-    let (_, said) = world.biplane(&["report", "--months", "--json"]);
-    let month = &serde_json::from_str::<Value>(&said).unwrap()[0];
+    let (_, output) = world.biplane(&["report", "--months", "--json"]);
+    let month = &serde_json::from_str::<Value>(&output).unwrap()[0];
     let [with, without] = ["with", "without"].map(|it| month[format!("{it}_failover_ms")].as_u64());
-    assert!(with.is_some_and(|with| with > 0 && Some(with + 3_000) < without), "{said}");
+    assert!(with.is_some_and(|with| with > 0 && Some(with + 3_000) < without), "{output}");
     let (_, text) = world.biplane(&["report", "--months", "--goals", "1m,2m,3m"]);
     assert!(text.contains("MINUTES WITHOUT FAILOVER"), "{text}");
 }
@@ -143,8 +143,8 @@ fn assert_truncated_journal_is_reported(world: &World, journal: &Path) {
     refused(world, &args, "no readable part of the journal");
     for third in [1, 2] {
         std::fs::write(&cut, &whole[..whole.len() * third / 3]).unwrap();
-        let (code, said) = world.biplane(&[&["replay"], &args[..]].concat());
-        assert!(matches!(code, Some(0 | 1)) && said.contains("incomplete"), "{said}");
+        let (code, output) = world.biplane(&[&["replay"], &args[..]].concat());
+        assert!(matches!(code, Some(0 | 1)) && output.contains("incomplete"), "{output}");
     }
 }
 
@@ -152,15 +152,15 @@ fn assert_truncated_journal_is_reported(world: &World, journal: &Path) {
 fn replay_reproduces_freeze_approval_and_manual_switch() {
     let mut world = world("ask");
     let run = |world: &World, args: &[&str]| {
-        let (code, said) = world.biplane(args);
-        assert_eq!(code, Some(0), "{args:?}: {said}");
+        let (code, output) = world.biplane(args);
+        assert_eq!(code, Some(0), "{args:?}: {output}");
     };
     run(&world, &["freeze", "shop", "--reason", "release"]);
     world.kill_plane(EAST);
     last(5);
     until(LIMIT, || match world.biplane(&["approve", "shop", "--reason", "east is down"]) {
         (Some(0), _) => Ok(()),
-        (_, said) => Err(said),
+        (_, output) => Err(output),
     });
     world.wait_for_users_on(WEST);
     // The simulated approval may come a little later, and must still find the plane down.

@@ -69,8 +69,8 @@ fn witness_can_lead_but_refuses_api_listener() {
         if next == WITNESS { Ok(()) } else { Err(format!("{} leads", NODES[next])) }
     });
     world.wait_until_healthy(EAST);
-    let said = run_ok(&world, &["switch", "shop", "--to", "west"]);
-    assert!(said.contains("shop is on west"), "{said}");
+    let output = run_ok(&world, &["switch", "shop", "--to", "west"]);
+    assert!(output.contains("shop is on west"), "{output}");
     world.wait_until_healthy(WEST);
 
     world.kill_node(WITNESS);
@@ -79,8 +79,8 @@ fn witness_can_lead_but_refuses_api_listener() {
     std::fs::write(&file, format!("api_listen = \"{}\"\n{text}", world.api_address(WITNESS)))
         .unwrap();
     world.start_node(WITNESS);
-    let said = world.node_refuses(WITNESS);
-    assert!(said.contains("`api_listen`") && said.contains("is a witness"), "{said}");
+    let output = world.node_refuses(WITNESS);
+    assert!(output.contains("`api_listen`") && output.contains("is a witness"), "{output}");
     std::fs::write(&file, text).unwrap();
     world.start_node(WITNESS);
     world.wait_until_healthy(WEST);

@@ -75,11 +75,11 @@ fn result(world: &World, wanted: &str) -> Value {
 /// Repeats a command until its output, with wrapped lines joined, contains all `texts`.
 fn says(world: &World, command: &[&str], texts: &[&str]) {
     until(LIMIT, || {
-        let said = run(world, command).replace("\n  ", " ");
+        let output = run(world, command).replace("\n  ", " ");
         texts
             .iter()
-            .find(|text| !said.contains(**text))
-            .map_or(Ok(()), |it| Err(format!("{it}: {said}")))
+            .find(|text| !output.contains(**text))
+            .map_or(Ok(()), |it| Err(format!("{it}: {output}")))
     });
 }
 

@@ -11,8 +11,8 @@ use crate::world::{EAST, WEST, World};
 fn stale_page_disables_actions_and_session_works_on_other_controllers() {
     let mut page = Page::open(PHONE);
     let mut world = World::steady_of(cluster);
-    let said = run(&world, &["console"]);
-    let link = said.lines().next().unwrap();
+    let output = run(&world, &["console"]);
+    let link = output.lines().next().unwrap();
     let first = (0..3).find(|node| link.contains(&world.api_address(*node).to_string())).unwrap();
     let (second, third) = ((first + 1) % 3, (first + 2) % 3);
     page.visit(link);
@@ -104,9 +104,9 @@ fn broken_path_is_shown_in_readiness_and_switchover() {
     page.view("group/shop", "No, it could not fail over to west.");
     page.shows("127.0.0.13 of west does not answer");
     page.is_accessible("a group that is not ready");
-    let (code, said) =
+    let (code, output) =
         world.biplane(&["switch", "shop", "--to", "west", "--forced", "--reason", "test"]);
-    assert_eq!(code, Some(1), "{said}");
+    assert_eq!(code, Some(1), "{output}");
     let id = world.last_ended()["id"].as_str().unwrap().to_owned();
     page.view(&format!("switchover/{id}"), "Not all users reached west");
     page.is_accessible("a broken switchover");

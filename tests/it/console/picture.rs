@@ -93,8 +93,8 @@ fn marks_turn_only_if_motion_is_welcome(page: &mut Page) {
         box.remove();
         return animationName;
     })";
-    for (wish, expected) in [("no-preference", "turn"), ("reduce", "none")] {
-        let features = json!([{ "name": "prefers-reduced-motion", "value": wish }]);
+    for (operation, expected) in [("no-preference", "turn"), ("reduce", "none")] {
+        let features = json!([{ "name": "prefers-reduced-motion", "value": operation }]);
         page.0.call("Emulation.setEmulatedMedia", json!({ "features": features }));
         assert_eq!(page.0.value(animation), expected);
     }

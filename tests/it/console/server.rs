@@ -58,9 +58,9 @@ fn console_name_gets_company_certificate_and_commands_are_idempotent() {
     company_certificate(&world);
     until(LIMIT, || if page("company.crt", NAME) { Ok(()) } else { Err("not reloaded".into()) });
     std::fs::write(world.file("console.key"), "").unwrap();
-    let (_, said) =
+    let (_, output) =
         world.biplane(&["config", "check", world.file("a/node.toml").to_str().unwrap()]);
-    assert!(said.contains("console.key: holds no key: correct [console]"), "{said}");
+    assert!(output.contains("console.key: holds no key: correct [console]"), "{output}");
     assert!(page("company.crt", NAME), "the old files stay in use");
 
     repeated_commands(&world);

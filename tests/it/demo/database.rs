@@ -37,12 +37,12 @@ fn client_confirms_what_biplane_reports_as_lost() {
     let keep = tempfile::tempdir().unwrap();
     let mut demo = start(keep.path(), &["--once", "--json"]);
     let status = demo.ended(STORY);
-    let said = demo.said.join("\n");
-    assert!(status.success(), "{status}:\n{said}\n{}", logs(keep.path()));
+    let output = demo.said.join("\n");
+    assert!(status.success(), "{status}:\n{output}\n{}", logs(keep.path()));
     assert_eq!(processes_in(keep.path()), Vec::<String>::new());
-    assert!(demo.said.iter().all(|it| it.chars().count() <= 80 || it.contains('/')), "{said}");
+    assert!(demo.said.iter().all(|it| it.chars().count() <= 80 || it.contains('/')), "{output}");
     let password = std::fs::read_to_string(keep.path().join("east/orders.password")).unwrap();
-    assert!(!(said + &logs(keep.path())).contains(password.trim()));
+    assert!(!(output + &logs(keep.path())).contains(password.trim()));
 
     let summary: Value = serde_json::from_str(&demo.printed.join("\n")).unwrap();
     let figure = |path: &str| summary.pointer(path).and_then(Value::as_u64).expect(path);
@@ -91,8 +91,8 @@ fn printed_commands_work_verbatim_and_ctrl_c_ends_everything() {
     let from = demo.said.len();
     demo.wait_for_line("Ctrl-C ends everything", ENDING);
     let lines = &demo.said[from..demo.said.len() - 1];
-    let said = shell(lines, &lines.iter().collect::<Vec<_>>());
-    assert!(said.contains("(1 row)") && said.contains("west: standby, streaming"), "{said}");
+    let output = shell(lines, &lines.iter().collect::<Vec<_>>());
+    assert!(output.contains("(1 row)") && output.contains("west: standby, streaming"), "{output}");
     demo.wait_for_line("users are served by west", STORY);
     demo.signal(Signal::INT);
     assert!(demo.ended(ENDING).success());

@@ -209,7 +209,7 @@ fn credentials_are_renewed_and_outlast_an_outage_of_their_issuer() {
         until(LIMIT, || {
             match world.biplane(&[&switch[..], &["--no-wait", "--key", "once"]].concat()) {
                 (Some(0), _) => Ok(()),
-                (_, said) => Err(said),
+                (_, output) => Err(output),
             }
         });
         all_lead_to(WEST);
@@ -269,9 +269,9 @@ fn sts_and_route53_use_the_proxy_but_a_container_endpoint_does_not() {
                  {keys}\n[proxy]\nurl = 'http://127.0.0.1:3128'"
             );
             let failure = Writer::open(dir.path(), &keys).inspect(&route(1, "east", 0));
-            let said = failure.unwrap_err().to_string();
-            assert!(said.contains(&format!("no answer from {host}")), "{said}");
-            assert_eq!(said.contains("the proxy 127.0.0.1:3128"), is_proxied, "{said}");
+            let output = failure.unwrap_err().to_string();
+            assert!(output.contains(&format!("no answer from {host}")), "{output}");
+            assert_eq!(output.contains("the proxy 127.0.0.1:3128"), is_proxied, "{output}");
         }
     });
 }

@@ -168,8 +168,8 @@ fn cname_follows_a_failover_and_is_verified_only_if_a_health_check_covers_it() {
         };
         let ready_says = |world: &World, text: &str| {
             until(LIMIT, || {
-                let said = world.biplane(&["ready", "shop", "--json"]).1;
-                if said.contains(text) { Ok(()) } else { Err(said) }
+                let output = world.biplane(&["ready", "shop", "--json"]).1;
+                if output.contains(text) { Ok(()) } else { Err(output) }
             });
         };
         users_get("cname lb-east.example.com. a 127.0.0.11");

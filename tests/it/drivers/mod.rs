@@ -105,7 +105,7 @@ fn reconfigure(world: &World, from: &str, to: &str) {
     crate::process::until(server::LIMIT, || {
         match world.biplane(&["config", "apply", file.to_str().unwrap()]) {
             (Some(0), _) => Ok(()),
-            (_, said) => Err(said),
+            (_, output) => Err(output),
         }
     });
 }

@@ -32,8 +32,8 @@ fn target_follows_route_while_another_hangs_and_controller_dies() {
     let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let file = dir.path().join("driver.toml").display().to_string();
     write(&file, &(head(&world.cluster_dir(), "edge", port) + TARGETS));
-    let (code, said) = world.biplane(&["config", "check", &file]);
-    assert!(code == Some(0) && said.contains("(`template`) does not exist"), "{said}");
+    let (code, output) = world.biplane(&["config", "check", &file]);
+    assert!(code == Some(0) && output.contains("(`template`) does not exist"), "{output}");
     write(dir.path().join("template"), "{{plane}}");
     let holds = |plane: &str| {
         until(LIMIT, || match std::fs::read_to_string(dir.path().join("route")) {

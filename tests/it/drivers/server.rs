@@ -112,8 +112,8 @@ fn shell(line: &str) -> Command {
 /// Runs a shell command, and returns its standard output if it succeeds.
 pub(super) fn output(line: &str) -> Result<String, String> {
     let ended = shell(line).output().unwrap();
-    let said = String::from_utf8_lossy(&ended.stdout).into_owned();
-    if ended.status.success() { Ok(said) } else { Err(format!("{line}: {ended:?}")) }
+    let output = String::from_utf8_lossy(&ended.stdout).into_owned();
+    if ended.status.success() { Ok(output) } else { Err(format!("{line}: {ended:?}")) }
 }
 
 /// Runs a shell command that must succeed.

@@ -99,7 +99,7 @@ fn name_survives_a_cut_off_driver_and_a_lost_server() {
         ];
         until(LIMIT, || match world.biplane(&switch) {
             (Some(0), _) => Ok(()),
-            (_, said) => Err(said),
+            (_, output) => Err(output),
         });
         until(LIMIT, || answer(PORTS[1], "127.0.0.22"));
         wait_for_state(ADMIN[0], "partial");

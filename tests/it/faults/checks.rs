@@ -122,11 +122,11 @@ fn switchover_is_verified_at_tcp_virtual_host_and_tls_endpoints() {
         std::fs::write(&file, format!("{head}[[listen]]{own}")).unwrap();
     };
     let world = World::steady_of_prepared(edit, prepare);
-    let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert_eq!(code, Some(0), "{output}");
     world.wait_for_users_on(WEST);
-    let (code, said) = world.biplane(&["switch", "shop", "--to", "east"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["switch", "shop", "--to", "east"]);
+    assert_eq!(code, Some(0), "{output}");
     world.wait_for_users_on(EAST);
 }
 
@@ -154,9 +154,9 @@ fn init_single_node(check: &str, node: &str) -> std::path::PathBuf {
 
 fn ask(dir: &Path, args: &[&str]) -> Result<String, String> {
     let ended = Command::new(BIPLANE).args(args).env("BIPLANE_DIR", dir).output().unwrap();
-    let said = String::from_utf8_lossy(&ended.stdout).into_owned();
+    let output = String::from_utf8_lossy(&ended.stdout).into_owned();
     let complained = String::from_utf8_lossy(&ended.stderr).into_owned();
-    if ended.status.success() { Ok(said) } else { Err(said + &complained) }
+    if ended.status.success() { Ok(output) } else { Err(output + &complained) }
 }
 
 /// Returns a file below `dir` that contains `bytes`, if there is one.
@@ -207,8 +207,8 @@ fn check_secret_is_sent_but_never_shown_or_stored() {
         let mut running = Running::biplane(&["node", &node]);
         until(LIMIT, || {
             let why = ask(&dir, &["explain", "shop"])?;
-            let told = "header `x-said` is `bearer ***`, not `well`";
-            if why.contains(told) { Ok(()) } else { Err(why) }
+            let reported = "header `x-said` is `bearer ***`, not `well`";
+            if why.contains(reported) { Ok(()) } else { Err(why) }
         });
         let shown = ask(&dir, &["config", "show"]).unwrap();
         assert!(shown.contains(&file), "{shown}");
@@ -223,11 +223,11 @@ fn check_secret_is_sent_but_never_shown_or_stored() {
         let _running = Running::biplane(&["node", &node]);
         until(LIMIT, || {
             let why = ask(&dir, &["explain", "shop"])?;
-            let told = format!("this node cannot read {file}: there is no such file");
-            if why.contains(&told) { Ok(()) } else { Err(why) }
+            let reported = format!("this node cannot read {file}: there is no such file");
+            if why.contains(&reported) { Ok(()) } else { Err(why) }
         });
-        let told = ask(&dir, &["config", "check", &node]).unwrap();
-        assert!(told.contains(&format!("this node cannot read {file}")), "{told}");
+        let reported = ask(&dir, &["config", "check", &node]).unwrap();
+        assert!(reported.contains(&format!("this node cannot read {file}")), "{reported}");
     });
 }
 

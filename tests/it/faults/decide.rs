@@ -14,20 +14,20 @@ fn planned_switch_warns_of_freeze_and_starts_no_cooldown() {
     check_case_folding_and_suggestions(&world);
     check_dry_run_matches_command(&world);
 
-    let (code, said) = world.biplane(&["freeze", "shop", "--reason", "release"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["freeze", "shop", "--reason", "release"]);
+    assert_eq!(code, Some(0), "{output}");
     let frozen = "shop is frozen by admin since ";
-    let (code, said) = switch(&world, &["shop", "--dry-run"]);
-    assert!(code == Some(0) && said.contains(frozen), "{said}");
-    let (code, said) = switch(&world, &["shop", "--to", "west"]);
-    assert!(code == Some(0) && said.contains(&format!("warning: {frozen}")), "{said}");
+    let (code, output) = switch(&world, &["shop", "--dry-run"]);
+    assert!(code == Some(0) && output.contains(frozen), "{output}");
+    let (code, output) = switch(&world, &["shop", "--to", "west"]);
+    assert!(code == Some(0) && output.contains(&format!("warning: {frozen}")), "{output}");
     let kept = world.last_ended()["passed_over"][0].as_str().unwrap_or_default().to_owned();
     assert!(
         kept.starts_with(frozen) && kept.ends_with("a manual switch moves it anyway"),
         "{kept}"
     );
-    let (code, said) = world.biplane(&["thaw", "shop"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["thaw", "shop"]);
+    assert_eq!(code, Some(0), "{output}");
 
     // The plane fails soon after the planned switchover. The ten-minute cooldown must not delay the
     // failover.
@@ -39,8 +39,8 @@ fn planned_switch_warns_of_freeze_and_starts_no_cooldown() {
 
 fn check_case_folding_and_suggestions(world: &World) {
     for args in [["Shop", "--to", "west", "--dry-run"], ["shop", "--to", "WEST", "--dry-run"]] {
-        let (code, said) = switch(world, &args);
-        assert_eq!(code, Some(0), "{args:?}: {said}");
+        let (code, output) = switch(world, &args);
+        assert_eq!(code, Some(0), "{args:?}: {output}");
     }
     for (args, meant) in [
         (&["switch", "shop", "--to", "wset", "--dry-run"][..], "did you mean `west`?"),
@@ -51,8 +51,8 @@ fn check_case_folding_and_suggestions(world: &World) {
         (&["drill", "plan", "shpo"], "did you mean `shop`?"),
         (&["shift", "plan", "shpo"], "did you mean `shop`?"),
     ] {
-        let (code, said) = world.biplane(args);
-        assert!(code != Some(0) && said.contains(meant), "{args:?}: {said}");
+        let (code, output) = world.biplane(args);
+        assert!(code != Some(0) && output.contains(meant), "{args:?}: {output}");
     }
     let answer = world.api().get("/v1/groups/Shop").unwrap_err();
     assert!(answer.contains("did you mean `shop`?"), "{answer}");
@@ -62,7 +62,7 @@ fn check_dry_run_matches_command(world: &World) {
     let named = ["shop", "--to", "west", "--override", "nosuchrule"];
     let why = "there is no rule `nosuchrule`";
     for args in [&[&named[..], &["--dry-run"]].concat()[..], &named] {
-        let (code, said) = switch(world, args);
-        assert!(code == Some(1) && said.contains(why), "{args:?}: {code:?} {said}");
+        let (code, output) = switch(world, args);
+        assert!(code == Some(1) && output.contains(why), "{args:?}: {code:?} {output}");
     }
 }

@@ -59,8 +59,8 @@ fn controller_reachable_in_one_direction_only_raises_alarm() {
         )),
         "{text}"
     );
-    let (_, said) = world.biplane(&["status"]);
-    assert!(said.contains("apart") && said.contains("cannot reach it at"), "{said}");
+    let (_, output) = world.biplane(&["status"]);
+    assert!(output.contains("apart") && output.contains("cannot reach it at"), "{output}");
     world.kill_node(away);
     std::fs::write(world.file(&format!("{}/node.toml", NODES[away])), own).unwrap();
     world.start_node(away);
@@ -80,8 +80,8 @@ fn check_that_no_observer_can_run_raises_alarm() {
                  [services.books.checks.closed]\nkind = \"exec\"\nprogram = \"/usr/lib/biplane/checks/books\"\ninterval = \"1s\"\n\
                  timeout = \"1s\"\n";
     std::fs::write(&wanted, services + books).unwrap();
-    let (code, said) = world.biplane(&["config", "apply", wanted.to_str().unwrap()]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["config", "apply", wanted.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{output}");
     // The first observer that cannot run the check raises the alarm. Retry until the others have
     // joined it.
     until(LIMIT, || {
@@ -89,8 +89,8 @@ fn check_that_no_observer_can_run_raises_alarm() {
         let all = text.contains("no observer can run check `closed` of books on");
         if all { Ok(()) } else { Err(text) }
     });
-    let (_, said) = world.biplane(&["status"]);
-    assert!(said.contains("check `closed` of books on"), "{said}");
+    let (_, output) = world.biplane(&["status"]);
+    assert!(output.contains("check `closed` of books on"), "{output}");
     world.wait_for_users_on(EAST);
 }
 
@@ -100,13 +100,13 @@ fn dead_gateway_raises_alarm_until_operator_removes_it() {
     let status = until(LIMIT, || world.api().get("/v1/status"));
     let name = status["gateways"][0]["name"].as_str().expect("it is heard").to_owned();
     let remove = || world.biplane(&["gateway", "remove", &name, "--reason", "sold"]);
-    let (code, said) = remove();
-    assert!(code == Some(1) && said.contains("is still reporting"), "{said}");
+    let (code, output) = remove();
+    assert!(code == Some(1) && output.contains("is still reporting"), "{output}");
     world.gateway_process().signal(Signal::KILL);
     let text = alarm(&world, "gateway-lost");
     assert!(text.contains(&format!("biplane gateway remove {name}")), "{text}");
-    let (code, said) = remove();
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = remove();
+    assert_eq!(code, Some(0), "{output}");
     no_alarm(&world, "gateway-lost");
     let gateways = until(LIMIT, || world.api().get("/v1/gateways"));
     assert_eq!(gateways.as_array().map(Vec::len), Some(0), "{gateways}");
@@ -133,8 +133,8 @@ fn node_exits_for_restart_once_full_disk_has_space() {
             for what in ["freeze", "thaw"] {
                 world.biplane(&[what, "shop", "--reason", &reason]);
             }
-            let heard = world.node_mut(small).output_so_far().join("\n");
-            if heard.contains("the disk is full") { Ok(()) } else { Err(heard) }
+            let received = world.node_mut(small).output_so_far().join("\n");
+            if received.contains("the disk is full") { Ok(()) } else { Err(received) }
         });
         // The node keeps running while the disk is full, because its last known state is better
         // than nothing.
@@ -143,8 +143,8 @@ fn node_exits_for_restart_once_full_disk_has_space() {
             !world.node_mut(small).output_so_far().iter().any(|line| line.contains("node stopped"))
         );
         std::fs::remove_file(&filler).unwrap();
-        let said = world.node_refuses(small);
-        assert!(said.contains("has free space again"), "{said}");
+        let output = world.node_refuses(small);
+        assert!(output.contains("has free space again"), "{output}");
         world.start_node(small);
         world.wait_until_healthy(EAST);
     });

@@ -226,9 +226,9 @@ fn gateway_reloads_changed_file_and_ignores_invalid_one() {
     let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let more = format!("{text}\n[[listen]]\naddress = \"{free}\"\nroute = \"shop\"\n");
     std::fs::write(&file, more.replace("route = \"shop\"", "rout = \"shop\"")).unwrap();
-    let said =
+    let output =
         world.gateway_process_mut().wait_for_line("is not used, and nothing has changed", LIMIT);
-    assert!(said.contains("gateway.toml"), "{said}");
+    assert!(output.contains("gateway.toml"), "{output}");
     world.gateway_process_mut().wait_for_line("rout", LIMIT);
     world.through_gateway().is(EAST).expect("it goes on");
     // Send no signal: the gateway polls the file for changes.

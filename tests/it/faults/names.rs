@@ -90,9 +90,9 @@ impl Page {
                     return;
                 }
                 let _ = stream.read(&mut [0; 1024]);
-                let says = address.to_string();
-                let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", says.len());
-                let _ = stream.write_all((head + &says).as_bytes());
+                let expected = address.to_string();
+                let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", expected.len());
+                let _ = stream.write_all((head + &expected).as_bytes());
             }
         });
         Self { address, open }
@@ -158,16 +158,16 @@ impl Member {
     /// Waits until the gateway forwards to the server at the address `page`.
     fn leads_to(&mut self, page: &str) {
         until(LIMIT, || {
-            let mut said = String::new();
+            let mut output = String::new();
             if let Ok(mut stream) = TcpStream::connect("127.0.0.1:7480") {
                 stream.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
                 let _ = stream.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n");
-                let _ = stream.read_to_string(&mut said);
+                let _ = stream.read_to_string(&mut output);
             }
-            if said.ends_with(page) {
+            if output.ends_with(page) {
                 Ok(())
             } else {
-                Err(format!("{said:?}, {:?}", self.gateway.output_so_far()))
+                Err(format!("{output:?}, {:?}", self.gateway.output_so_far()))
             }
         });
     }

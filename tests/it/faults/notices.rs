@@ -106,16 +106,16 @@ fn rejected_webhook_message_does_not_block_later_ones() {
         cluster_with_webhooks(&[("pager", format!("http://{}/", receivers.address))], "auto");
     world.kill_plane(WEST);
     world.kill_plane(EAST);
-    let told = receivers.take("later alarm", |_, message| message["kind"] == "notify");
-    let text = told["text"].as_str().unwrap_or_default();
+    let reported = receivers.take("later alarm", |_, message| message["kind"] == "notify");
+    let text = reported["text"].as_str().unwrap_or_default();
     assert!(text.contains("`pager` refused a message") && text.contains("status 400"), "{text}");
     // The report starts with the current problem, even though there was no switchover.
-    let (code, said) = world.biplane(&["report"]);
-    let now = said.split_once("Outage of shop").map_or("", |(before, _)| before);
-    assert!(code == Some(0) && now.contains("shop is unhealthy now: "), "{said}");
+    let (code, output) = world.biplane(&["report"]);
+    let now = output.split_once("Outage of shop").map_or("", |(before, _)| before);
+    assert!(code == Some(0) && now.contains("shop is unhealthy now: "), "{output}");
     assert!(
-        said.contains("Why there is no failover: ") && said.contains("\nNext step: "),
-        "{said}"
+        output.contains("Why there is no failover: ") && output.contains("\nNext step: "),
+        "{output}"
     );
 }
 
@@ -143,19 +143,19 @@ fn failover_notifies_start_and_end_and_chat_formats_are_accepted() {
     assert!(text.contains("shop has moved from east to west, and is served there, "), "{text}");
     let node = world.file(&format!("{}/node.toml", NODES[0]));
     for name in ["slack", "discord"] {
-        let (code, said) =
+        let (code, output) =
             world.biplane(&["notify", "test", name, "--node", node.to_str().expect("ASCII")]);
-        assert!(code == Some(0) && said.contains("accepted a test alarm"), "{said}");
+        assert!(code == Some(0) && output.contains("accepted a test alarm"), "{output}");
     }
     // With both planes down, the report puts that before the successful failover.
     world.kill_plane(WEST);
     until(LIMIT, || {
-        let (_, said) = world.biplane(&["report"]);
-        let first = said.starts_with("shop is unhealthy now: ");
-        if first && said.contains("Outage of shop") { Ok(()) } else { Err(said) }
+        let (_, output) = world.biplane(&["report"]);
+        let first = output.starts_with("shop is unhealthy now: ");
+        if first && output.contains("Outage of shop") { Ok(()) } else { Err(output) }
     });
-    let (_, said) = world.biplane(&["explain", "last"]);
-    assert!(said.starts_with("shop is unhealthy now: "), "{said}");
+    let (_, output) = world.biplane(&["explain", "last"]);
+    assert!(output.starts_with("shop is unhealthy now: "), "{output}");
 }
 
 /// Returns the names of the active alerts in a real Alertmanager.
@@ -207,9 +207,9 @@ fn real_alertmanager_with_basic_authentication_accepts_only_the_right_password()
     writeln!(std::fs::File::options().append(true).open(&node).unwrap(), "{login}").unwrap();
     for (password, exit, words) in [("wrong", 1, "401"), ("open sesame\r\n", 0, "accepted")] {
         std::fs::write(world.file("a/password"), password).unwrap();
-        let (code, said) =
+        let (code, output) =
             world.biplane(&["notify", "test", "am", "--node", node.to_str().unwrap()]);
-        assert!(code == Some(exit) && said.contains(words), "{said}");
+        assert!(code == Some(exit) && output.contains(words), "{output}");
     }
 }
 

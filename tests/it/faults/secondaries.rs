@@ -46,23 +46,23 @@ fn secondary_that_misses_notify_is_reported_until_it_follows() {
         let file = std::fs::File::options().append(true).open(world.file("a/node.toml"));
         writeln!(file.unwrap(), "{table}").unwrap();
     });
-    let says = |args: &[&str], words: &str| {
+    let expected = |args: &[&str], words: &str| {
         until(LIMIT, || {
-            let (code, said) = world.biplane(args);
-            let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
-            if said.contains(words) { Ok(code) } else { Err(said) }
+            let (code, output) = world.biplane(args);
+            let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
+            if output.contains(words) { Ok(code) } else { Err(output) }
         })
     };
     let follows = format!("secondary company ({address}) follows");
-    says(&["ready", "shop"], &follows);
+    expected(&["ready", "shop"], &follows);
 
     blocked.store(true, Ordering::Relaxed);
-    let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert_eq!(code, Some(0), "{output}");
     let behind = format!("secondary company ({address}) still has serial");
-    says(&["status"], &behind);
-    assert_eq!(says(&["ready", "shop"], &behind), Some(1));
+    expected(&["status"], &behind);
+    assert_eq!(expected(&["ready", "shop"], &behind), Some(1));
 
     blocked.store(false, Ordering::Relaxed);
-    says(&["ready", "shop"], &follows);
+    expected(&["ready", "shop"], &follows);
 }

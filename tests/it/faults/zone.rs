@@ -75,8 +75,9 @@ impl Site {
         let mut command = Command::new(BIPLANE);
         let ended =
             command.args(args).env("BIPLANE_DIR", self.dir.path().join("c")).output().unwrap();
-        let said = String::from_utf8_lossy(&ended.stdout) + String::from_utf8_lossy(&ended.stderr);
-        if ended.status.success() { Ok(said.into_owned()) } else { Err(said.into_owned()) }
+        let output =
+            String::from_utf8_lossy(&ended.stdout) + String::from_utf8_lossy(&ended.stderr);
+        if ended.status.success() { Ok(output.into_owned()) } else { Err(output.into_owned()) }
     }
 }
 

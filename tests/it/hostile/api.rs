@@ -68,8 +68,8 @@ fn refused(what: &str, (status, body): (Option<u16>, String), due: &[u16]) {
     let status = status.unwrap_or_else(|| panic!("{what}: closed without a word"));
     assert!(due.contains(&status), "{what}: {status} {body}");
     let problem: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
-    let told = problem["detail"].is_string() && problem["next"].is_string();
-    assert!(told || body.is_empty(), "{what}: {body}");
+    let reported = problem["detail"].is_string() && problem["next"].is_string();
+    assert!(reported || body.is_empty(), "{what}: {body}");
 }
 
 /// Like `refused`, for oversized requests. A client that is still sending when the server closes
@@ -184,14 +184,14 @@ fn send_invalid_http(door: &RawApiClient) {
 fn malformed_requests_get_clear_errors_and_slow_clients_leak_nothing() {
     let mut world = World::steady();
     let door = RawApiClient::of(&world, 0);
-    let told = |world: &World| {
+    let reported = |world: &World| {
         let mut groups = world.api_of(0).get("/v1/groups").unwrap();
         // Ignore readiness, which is expected to change: the failed logins could be those of a
         // gateway.
         groups[0]["readiness"].take();
         groups.to_string()
     };
-    let (before, groups) = (ResourceBaseline::of(world.node(0)), told(&world));
+    let (before, groups) = (ResourceBaseline::of(world.node(0)), reported(&world));
     bodies(&door);
     heads(&door);
     send_invalid_http(&door);
@@ -215,6 +215,6 @@ fn malformed_requests_get_clear_errors_and_slow_clients_leak_nothing() {
     assert!(world.api_of(0).get("/v1/status").is_ok(), "operators are served meanwhile");
     drop((silent, slow));
     before.assert_recovered(world.node_mut(0));
-    assert_eq!(told(&world), groups, "nothing of all that changed anything");
+    assert_eq!(reported(&world), groups, "nothing of all that changed anything");
     world.wait_until_healthy(EAST);
 }

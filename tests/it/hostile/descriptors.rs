@@ -25,8 +25,9 @@ fn descriptor_exhaustion_is_logged_once_and_causes_no_failover() {
     while began.elapsed() < Duration::from_secs(4) {
         world.through_gateway().is(EAST).unwrap();
     }
-    let complaints =
-        |said: &[String]| said.iter().filter(|line| line.contains("limit of open files")).count();
+    let complaints = |output: &[String]| {
+        output.iter().filter(|line| line.contains("limit of open files")).count()
+    };
     assert_eq!(complaints(world.node_mut(victim).output_so_far()), 1);
     drop(crowd);
     until(LIMIT, || world.api_of(victim).get("/v1/status").map(drop));

@@ -50,8 +50,8 @@ fn hostile_gateway_clients_leak_no_resources() {
     drop(waiting);
     for request in admin_requests() {
         let answer = exchange_plain(connect(admin).unwrap(), &request);
-        let told = String::from_utf8_lossy(&answer);
-        assert!(told.is_empty() || told.starts_with("HTTP/1.1 4"), "{told}");
+        let reported = String::from_utf8_lossy(&answer);
+        assert!(reported.is_empty() || reported.starts_with("HTTP/1.1 4"), "{reported}");
     }
     let waiting = idle(admin, 200);
     served(&world);

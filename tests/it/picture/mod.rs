@@ -44,10 +44,10 @@ fn wait_until(tab: &mut Tab, expression: &str) {
 /// actually painted.
 fn colour(tab: &mut Tab, lane: &str, seconds: u32, strip: &str) -> String {
     let at = format!("'{lane}', {seconds}e6, '{strip}'");
-    let said = tab.value(&format!("biplane.laneColourAt({at})"));
+    let output = tab.value(&format!("biplane.laneColourAt({at})"));
     let painted = tab.value(&format!("biplane.paintedAt({at})"));
-    assert_eq!(said, painted, "{at}");
-    said.as_str().unwrap().to_owned()
+    assert_eq!(output, painted, "{at}");
+    output.as_str().unwrap().to_owned()
 }
 
 fn place(tab: &mut Tab, of: &str) -> (f64, f64) {

@@ -29,8 +29,9 @@ fn shows(world: &World, tab: &mut super::Tab, args: &[&str], words: &[&str]) {
 fn drill_and_outage_reports_are_self_contained_pages() {
     let mut tab = browser();
     let mut world = World::steady();
-    let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1s", "--goal", "10s"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) =
+        world.biplane(&["drill", "start", "shop", "--stay", "1s", "--goal", "10s"]);
+    assert_eq!(code, Some(0), "{output}");
     let words = ["shop", "succeeded", "west"];
     shows(&world, &mut tab, &["drill", "report", "last", "--html"], &words);
     world.wait_for_users_on(EAST);

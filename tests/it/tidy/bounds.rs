@@ -56,11 +56,11 @@ pub(super) fn bounds(source: &Source) -> Vec<Bound> {
             _ => {}
         }
         let line = line.trim();
-        if let Some(said) = line.strip_prefix("/// ") {
-            doc.push(said.to_owned());
+        if let Some(output) = line.strip_prefix("/// ") {
+            doc.push(output.to_owned());
             continue;
         }
-        let says = doc.join(" ");
+        let expected = doc.join(" ");
         doc.clear();
         if let Some((name, kind, value)) = constant(line) {
             let named = name.split('_').any(|word| WORDS.contains(&word));
@@ -68,15 +68,15 @@ pub(super) fn bounds(source: &Source) -> Vec<Bound> {
             let bounds = is_time || NUMBERS.contains(&kind);
             if bounds && (all_of_it || in_limits || (named && !is_time)) {
                 let key = format!("{module} {name}");
-                found.push(Bound { key, value: value.to_owned(), says });
+                found.push(Bound { key, value: value.to_owned(), says: expected });
             }
         } else if let Some((name, value)) = field(line) {
             if in_default {
-                let (key, says) =
+                let (key, expected) =
                     (format!("{module} {name}"), fields.remove(name).unwrap_or_default());
-                found.push(Bound { key, value: value.to_owned(), says });
-            } else if !says.is_empty() {
-                fields.insert(name.to_owned(), says);
+                found.push(Bound { key, value: value.to_owned(), says: expected });
+            } else if !expected.is_empty() {
+                fields.insert(name.to_owned(), expected);
             }
         }
     }
@@ -111,14 +111,14 @@ pub(super) fn page(bounds: &[Bound]) -> String {
          To update this page, run `REWRITE=1 cargo test --test it tidy`.\n",
     );
     let mut last = "";
-    for Bound { key, value, says } in bounds {
+    for Bound { key, value, says: expected } in bounds {
         let (module, name) = key.split_once(' ').expect("a module and a name");
         if module != last {
             let _ = write!(page, "\n## `{module}`\n\n| name | value | what |\n|---|---|---|\n");
             last = module;
         }
-        let says = says.replace('|', "\\|");
-        let _ = writeln!(page, "| `{name}` | `{value}` | {says} |");
+        let expected = expected.replace('|', "\\|");
+        let _ = writeln!(page, "| `{name}` | `{value}` | {expected} |");
     }
     page
 }

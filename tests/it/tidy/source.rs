@@ -311,9 +311,9 @@ mod tests {
             (Source::new("src/edge/utils.rs", "//! x\n"), "says nothing"),
             (Source::new("src/edge/a.rs", "fn f() {}\n"), "must begin with"),
         ];
-        for (source, said) in cases {
+        for (source, expected) in cases {
             let faults = source.shape_faults();
-            assert!(faults.len() == 1 && faults[0].contains(said), "{said}: {faults:?}");
+            assert!(faults.len() == 1 && faults[0].contains(expected), "{expected}: {faults:?}");
         }
     }
 

@@ -65,8 +65,8 @@ impl World {
 
 fn ended(replay: Child) -> Replayed {
     let ended = replay.wait_with_output().unwrap();
-    let said = String::from_utf8_lossy(&ended.stdout);
+    let output = String::from_utf8_lossy(&ended.stdout);
     let more = String::from_utf8_lossy(&ended.stderr);
-    assert_eq!(ended.status.code(), Some(0), "a journal does not replay: {said}{more}");
-    Replayed(serde_json::from_str(&said).unwrap())
+    assert_eq!(ended.status.code(), Some(0), "a journal does not replay: {output}{more}");
+    Replayed(serde_json::from_str(&output).unwrap())
 }

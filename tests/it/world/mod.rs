@@ -131,8 +131,8 @@ impl World {
     /// followed by its standard error.
     pub(crate) fn biplane(&self, args: &[&str]) -> (Option<i32>, String) {
         let ended = self.files.command(args).output().unwrap();
-        let said = String::from_utf8_lossy(&ended.stdout).into_owned();
-        (ended.status.code(), said + &String::from_utf8_lossy(&ended.stderr))
+        let output = String::from_utf8_lossy(&ended.stdout).into_owned();
+        (ended.status.code(), output + &String::from_utf8_lossy(&ended.stderr))
     }
 
     /// Returns the cluster's directory, the value for `--dir`.
@@ -338,11 +338,11 @@ impl World {
 
     /// Checks once that the gateway and the DNS server of every running node send users to `plane`.
     pub(crate) fn seen_on(&self, plane: usize) -> Result<(), String> {
-        self.through_gateway().is(plane).map_err(|heard| format!("gateway: {heard}"))?;
+        self.through_gateway().is(plane).map_err(|received| format!("gateway: {received}"))?;
         for node in self.running_nodes().filter(|node| !self.witnesses.contains(node)) {
             self.by_dns(node)
                 .is(plane)
-                .map_err(|heard| format!("dns of {}: {heard}", NODES[node]))?;
+                .map_err(|received| format!("dns of {}: {received}", NODES[node]))?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::GROUP;
 use super::client::USER;
 use super::host::{DATA_DIR, PASSWORD_FILE};
-use crate::demo::files::{CLIENT, planes_and_members};
+use crate::demo::files::{CLIENT, planes_and_controllers};
 use crate::demo::ports::{Block, NODES, PLANES};
 
 /// Returns the lines of the cluster file that concern the database. `cooldown` allows a failover so
@@ -24,7 +24,7 @@ pub(super) fn database_lines(block: &Block) -> String {
 }
 
 pub(super) fn cluster_file(block: &Block) -> String {
-    format!("{}\n{}", planes_and_members(block), database_lines(block))
+    format!("{}\n{}", planes_and_controllers(block), database_lines(block))
 }
 
 /// Returns the `agent.toml` of a plane's host.

@@ -73,17 +73,17 @@ fn version_in(bin_dir: &Path) -> Result<u32, String> {
     if let Some(missing) = PROGRAMS.iter().find(|name| !bin_dir.join(name).is_file()) {
         return Err(format!("the one in {place} lacks `{missing}`"));
     }
-    let said = Command::new(bin_dir.join("postgres")).arg("--version").output();
-    let said = said.map_err(|error| format!("cannot run {place}/postgres: {error}"))?;
-    match major(&String::from_utf8_lossy(&said.stdout)) {
+    let output = Command::new(bin_dir.join("postgres")).arg("--version").output();
+    let output = output.map_err(|error| format!("cannot run {place}/postgres: {error}"))?;
+    match major(&String::from_utf8_lossy(&output.stdout)) {
         Some(version) if version >= OLDEST => Ok(version),
         Some(version) => Err(format!("the one in {place} has version {version}")),
         None => Err(format!("`{place}/postgres --version` prints no version")),
     }
 }
 
-fn major(said: &str) -> Option<u32> {
-    said.split(|c: char| !c.is_ascii_digit()).find(|part| !part.is_empty())?.parse().ok()
+fn major(output: &str) -> Option<u32> {
+    output.split(|c: char| !c.is_ascii_digit()).find(|part| !part.is_empty())?.parse().ok()
 }
 
 fn account() -> Result<Option<Account>, Failure> {

@@ -32,7 +32,7 @@ use super::room::DemoDir;
 use super::scenario::{Scenario, Stopped};
 use super::seen::ClusterSnapshot;
 use super::summary::Step;
-use super::tell::Timeline;
+use super::timeline::Timeline;
 use super::world::World;
 use crate::client::reach::Reach;
 use crate::exit::Failure;
@@ -144,12 +144,12 @@ impl DatabaseStory {
             return Err(moved.lost());
         }
         self.wait_until_protected("east to become the standby", WEST).await?;
-        let told = format!(
+        let description = format!(
             "the operator moved the primary to west. Writes paused for {}, and {}",
             millis(moved.client.pause_ms),
             moved.lost()
         );
-        Ok((moved.switchover, told))
+        Ok((moved.switchover, description))
     }
 
     /// Stalls replication, and then kills all that runs at the primary's site. Returns the time at
@@ -164,11 +164,11 @@ impl DatabaseStory {
         let stalled = duration(self.writer.now().saturating_sub(since));
         self.world.kill_node(WEST).await?;
         self.hosts[WEST].end().await?;
-        let told = format!(
+        let description = format!(
             "replication stalled for {stalled}, and then west was lost: its server, agent, guard \
              and controller are killed"
         );
-        Ok((since, told))
+        Ok((since, description))
     }
 
     async fn fail_over(&mut self, since: Duration, before: &str) -> Result<(Move, String), String> {
@@ -176,13 +176,13 @@ impl DatabaseStory {
         let moved = self.measure(since, WEST, EAST, record).await?;
         self.summary.failover = Some(moved.clone());
         moved.check()?;
-        let told = format!(
+        let description = format!(
             "Biplane promoted east. Writes paused for {}, and {}. Biplane's bound: {}",
             millis(moved.client.pause_ms),
             moved.lost(),
             moved.bound()
         );
-        Ok((moved, told))
+        Ok((moved, description))
     }
 
     /// Starts the lost site as after a boot: only the agent may start the server.
@@ -204,12 +204,12 @@ impl DatabaseStory {
             0 => String::new(),
             more => format!(", and had no answer for {more} more"),
         };
-        let told = format!(
+        let description = format!(
             "Biplane found {} on west that east lacks{saved}. The client lost {}{unanswered}",
             transactions(count),
             rows(moved.client.rows_lost)
         );
-        Ok((moved, told))
+        Ok((moved, description))
     }
 
     /// Lets the old primary discard its own transactions, and checks that it gets the new rows.
@@ -271,7 +271,7 @@ impl DatabaseStory {
     async fn wait_until_protected(&mut self, stage: &str, plane: usize) -> Result<(), String> {
         self.until(stage, async |story| {
             let look = ClusterSnapshot::at(&story.reach, GROUP).await?;
-            look.all_members_are_there(NODES.len())?;
+            look.all_controllers_are_there(NODES.len())?;
             let DatabaseSummary { guarantee, no_guarantee, .. } = look.database()?;
             guarantee.ok_or_else(|| no_guarantee.clone().unwrap_or_default())?;
             look.all_verdicts_are_up()?;

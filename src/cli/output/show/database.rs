@@ -138,11 +138,11 @@ pub(crate) mod tests {
 
     #[test]
     fn loss_gives_bound_estimate_and_exact_count() {
-        let said = |data| loss(&serde_json::from_value(data).unwrap());
-        assert_eq!(said(json!({ "bound": "none" })), "no acknowledged write");
-        assert_eq!(said(json!({})), "an amount without a known bound");
+        let output = |data| loss(&serde_json::from_value(data).unwrap());
+        assert_eq!(output(json!({ "bound": "none" })), "no acknowledged write");
+        assert_eq!(output(json!({})), "an amount without a known bound");
         assert_eq!(
-            said(
+            output(
                 json!({ "bound": { "at_most_ms": 10_000 }, "estimate_ms": 500, "transactions": 7, "saved": "/f" })
             ),
             "at most the writes of the last 10s, estimated at 500 ms; exactly 7 transactions that only the old \

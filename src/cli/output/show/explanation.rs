@@ -21,10 +21,10 @@ fn observers(explanation: &Explanation) -> Table {
         let counts =
             observer.why.as_ref().map_or_else(|| "yes".to_owned(), |why| format!("no: {why}"));
         let reports = states(&observer.reports);
-        let ballot = observer.ballot.as_ref().map(states);
+        let vote = observer.ballot.as_ref().map(states);
         let name = name.to_string();
         let site = observer.site.to_string();
-        table.row([name, site, counts, reports, ballot.unwrap_or_default()]);
+        table.row([name, site, counts, reports, vote.unwrap_or_default()]);
     }
     table
 }
@@ -114,7 +114,7 @@ pub(crate) fn explanation_summary(explanation: &Explanation) -> String {
         section(&mut text, &leases::unreturned(lease));
     }
     section(&mut text, &failing_checks(explanation));
-    text += &conditions(explanation, explanation.guards.iter().filter(|guard| !guard.open));
+    text += &conditions(explanation, explanation.guards.iter().filter(|condition| !condition.open));
     if let Some(last @ SwitchoverRecord { id, from, to, kind, state, .. }) = &explanation.last {
         let at = switchover::decided_at(last).map(|at| format!(" at {at}")).unwrap_or_default();
         push(
@@ -218,8 +218,8 @@ fn own_probes(explanation: &Explanation) -> Table {
     let mut probes = Table::new(&["SERVICE", "PLANE", "CHECK", "LAST RESULT OF THIS CONTROLLER"]);
     for (service, planes) in &explanation.probes {
         for (plane, checks) in planes {
-            for (check, said) in checks {
-                let cells = [service.as_str(), plane.as_str(), check.as_str(), said];
+            for (check, results) in checks {
+                let cells = [service.as_str(), plane.as_str(), check.as_str(), results];
                 probes.row(cells.map(str::to_owned));
             }
         }

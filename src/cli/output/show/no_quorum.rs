@@ -13,9 +13,9 @@ const MISSING: [&str; 2] = ["lost", "apart"];
 fn stopping(status: &Status) -> Option<String> {
     let leased = status.groups.iter().filter(|group| group.lease.is_some());
     let leased: Vec<&str> = leased.map(|group| group.name.as_str()).take(5).collect();
-    let told =
+    let sentence =
         "              exclusive groups stop when their leases end, if they have not stopped yet";
-    (!leased.is_empty()).then(|| format!("{told}: {}", leased.join(", ")))
+    (!leased.is_empty()).then(|| format!("{sentence}: {}", leased.join(", ")))
 }
 
 /// The advice for when enough controllers are reachable but none is leader.
@@ -31,13 +31,14 @@ pub(super) fn no_quorum(status: &Status) -> Vec<String> {
     if status.quorum {
         return Vec::new();
     }
-    let votes = |member: &&MemberStatus| member.kind != ObserverKind::Standalone;
-    let members: Vec<&MemberStatus> = status.members.iter().filter(votes).collect();
-    let is_missing = |member: &MemberStatus| MISSING.contains(&member.role.as_str());
-    let missing: Vec<&MemberStatus> = members.iter().copied().filter(|m| is_missing(m)).collect();
-    let all = members.len();
-    let there = members.len() - missing.len();
-    let needed = members.len() / 2 + 1;
+    let votes = |controller: &&MemberStatus| controller.kind != ObserverKind::Standalone;
+    let controllers: Vec<&MemberStatus> = status.members.iter().filter(votes).collect();
+    let is_missing = |controller: &MemberStatus| MISSING.contains(&controller.role.as_str());
+    let missing: Vec<&MemberStatus> =
+        controllers.iter().copied().filter(|m| is_missing(m)).collect();
+    let all = controllers.len();
+    let there = controllers.len() - missing.len();
+    let needed = controllers.len() / 2 + 1;
     let node = &status.node;
     let since = status.cut_off_ms.map_or_else(String::new, |ms| format!(" for {}", millis(ms)));
     if all == 0 {
@@ -65,10 +66,13 @@ pub(super) fn no_quorum(status: &Status) -> Vec<String> {
         lines.extend(NO_LEADER.map(str::to_owned));
         return lines;
     }
-    let name = |member: &&MemberStatus| {
-        let apart =
-            if member.role == ControllerState::Apart { ", detached: its log says why" } else { "" };
-        format!("{} (site {}{apart})", member.name, member.site)
+    let name = |controller: &&MemberStatus| {
+        let apart = if controller.role == ControllerState::Apart {
+            ", detached: its log says why"
+        } else {
+            ""
+        };
+        format!("{} (site {}{apart})", controller.name, controller.site)
     };
     let names: Vec<String> = missing.iter().map(name).collect();
     let enough = needed - there;

@@ -127,11 +127,11 @@ fn ballots(record: &SwitchoverRecord) -> Table {
     let planes = [&record.from, &record.to];
     let [from, to] = planes.map(|plane| plane.as_str().to_uppercase());
     let mut table = Table::new(&["VOTE OF", "SERVICE", &from, &to]);
-    for (member, services) in &record.ballots {
+    for (controller, services) in &record.ballots {
         for (service, states) in services {
             let [from, to] =
                 planes.map(|plane| states.get(plane).map_or_else(String::new, ToString::to_string));
-            table.row([member.to_string(), service.to_string(), from, to]);
+            table.row([controller.to_string(), service.to_string(), from, to]);
         }
     }
     table

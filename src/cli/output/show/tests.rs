@@ -62,15 +62,15 @@ fn lost_quorum_shows_missing_controllers_and_next_steps() {
     assert!(!status(&lost).contains("NO QUORUM"));
     (lost.quorum, lost.leader, lost.cut_off_ms) = (false, None, Some(35_000));
     lost.warnings.push("no quorum: no switchover is possible".to_owned());
-    let member = |id: u64, name: &str, kind: &str, role: &str| {
+    let controller = |id: u64, name: &str, kind: &str, role: &str| {
         serde_json::from_value(serde_json::json!({
             "id": id, "name": name, "site": "b", "kind": kind, "role": role, "isolated": false,
         }))
         .unwrap()
     };
-    lost.members.push(member(2, "two", "controller", "lost"));
-    lost.members.push(member(3, "three", "witness", "apart"));
-    lost.members.push(member(101, "probe", "observer", "lost"));
+    lost.members.push(controller(2, "two", "controller", "lost"));
+    lost.members.push(controller(3, "three", "witness", "apart"));
+    lost.members.push(controller(101, "probe", "observer", "lost"));
     let text = status(&lost);
     for part in [
         "cluster demo: no quorum, leader none",
@@ -85,7 +85,7 @@ fn lost_quorum_shows_missing_controllers_and_next_steps() {
     }
     assert!(!text.contains("warning: no quorum"), "the output has it once:\n{text}");
     // No controller is missing, but there is no leader.
-    lost.members.retain(|member| member.role != "lost");
+    lost.members.retain(|controller| controller.role != "lost");
     lost.members[1].role = "follower".to_owned();
     let text = status(&lost);
     assert!(text.contains("one reaches 2 of 2 controllers"), "{text}");

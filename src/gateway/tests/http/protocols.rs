@@ -134,7 +134,7 @@ async fn tls_plane_needs_trusted_certificate_with_matching_name() {
     let [own, other] = ["own", "other"].map(|file| certificate(dir.path(), file, "plane.test"));
     let acceptor = TlsAcceptor::from(sites_tls(std::slice::from_ref(&own)).expect("TLS"));
     let east = Server::start("east", Some(acceptor)).await;
-    for (trusted, host, http2, told) in [
+    for (trusted, host, http2, expected) in [
         (&own, Some("plane.test"), false, "200 east"),
         (&own, Some("plane.test"), true, "200 east"),
         (&own, None, false, "502 gateway"),
@@ -147,7 +147,7 @@ async fn tls_plane_needs_trusted_certificate_with_matching_name() {
         let world =
             http_world([east.address; 2], mode(|_, it| (it.tls, it.http2) = (Some(tls), http2)))
                 .await;
-        assert_eq!(world.client().await.post().await, told, "{host:?}");
+        assert_eq!(world.client().await.post().await, expected, "{host:?}");
     }
 }
 

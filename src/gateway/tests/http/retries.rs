@@ -5,19 +5,20 @@ use super::*;
 
 #[tokio::test]
 async fn only_safe_requests_are_retried_on_other_plane() {
-    for (fault, told) in [
+    for (fault, expected) in [
         (Behaviour::Status(500), "500 east"),
         (Behaviour::Close, "502 gateway"),
         (Behaviour::Hang, "504 gateway"),
     ] {
-        let patience = if fault == Behaviour::Hang { Duration::from_secs(1) } else { TEST_TIMEOUT };
-        let mut site = Site::start_with(|_, it| it.response_timeout = patience).await;
+        let time_limit =
+            if fault == Behaviour::Hang { Duration::from_secs(1) } else { TEST_TIMEOUT };
+        let mut site = Site::start_with(|_, it| it.response_timeout = time_limit).await;
         let mut client = site.world.client().await;
         site.east.set(fault);
         assert_eq!(client.get().await, "200 west", "{fault:?}");
         assert_eq!(site.world.hint().await, "east");
         for (line, body) in [("POST /", "x"), ("DELETE /", ""), ("GET /", "a query")] {
-            assert_eq!(client.ask(line, body).await, told, "{fault:?}: {line}");
+            assert_eq!(client.ask(line, body).await, expected, "{fault:?}: {line}");
         }
         assert_eq!((site.east.requests(), site.west.requests()), (4, 1), "{fault:?}");
     }
@@ -53,14 +54,14 @@ async fn client_gets_first_response_if_both_planes_fail() {
 async fn only_listed_statuses_are_retried_and_only_if_enabled() {
     let listed = Site::start_with(|_, it| it.retry_statuses = vec![404]).await;
     let off = Site::start_with(|_, it| it.retry = false).await;
-    for (site, fault, told) in [
+    for (site, fault, expected) in [
         (&listed, Behaviour::Status(404), "200 west"),
         (&listed, Behaviour::Status(500), "500 east"),
         (&off, Behaviour::Status(500), "500 east"),
         (&off, Behaviour::Close, "502 gateway"),
     ] {
         site.east.set(fault);
-        assert_eq!(site.world.client().await.get().await, told);
+        assert_eq!(site.world.client().await.get().await, expected);
     }
 }
 

@@ -41,25 +41,25 @@ const JSON: &str = "application/json";
 /// # Errors
 /// Fails if the kernel's message cannot be parsed, which is a bug.
 pub(super) fn write(
-    told: &Notification,
+    notification: &Notification,
     wording: &Wording,
     local: &Local,
     wall: WallTime,
 ) -> Result<WebhookRequest, String> {
     let token = local.token.as_deref();
-    let bundle = || Bundle::read(&told.body);
+    let bundle = || Bundle::read(&notification.body);
     let mut fields = Vec::new();
-    let chat = told.settings.chat();
+    let chat = notification.settings.chat();
     let service = chat.map(|chat| chat.service);
     let signature = service
         .zip(local.secret.as_deref())
         .and_then(|(service, secret)| ChatSignature::new(service, secret, wall));
     let for_bot = |service| Ok::<_, String>(bots::body(service, &bundle()?, signature.as_ref()));
     let (content_type, body) = match &wording.format {
-        Format::Biplane => (JSON, with_chat_fields(&told.body, wording.chat.as_ref())?),
+        Format::Biplane => (JSON, with_chat_fields(&notification.body, wording.chat.as_ref())?),
         Format::Alertmanager => {
             fields.extend(token.map(|token| ("Authorization", format!("Bearer {token}"))));
-            let every = told.settings.signs(&wording.format).unwrap_or_default();
+            let every = notification.settings.signs(&wording.format).unwrap_or_default();
             (JSON, alertmanager::alerts(&bundle()?, wall, every).to_string())
         }
         Format::Pagerduty => {
@@ -81,7 +81,7 @@ pub(super) fn write(
             (if is_json(text) { JSON } else { "text/plain; charset=utf-8" }, body)
         }
     };
-    fields.push(("Biplane-Notice", told.id.map(|id| id.to_string()).unwrap_or_default()));
+    fields.push(("Biplane-Notice", notification.id.map(|id| id.to_string()).unwrap_or_default()));
     if let Some(secret) = &local.secret {
         let signature = biplane_net::signature::signature(secret, wall.0 / 1_000, body.as_bytes());
         fields.push(("Biplane-Signature", signature));

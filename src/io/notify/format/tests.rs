@@ -32,9 +32,9 @@ fn letter(name: &str, format: Option<Format>, body: &Value) -> WebhookRequest {
     let settings = Notify { kind, format, timeout: EVERY, alive: None, console: None };
     let target = NotifyName::new(name).unwrap();
     let wording = settings.wording(&target);
-    let told = Notification { target, settings, id: None, body: body.to_string() };
+    let reported = Notification { target, settings, id: None, body: body.to_string() };
     let local = Local { token: Some("k".repeat(32)), ..Local::default() };
-    write(&told, &wording, &local, crate::notify::TimeSource::default().now()).unwrap()
+    write(&reported, &wording, &local, crate::notify::TimeSource::default().now()).unwrap()
 }
 
 #[test]
@@ -45,9 +45,9 @@ fn signature_and_expiry_of_alerts_use_the_given_time() {
     let target = NotifyName::new("ops").unwrap();
     let wording = settings.wording(&target);
     let body = bundle(&[message(Phase::Raised, "clock", "wrong")]).to_string();
-    let told = Notification { target, settings, id: None, body };
+    let reported = Notification { target, settings, id: None, body };
     let local = Local { secret: Some(vec![1; 32]), ..Local::default() };
-    let sent = write(&told, &wording, &local, WallTime(4_000_000_000_000)).unwrap();
+    let sent = write(&reported, &wording, &local, WallTime(4_000_000_000_000)).unwrap();
     assert!(sent.body.contains(r#""endsAt":"2096-"#), "{}", sent.body);
     assert!(sent.fields.iter().any(|(_, value)| value.starts_with("t=4000000000,")));
 }
@@ -193,14 +193,14 @@ fn long_message_is_truncated_to_chat_limit() {
 
 #[test]
 fn template_values_are_escaped_and_not_expanded_again() {
-    let told = bundle(&[message(Phase::Cleared, "held", "a \"quoted\" \\ line\n")]);
+    let reported = bundle(&[message(Phase::Cleared, "held", "a \"quoted\" \\ line\n")]);
     let json = r#"{"title": "${cluster} ${kind}", "body": "${text}", "key": "${token}"}"#;
-    let body = posted(Format::Template(json.to_owned()), &told);
+    let body = posted(Format::Template(json.to_owned()), &reported);
     assert_eq!(
         (&body["title"], &body["body"]),
         (&"shop-prod held".into(), &"a \"quoted\" \\ line\n".into())
     );
-    let plain = letter("ntfy", Some(Format::Template("${phase}: ${text}".to_owned())), &told);
+    let plain = letter("ntfy", Some(Format::Template("${phase}: ${text}".to_owned())), &reported);
     assert_eq!(plain.content_type, "text/plain; charset=utf-8");
     assert_eq!(plain.body, "cleared: a \"quoted\" \\ line\n");
     // Substituted values are not expanded again.
@@ -217,8 +217,8 @@ fn invalid_template_is_refused_with_reason() {
         ("${text", "has no `}`"),
         (r#"{"text": ${text}"#, "is not valid JSON"),
     ] {
-        let said = biplane_model::template::check(text).unwrap_err().to_string();
-        assert!(said.contains(why), "{text}: {said}");
+        let output = biplane_model::template::check(text).unwrap_err().to_string();
+        assert!(output.contains(why), "{text}: {output}");
     }
     assert_eq!(biplane_model::template::check(r#"{"text": "${text}", "at": "${at}"}"#), Ok(()));
 }

@@ -127,10 +127,10 @@ async fn fault_message_is_truncated_at_limit() {
         let header = Some(("x-plane".to_owned(), "west".to_owned()));
         let endpoint = at(server(answer).await);
         let kind = HttpProbe { header, ..get() };
-        let said = wrong(probing.patiently(endpoint, ProbeKind::Http(kind)).await);
+        let output = wrong(probing.patiently(endpoint, ProbeKind::Http(kind)).await);
         let due = words(&seen);
         let cut = || format!("{}…", &due[..limits::FAULT_CHARS]);
-        assert_eq!(said, if whole { due.clone() } else { cut() });
+        assert_eq!(output, if whole { due.clone() } else { cut() });
     }
 }
 
@@ -199,8 +199,8 @@ async fn udp_response_over_size_limit_fails() {
         if whole {
             assert_eq!(outcome, Ok(()));
         } else {
-            let said = wrong(outcome);
-            assert!(said.starts_with("an answer that cannot be read: "), "{said}");
+            let output = wrong(outcome);
+            assert!(output.starts_with("an answer that cannot be read: "), "{output}");
         }
     }
 }

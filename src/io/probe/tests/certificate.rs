@@ -35,9 +35,9 @@ async fn check_requires_configured_days_of_validity() {
     assert_eq!(result.outcome, Ok(()));
     assert!(result.timings.tls > Duration::ZERO);
     assert_eq!(asked.recv().await, Some(Some("shop.test".to_owned())));
-    let said = wrong(probing.ask(address, ProbeKind::Tls(days(31))).await);
-    assert!(said.starts_with("the certificate is valid for 30 days more, until 20"), "{said}");
-    assert!(said.ends_with(", but the check requires 31"), "{said}");
+    let output = wrong(probing.ask(address, ProbeKind::Tls(days(31))).await);
+    assert!(output.starts_with("the certificate is valid for 30 days more, until 20"), "{output}");
+    assert!(output.ends_with(", but the check requires 31"), "{output}");
 }
 
 #[tokio::test]
@@ -45,11 +45,11 @@ async fn expired_certificate_fails_even_without_verification() {
     let (address, roots, _asked) = server_for(-2, b"").await;
     let mut probing = probing_with(4, &[], roots);
     let outcome = probing.ask(address, ProbeKind::Tls(days(0))).await;
-    let Err(ProbeFault::Tls(said)) = outcome else { panic!("{outcome:?}") };
-    assert!(said.contains("expired"), "{said}");
+    let Err(ProbeFault::Tls(output)) = outcome else { panic!("{outcome:?}") };
+    assert!(output.contains("expired"), "{output}");
     let unverified = TlsProbe { tls_verify: false, ..days(0) };
-    let said = wrong(probing.ask(address, ProbeKind::Tls(unverified)).await);
-    assert!(said.starts_with("the certificate expired on 20"), "{said}");
+    let output = wrong(probing.ask(address, ProbeKind::Tls(unverified)).await);
+    assert!(output.starts_with("the certificate expired on 20"), "{output}");
 }
 
 #[tokio::test]

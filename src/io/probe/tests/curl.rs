@@ -121,8 +121,8 @@ async fn non_http_greeting_fails_without_waiting_for_timeout() {
     probing.start(at(address), ProbeKind::Http(get()));
     let (mut stream, _) = listener.accept().await.expect("a probe");
     stream.write_all(b"\x4a\0\0\0\x0a8.0.36\0").await.expect("writes");
-    let said = wrong(probing.result().await.outcome);
-    assert!(said.starts_with("no HTTP answer: it begins with `J"), "{said}");
+    let output = wrong(probing.result().await.outcome);
+    assert!(output.starts_with("no HTTP answer: it begins with `J"), "{output}");
 }
 
 /// Runs `openssl` in `dir`.

@@ -79,39 +79,39 @@ fn honest(query: &Query) -> Vec<u8> {
 async fn matching_record_passes_and_fault_names_what_is_missing() {
     let address = udp_server(|query| Some(honest(query))).await;
     let mut probing = probing();
-    let mut said = async |host: &str, record, contains: &str| {
+    let mut output = async |host: &str, record, contains: &str| {
         let outcome = probing.ask(address, ask_for(host, record, contains)).await;
         outcome.map_or_else(|fault| fault.to_string(), |()| "passed".to_owned())
     };
     let www = "www.shop.test";
-    assert_eq!(said(www, DnsType::A, "").await, "passed");
-    assert_eq!(said(www, DnsType::A, "192.0.2.11").await, "passed");
+    assert_eq!(output(www, DnsType::A, "").await, "passed");
+    assert_eq!(output(www, DnsType::A, "192.0.2.11").await, "passed");
     // An address must match exactly, not as a substring.
     assert_eq!(
-        said(www, DnsType::A, "192.0.2.1").await,
+        output(www, DnsType::A, "192.0.2.1").await,
         "wrong answer: A of www.shop.test is `192.0.2.10` and 1 more, without `192.0.2.1`"
     );
-    assert_eq!(said("alias.shop.test", DnsType::A, "192.0.2.10").await, "passed");
-    assert_eq!(said("alias.shop.test", DnsType::Cname, "www.shop.test").await, "passed");
-    assert_eq!(said(www, DnsType::Mx, "10 mail.shop.test").await, "passed");
-    assert_eq!(said(www, DnsType::Txt, "plane=east").await, "passed");
-    let other = said(www, DnsType::Txt, "plane=west").await;
+    assert_eq!(output("alias.shop.test", DnsType::A, "192.0.2.10").await, "passed");
+    assert_eq!(output("alias.shop.test", DnsType::Cname, "www.shop.test").await, "passed");
+    assert_eq!(output(www, DnsType::Mx, "10 mail.shop.test").await, "passed");
+    assert_eq!(output(www, DnsType::Txt, "plane=east").await, "passed");
+    let other = output(www, DnsType::Txt, "plane=west").await;
     assert!(other.contains("plane=east") && other.ends_with("without `plane=west`"), "{other}");
     assert!(other.chars().all(|c| !c.is_control()), "{other:?}");
     assert_eq!(
-        said("empty.shop.test", DnsType::Aaaa, "").await,
+        output("empty.shop.test", DnsType::Aaaa, "").await,
         "wrong answer: no AAAA record for empty.shop.test"
     );
     assert_eq!(
-        said("alias.shop.test", DnsType::Mx, "").await,
+        output("alias.shop.test", DnsType::Mx, "").await,
         "wrong answer: no MX record for alias.shop.test"
     );
     assert_eq!(
-        said("none.shop.test", DnsType::A, "").await,
+        output("none.shop.test", DnsType::A, "").await,
         "wrong answer: NXDOMAIN for none.shop.test A, not NOERROR"
     );
     assert_eq!(
-        said("sick.shop.test", DnsType::A, "").await,
+        output("sick.shop.test", DnsType::A, "").await,
         "wrong answer: SERVFAIL for sick.shop.test A, not NOERROR"
     );
 }
@@ -170,8 +170,8 @@ async fn incomplete_record_fails_check() {
         Some(answer)
     })
     .await;
-    let said = wrong(probing().ask(address, ask_for("www.shop.test", DnsType::A, "")).await);
-    assert!(said.starts_with("an answer that cannot be read: "), "{said}");
+    let output = wrong(probing().ask(address, ask_for("www.shop.test", DnsType::A, "")).await);
+    assert!(output.starts_with("an answer that cannot be read: "), "{output}");
 }
 
 /// Starts a server that truncates every UDP response, and responds over TCP with the result of
@@ -216,8 +216,8 @@ async fn truncated_response_is_retried_over_tcp() {
     let address = truncating(|query| framed(honest(query))).await;
     assert_eq!(probing.ask(address, www()).await, Ok(()));
     let other = truncating(|_| framed(b"garbage".to_vec())).await;
-    let said = wrong(probing.ask(other, www()).await);
-    assert_eq!(said, "the answer over TCP does not match the query");
+    let output = wrong(probing.ask(other, www()).await);
+    assert_eq!(output, "the answer over TCP does not match the query");
     let half = truncating(|query| framed(honest(query))[..20].to_vec()).await;
     assert_eq!(probing.ask(half, www()).await, Err(ProbeFault::TimedOut));
 }

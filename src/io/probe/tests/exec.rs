@@ -197,10 +197,10 @@ async fn background_children_are_killed_when_program_exits() {
 async fn program_exceeding_output_limit_is_killed() {
     let mut probing = probing_in(&shells());
     let flood = "yes that everything is fine";
-    let said = wrong(probing.run(flood).await);
-    assert_eq!(said, "it wrote more than 64 KiB, and was killed");
-    let said = wrong(probing.run("yes >&2").await);
-    assert_eq!(said, "it wrote more than 64 KiB, and was killed");
+    let output = wrong(probing.run(flood).await);
+    assert_eq!(output, "it wrote more than 64 KiB, and was killed");
+    let output = wrong(probing.run("yes >&2").await);
+    assert_eq!(output, "it wrote more than 64 KiB, and was killed");
     // Test the limit itself, and one byte beyond it.
     let bytes = |count: usize| format!("head -c {count} /dev/zero");
     assert_eq!(probing.run(&bytes(limits::PROGRAM_BYTES)).await, Ok(()));
@@ -217,8 +217,8 @@ async fn retained_program_output_is_limited() {
     // first.
     let whole = "ä".repeat(limits::PROGRAM_WORDS / 2);
     for words in [whole.clone(), format!("{whole}x")] {
-        let said = wrong(probing.run(&format!("printf %s {words} >&2; exit 1")).await);
-        assert_eq!(said, format!("exit status 1: {whole}"));
+        let output = wrong(probing.run(&format!("printf %s {words} >&2; exit 1")).await);
+        assert_eq!(output, format!("exit status 1: {whole}"));
     }
 }
 

@@ -32,8 +32,8 @@ async fn real_health_server_reports_overall_and_service_status() {
     assert_eq!(result.outcome, Ok(()));
     assert!(result.timings.first_byte > Duration::ZERO);
     let shop = || ProbeKind::Grpc(grpc_probe("shop.v1.Shop"));
-    let said = wrong(probing.ask(address, shop()).await);
-    assert!(said.starts_with("grpc-status 5 NOT_FOUND: it knows no such service"), "{said}");
+    let output = wrong(probing.ask(address, shop()).await);
+    assert!(output.starts_with("grpc-status 5 NOT_FOUND: it knows no such service"), "{output}");
     for (status, words) in [
         (ServingStatus::Serving, ""),
         (ServingStatus::NotServing, "shop.v1.Shop is NOT_SERVING, not SERVING"),
@@ -134,31 +134,31 @@ pub(super) async fn grpc_server(message: impl Into<Bytes>, end: HeaderMap) -> So
 #[tokio::test]
 async fn fault_describes_unexpected_grpc_response() {
     let mut probing = probing();
-    let mut said = async |message: &'static [u8], end: HeaderMap| {
+    let mut output = async |message: &'static [u8], end: HeaderMap| {
         let address = grpc_server(message, end).await;
         let outcome = probing.ask(address, ProbeKind::Grpc(grpc_probe(""))).await;
         outcome.map_or_else(|fault| fault.to_string(), |()| "passed".to_owned())
     };
     let fine = || trailers("0", "");
-    assert_eq!(said(&[0, 0, 0, 0, 2, 8, 1], fine()).await, "passed");
-    let nothing = said(&[0, 0, 0, 0, 0], fine()).await;
+    assert_eq!(output(&[0, 0, 0, 0, 2, 8, 1], fine()).await, "passed");
+    let nothing = output(&[0, 0, 0, 0, 0], fine()).await;
     assert_eq!(nothing, "wrong answer: the server is UNKNOWN, not SERVING");
-    let odd = said(&[0, 0, 0, 0, 2, 8, 77], fine()).await;
+    let odd = output(&[0, 0, 0, 0, 2, 8, 77], fine()).await;
     assert_eq!(odd, "wrong answer: the server is status 77, not SERVING");
     for broken in [&[][..], &[0, 0, 0, 0, 9, 8, 1], &[1, 0, 0, 0, 2, 8, 1], &[0, 0, 0, 0, 1, 8]] {
-        assert_eq!(said(broken, fine()).await, "wrong answer: no HealthCheckResponse");
+        assert_eq!(output(broken, fine()).await, "wrong answer: no HealthCheckResponse");
     }
     // A SERVING message does not override an error status in the trailers.
-    let denied = said(&[0, 0, 0, 0, 2, 8, 1], trailers("16", "show a token")).await;
+    let denied = output(&[0, 0, 0, 0, 2, 8, 1], trailers("16", "show a token")).await;
     assert_eq!(denied, "wrong answer: grpc-status 16 UNAUTHENTICATED (`show a token`)");
-    let endless = said(&[0, 0, 0, 0, 2, 8, 1], HeaderMap::new()).await;
+    let endless = output(&[0, 0, 0, 0, 2, 8, 1], HeaderMap::new()).await;
     assert_eq!(endless, "wrong answer: grpc-status ");
 }
 
 #[tokio::test]
 async fn fault_describes_non_grpc_response() {
     let mut probing = probing();
-    let mut said = async |answer: fn() -> Response<()>, end: bool| {
+    let mut output = async |answer: fn() -> Response<()>, end: bool| {
         let address = h2_server(move |_, mut respond| async move {
             let _ = respond.send_response(answer(), end);
         })
@@ -166,19 +166,19 @@ async fn fault_describes_non_grpc_response() {
         wrong(probing.ask(address, ProbeKind::Grpc(grpc_probe(""))).await)
     };
     let page = || head("text/html");
-    assert_eq!(said(page, true).await, "no gRPC answer: content-type is `text/html`");
+    assert_eq!(output(page, true).await, "no gRPC answer: content-type is `text/html`");
     let busy = || Response::builder().status(503).body(()).expect("a good head");
-    assert_eq!(said(busy, true).await, "no gRPC answer: HTTP status 503");
+    assert_eq!(output(busy, true).await, "no gRPC answer: HTTP status 503");
     let without = || {
         let mut head = head("application/grpc");
         head.headers_mut()
             .extend(trailers("12", "").into_iter().map(|(key, value)| (key.expect("one"), value)));
         head
     };
-    let unknown = said(without, true).await;
+    let unknown = output(without, true).await;
     assert_eq!(unknown, "grpc-status 12 UNIMPLEMENTED: it has no health service");
     let empty = || head("application/grpc");
-    assert_eq!(said(empty, true).await, "no gRPC answer: it ends without a grpc-status");
+    assert_eq!(output(empty, true).await, "no gRPC answer: it ends without a grpc-status");
 }
 
 #[tokio::test]
@@ -230,16 +230,16 @@ async fn reset_goaway_and_close_are_reported_as_broken() {
     })
     .await;
     let outcome = probing.ask(resetting, kind()).await;
-    let Err(ProbeFault::Broken(said)) = outcome else { panic!("{outcome:?}") };
-    assert!(said.starts_with("the server ended the call: "), "{said}");
+    let Err(ProbeFault::Broken(output)) = outcome else { panic!("{outcome:?}") };
+    assert!(output.starts_with("the server ended the call: "), "{output}");
 
     // SETTINGS, then GOAWAY with last stream 0 and ENHANCE_YOUR_CALM (RFC 9113, section 6.8).
     let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
     let calm = [0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 11];
     let leaving = raw(&[&settings[..], &calm].concat()).await;
     let outcome = probing.ask(leaving, kind()).await;
-    let Err(ProbeFault::Broken(said)) = outcome else { panic!("{outcome:?}") };
-    assert!(said.starts_with("the server goes away (GOAWAY): "), "{said}");
+    let Err(ProbeFault::Broken(output)) = outcome else { panic!("{outcome:?}") };
+    assert!(output.starts_with("the server goes away (GOAWAY): "), "{output}");
     let closing = raw(b"").await;
     let outcome = probing.ask(closing, kind()).await;
     assert!(matches!(outcome, Err(ProbeFault::Broken(_))), "{outcome:?}");
@@ -273,8 +273,8 @@ async fn invalid_http2_and_ping_flood_fail_check() {
         &[0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 2, 1, 4, 0, 0, 0, 1, 0xff, 0xff],
     ] {
         let address = raw(garbage).await;
-        let said = wrong(probing.ask(address, ProbeKind::Grpc(grpc_probe(""))).await);
-        assert!(said.starts_with("no HTTP/2 answer: "), "{said}");
+        let output = wrong(probing.ask(address, ProbeKind::Grpc(grpc_probe(""))).await);
+        assert!(output.starts_with("no HTTP/2 answer: "), "{output}");
     }
     let (listener, address) = listen().await;
     probing.start(at(address), ProbeKind::Grpc(grpc_probe("")));

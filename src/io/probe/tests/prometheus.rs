@@ -46,38 +46,38 @@ async fn query_is_sent_percent_encoded() {
 #[tokio::test]
 async fn every_sample_is_checked_against_bounds() {
     let mut probing = probing();
-    let mut said = async |kind: &str, result: &str, above: &str, below: &str| {
+    let mut output = async |kind: &str, result: &str, above: &str, below: &str| {
         let probe = ProbeKind::Prometheus(query(above, below));
         let outcome = probing.ask(prometheus_server(kind, result).await, probe).await;
         outcome.map_or_else(|fault| fault.to_string(), |()| "passed".to_owned())
     };
-    assert_eq!(said("scalar", r#"[1,"0.951"]"#, "0.95", "").await, "passed");
-    let equal = said("scalar", r#"[1,"0.95"]"#, "0.95", "").await;
+    assert_eq!(output("scalar", r#"[1,"0.951"]"#, "0.95", "").await, "passed");
+    let equal = output("scalar", r#"[1,"0.95"]"#, "0.95", "").await;
     assert_eq!(equal, "wrong answer: the query is 0.95, not above 0.95");
-    assert_eq!(said("scalar", r#"[1,"1e-7"]"#, "0", "0.000001").await, "passed");
-    let both = said("scalar", r#"[1,"7"]"#, "-1.5", "6").await;
+    assert_eq!(output("scalar", r#"[1,"1e-7"]"#, "0", "0.000001").await, "passed");
+    let both = output("scalar", r#"[1,"7"]"#, "-1.5", "6").await;
     assert_eq!(both, "wrong answer: the query is 7, not above -1.5 and below 6");
     for number in ["NaN", "a", ""] {
-        let odd = said("scalar", &format!(r#"[1,"{number}"]"#), "", "5").await;
+        let odd = output("scalar", &format!(r#"[1,"{number}"]"#), "", "5").await;
         assert_eq!(odd, format!("wrong answer: the query is {number}, not below 5"));
     }
-    let infinite = said("scalar", r#"[1,"+Inf"]"#, "5", "").await;
+    let infinite = output("scalar", r#"[1,"+Inf"]"#, "5", "").await;
     assert_eq!(infinite, "passed");
 
     let two = r#"[{"metric":{"__name__":"up","job":"web"},"value":[1,"1"]},
                   {"metric":{"job":"db"},"value":[1,"0"]}]"#;
-    assert_eq!(said("vector", two, "-1", "").await, "passed");
-    let one = said("vector", two, "0", "").await;
+    assert_eq!(output("vector", two, "-1", "").await, "passed");
+    let one = output("vector", two, "0", "").await;
     assert_eq!(one, "wrong answer: {job=\"db\"} is 0, not above 0 (1 of 2 samples)");
-    let none = said("vector", two, "", "-3").await;
+    let none = output("vector", two, "", "-3").await;
     assert_eq!(none, "wrong answer: up{job=\"web\"} is 1, not below -3 (2 of 2 samples)");
-    let empty = said("vector", "[]", "0", "").await;
+    let empty = output("vector", "[]", "0", "").await;
     let nothing =
         "wrong answer: the query has no result: there is no value to compare with the limit";
     assert_eq!(empty, nothing);
-    let histogram = said("vector", r#"[{"metric":{},"histogram":[1,{}]}]"#, "0", "").await;
+    let histogram = output("vector", r#"[{"metric":{},"histogram":[1,{}]}]"#, "0", "").await;
     assert_eq!(histogram, "wrong answer: the query is a histogram, not above 0");
-    let matrix = said("matrix", "[]", "0", "").await;
+    let matrix = output("matrix", "[]", "0", "").await;
     assert!(matrix.contains("the query gives a matrix, not a scalar"), "{matrix}");
 }
 
@@ -113,8 +113,8 @@ async fn invalid_or_oversized_prometheus_response_fails_with_reason() {
     ];
     for (answer, words) in cases {
         let address = server(answer).await;
-        let said = wrong(probing.ask(address, kind()).await);
-        assert!(said.starts_with(words), "{said}");
+        let output = wrong(probing.ask(address, kind()).await);
+        assert!(output.starts_with(words), "{output}");
     }
     let (listener, address) = listen().await;
     probing.start(at(address), kind());
@@ -125,8 +125,8 @@ async fn invalid_or_oversized_prometheus_response_fails_with_reason() {
         stream.write_all(head).await.expect("writes");
         while stream.write_all(b"10\r\n1234567890123456\r\n").await.is_ok() {}
     });
-    let said = wrong(probing.result().await.outcome);
-    assert!(said.starts_with("more than 64 KiB"), "{said}");
+    let output = wrong(probing.result().await.outcome);
+    assert!(output.starts_with("more than 64 KiB"), "{output}");
     let ended = tokio::time::timeout(Duration::from_secs(5), flood).await;
     assert!(ended.is_ok(), "the probe's socket was closed");
 }

@@ -72,9 +72,9 @@ async fn unfinished_body_fault_reports_status_and_bytes_received() {
     read_request(&mut endless).await;
     let chunk = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\nb\r\nservice up\n\r\n";
     endless.write_all(chunk.as_bytes()).await.expect("writes");
-    let said = wrong(probing.result().await.outcome);
+    let output = wrong(probing.result().await.outcome);
     let due = "status 200, but the body did not end within 500 ms (11 bytes came)";
-    assert_eq!(said, due);
+    assert_eq!(output, due);
 }
 
 #[tokio::test]
@@ -84,20 +84,20 @@ async fn additional_status_passes_and_redirect_fault_shows_location() {
     let login = server("HTTP/1.1 401 Unauthorized\r\ncontent-length: 0\r\n\r\n").await;
     assert_eq!(probing.http(login, either.clone()).await, Ok(()));
     let moved = "HTTP/1.1 301 Moved\r\nLocation: /plain\r\ncontent-length: 0\r\n\r\n";
-    let said = wrong(probing.http(server(moved).await, either).await);
-    assert_eq!(said, "status 301 (to /plain), not 200 to 299 or 401");
+    let output = wrong(probing.http(server(moved).await, either).await);
+    assert_eq!(output, "status 301 (to /plain), not 200 to 299 or 401");
 }
 
 /// Starts a server that speaks only HTTP/2.
 async fn in_http2() -> SocketAddr {
     h2_server(|request, mut respond| async move {
         let Ok(mut body) = respond.send_response(hyper::Response::new(()), false) else { return };
-        let said = format!(
+        let output = format!(
             "{} {}",
             request.uri(),
             request.headers()["accept-encoding"].to_str().expect("ASCII")
         );
-        let _ = body.send_data(said.into(), true);
+        let _ = body.send_data(output.into(), true);
     })
     .await
 }
@@ -105,15 +105,15 @@ async fn in_http2() -> SocketAddr {
 #[tokio::test]
 async fn probe_falls_back_to_http2_unless_check_forbids_it() {
     let address = in_http2().await;
-    let said = format!("http://{address}/healthz?deep=1 identity");
+    let output = format!("http://{address}/healthz?deep=1 identity");
     let mut probing = probing();
     for http2 in [None, Some(true)] {
-        let probe = HttpProbe { http2, body_contains: said.clone(), ..get() };
+        let probe = HttpProbe { http2, body_contains: output.clone(), ..get() };
         assert_eq!(probing.amply(address, ProbeKind::Http(probe)).await, Ok(()), "{http2:?}");
     }
     let never = HttpProbe { http2: Some(false), ..get() };
-    let said = wrong(probing.amply(address, ProbeKind::Http(never)).await);
-    assert_eq!(said, "it supports only HTTP/2, but the check has http2 = false");
+    let output = wrong(probing.amply(address, ProbeKind::Http(never)).await);
+    assert_eq!(output, "it supports only HTTP/2, but the check has http2 = false");
     // An HTTP/1.1 server passes by default, and fails if the check requires HTTP/2.
     let old = server(ok_with("old")).await;
     assert_eq!(probing.amply(old, wants("old")).await, Ok(()));
@@ -207,8 +207,8 @@ async fn secret_echoed_by_target_is_redacted() {
     let address = server(answer).await;
     let mut probing = probing_by(sending(home.path()), &[], RootCertStore::empty());
     let probe = HttpProbe { fields: fields.clone(), header, ..get() };
-    let said = wrong(probing.amply(address, ProbeKind::Http(probe)).await);
-    assert_eq!(said, "header `x-said` is `no token ***`, not `well`");
+    let output = wrong(probing.amply(address, ProbeKind::Http(probe)).await);
+    assert_eq!(output, "header `x-said` is `no token ***`, not `well`");
     // A node that may not read the file does not blame the target.
     let grpc = GrpcProbe { fields, ..GrpcProbe::default() };
     let mut without = probing_by(sending(&home.path().join("else")), &[], RootCertStore::empty());

@@ -1,6 +1,4 @@
 //! Tests the frame size limits and the bulk queue limit, each at its value and one beyond.
-//!
-//! *Bulk* frames carry Raft snapshots, on a connection of their own.
 
 use super::super::link::{BulkWork, Link};
 use super::*;
@@ -76,13 +74,14 @@ async fn oversized_observer_frame_is_neither_sent_nor_accepted() {
         member_and_observer("probe-1", Arc::new(AtomicBool::new(true))).await;
     let longest = Bytes::from(vec![7; MAX_OBSERVER_FRAME]);
     // Frames are dropped until the observer is connected, so keep sending.
-    let heard = loop {
+    let received = loop {
         visits.send(MemberId(1), longest.clone());
-        if let Ok(Some(heard)) = timeout(Duration::from_millis(200), node.incoming.recv()).await {
-            break heard;
+        if let Ok(Some(received)) = timeout(Duration::from_millis(200), node.incoming.recv()).await
+        {
+            break received;
         }
     };
-    assert!(heard == Incoming::Frame { from: MemberId(101), frame: longest });
+    assert!(received == Incoming::Frame { from: MemberId(101), frame: longest });
     // A longer frame would end the connection. The sender drops it, and the next frame arrives.
     let refusals = &node.transport.shared.refusals;
     let longer = Bytes::from(vec![7; MAX_OBSERVER_FRAME + 1]);

@@ -1,4 +1,4 @@
-//! Tests members that join and leave while the transport runs.
+//! Tests controllers that join and leave while the transport runs.
 
 use biplane_net::identity::member_server_name;
 
@@ -8,7 +8,7 @@ fn peer(name: &str, address: SocketAddr) -> Peer {
     Peer { address: address.into(), server_name: member_server_name(name, "demo") }
 }
 
-/// Starts a member with this id and name, which knows the peers in `others`.
+/// Starts a controller with this id and name, which knows the peers in `others`.
 async fn start(ca: &Ca, (id, name): (u64, &str), others: &[(u64, &Peer)]) -> (Node, Peer) {
     let (listener, address) = listen().await;
     let own = peer(name, address);

@@ -95,7 +95,7 @@ impl Consensus {
                 });
             }
         }
-        self.heard.retain(|id, _| members.names(*id));
+        self.last_contact.retain(|id, _| members.names(*id));
         // Raft lets a removed leader keep its role. It would refuse every write and keep others
         // from campaigning.
         let out = !members.has_voter(self.settings.id.0);

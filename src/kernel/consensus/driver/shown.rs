@@ -60,15 +60,16 @@ impl Consensus {
             // A learner never campaigns, so it never forgets a lost leader. Require a recent
             // message instead.
             let is_current = |leader: MemberId| {
-                self.raw.raft.promotable() || (self.heard_lately(leader.0) && !self.is_joining())
+                self.raw.raft.promotable()
+                    || (self.is_recently_active(leader.0) && !self.is_joining())
             };
             return self.leader().is_some_and(is_current);
         }
         let members = self.raw.store().membership();
-        let lately = |id: &&u64| **id == self.settings.id.0 || self.heard_lately(**id);
-        let heard = |half: &[u64]| half.iter().filter(lately).count() > half.len() / 2;
-        heard(&members.voters)
-            && (members.voters_outgoing.is_empty() || heard(&members.voters_outgoing))
+        let lately = |id: &&u64| **id == self.settings.id.0 || self.is_recently_active(**id);
+        let is_active = |half: &[u64]| half.iter().filter(lately).count() > half.len() / 2;
+        is_active(&members.voters)
+            && (members.voters_outgoing.is_empty() || is_active(&members.voters_outgoing))
     }
 
     /// Returns the number of read rounds that wait for a quorum. Only a leader has any.
@@ -83,8 +84,8 @@ impl Consensus {
     }
 
     /// Returns whether a message from `id` arrived within the shortest election timeout.
-    pub(super) fn heard_lately(&self, id: u64) -> bool {
+    pub(super) fn is_recently_active(&self, id: u64) -> bool {
         let span = u64::try_from(self.settings.election_min_ticks).unwrap_or(u64::MAX);
-        self.heard.get(&id).is_some_and(|at| self.ticks - at <= span)
+        self.last_contact.get(&id).is_some_and(|at| self.ticks - at <= span)
     }
 }

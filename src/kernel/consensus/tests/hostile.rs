@@ -214,8 +214,8 @@ fn rolled_back_majority_is_detected_on_contact_with_third_member() {
             found = found.or_else(|| refused.err().filter(|_| to == keeper || from == keeper));
         }
     }
-    let told = matches!(found, Some(WireError::Contradicts { .. } | WireError::Ahead { .. }));
-    assert!(told, "{found:?}");
+    let reported = matches!(found, Some(WireError::Contradicts { .. } | WireError::Ahead { .. }));
+    assert!(reported, "{found:?}");
 }
 
 #[test]

@@ -1,6 +1,4 @@
 //! JSON bodies of alarm notifications. The field names are a public contract.
-//!
-//! A *notice* records that an alarm was raised, acknowledged or cleared.
 
 use std::sync::Arc;
 
@@ -109,7 +107,7 @@ pub(crate) fn bundle(sender: MessageContext<'_>, notices: &[Arc<Notice>]) -> Str
 }
 
 fn heartbeat_of<'a>(cx: &Context, config: &'a Cluster) -> Alive<'a> {
-    let node = config.members.get(&cx.me).map(|member| member.name.to_string());
+    let node = config.members.get(&cx.me).map(|controller| controller.name.to_string());
     Alive {
         cluster: &config.name,
         phase: "alive",

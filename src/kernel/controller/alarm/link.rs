@@ -18,12 +18,12 @@ fn controller<'a>(cx: &'a Context, condition: &Condition) -> Option<&'a Member> 
     let config = cx.ledger.config()?;
     let site_of_plane = condition.plane.as_ref().and_then(|plane| config.plane_site(plane));
     let failed_site = site_of_plane.or_else(|| ledger.site_behind(condition));
-    config.serving().min_by_key(|member| {
-        let state = ledger.observers().get(&member.id);
+    config.serving().min_by_key(|controller| {
+        let state = ledger.observers().get(&controller.id);
         let unheard = state.is_none_or(|state| state.lost || state.isolated);
-        let apart = ledger.alarms_kept().about(AlarmKind::MemberApart, member.name.as_str());
-        let other = member.id != cx.me;
-        (other && (unheard || apart.is_some()), Some(&member.site) == failed_site, other)
+        let apart = ledger.alarms_kept().about(AlarmKind::MemberApart, controller.name.as_str());
+        let other = controller.id != cx.me;
+        (other && (unheard || apart.is_some()), Some(&controller.site) == failed_site, other)
     })
 }
 

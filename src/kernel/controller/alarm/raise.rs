@@ -33,9 +33,9 @@ pub(crate) struct Alarming {
     gone: BTreeMap<AlarmId, Moment>,
     /// The overflow count that this leader last reported for each kind.
     more: BTreeMap<AlarmKind, usize>,
-    /// When each member last reported failed logins.
+    /// When each controller last reported failed logins.
     logins: BTreeMap<MemberId, Moment>,
-    /// The number of failed logins at each member since their last long pause.
+    /// The number of failed logins at each controller since their last long pause.
     #[serde(default)]
     login_counts: BTreeMap<MemberId, u64>,
 }
@@ -58,21 +58,21 @@ impl Alarming {
         due
     }
 
-    pub(crate) fn on_logins(&mut self, cx: &Context, member: MemberId, count: u64) {
-        let total = self.recent_failed_logins(cx, member).saturating_add(count);
-        self.login_counts.insert(member, total);
-        self.logins.insert(member, cx.now);
+    pub(crate) fn on_logins(&mut self, cx: &Context, controller: MemberId, count: u64) {
+        let total = self.recent_failed_logins(cx, controller).saturating_add(count);
+        self.login_counts.insert(controller, total);
+        self.logins.insert(controller, cx.now);
     }
 
     /// Returns whether logins keep failing at `member`. A mistyped token fails too rarely for that.
-    pub(crate) fn logins_fail_at(&self, cx: &Context, member: MemberId) -> bool {
-        self.recent_failed_logins(cx, member) >= limits::FAILED_LOGINS_FOR_ALARM
+    pub(crate) fn logins_fail_at(&self, cx: &Context, controller: MemberId) -> bool {
+        self.recent_failed_logins(cx, controller) >= limits::FAILED_LOGINS_FOR_ALARM
     }
 
-    fn recent_failed_logins(&self, cx: &Context, member: MemberId) -> u64 {
-        let last = self.logins.get(&member);
+    fn recent_failed_logins(&self, cx: &Context, controller: MemberId) -> u64 {
+        let last = self.logins.get(&controller);
         let recent = last.is_some_and(|at| cx.now.since(*at) < limits::FAILED_LOGIN_ALARM_LIFE);
-        self.login_counts.get(&member).copied().filter(|_| recent).unwrap_or_default()
+        self.login_counts.get(&controller).copied().filter(|_| recent).unwrap_or_default()
     }
 
     /// Returns the conditions to raise or update, and the number of each kind that exceeds the
@@ -157,16 +157,18 @@ impl Alarming {
     /// only when its count has doubled or halved.
     fn overflow_conditions(&mut self, ledger: &Ledger, left_out: &LeftOut) -> Vec<Condition> {
         let kept = Arc::clone(ledger.alarms_kept());
-        let told = &mut self.more;
-        told.retain(|kind, _| left_out.contains_key(kind));
+        let overflow = &mut self.more;
+        overflow.retain(|kind, _| left_out.contains_key(kind));
         let mut all = Vec::new();
         for (kind, count) in left_out {
             let stands = kept.about(AlarmKind::More, kind.as_str()).is_some();
-            let near = told.get(kind).is_some_and(|told| *count < 2 * told && *told < 2 * count);
+            let near = overflow
+                .get(kind)
+                .is_some_and(|overflow| *count < 2 * overflow && *overflow < 2 * count);
             if stands && near {
                 continue;
             }
-            told.insert(*kind, *count);
+            overflow.insert(*kind, *count);
             let kind = kind.as_str();
             let places = ledger_limits::ALARMS_OF_KIND;
             let text = reasons::more_alarms(&count, &kind, &places);
@@ -264,16 +266,16 @@ mod tests {
     fn logins_raise_alarm_only_while_they_keep_failing() {
         let mut f = Fixture::new(shared());
         let mut alarming = Alarming::default();
-        let member = MemberId(2);
+        let controller = MemberId(2);
         for count in 1..=limits::FAILED_LOGINS_FOR_ALARM {
-            assert!(!alarming.logins_fail_at(&f.cx, member), "before failure {count}");
+            assert!(!alarming.logins_fail_at(&f.cx, controller), "before failure {count}");
             f.pass(limits::FAILED_LOGIN_ALARM_LIFE / 2);
-            alarming.on_logins(&f.cx, member, 1);
+            alarming.on_logins(&f.cx, controller, 1);
         }
-        assert!(alarming.logins_fail_at(&f.cx, member));
+        assert!(alarming.logins_fail_at(&f.cx, controller));
         f.pass(limits::FAILED_LOGIN_ALARM_LIFE);
-        alarming.on_logins(&f.cx, member, 1);
-        assert!(!alarming.logins_fail_at(&f.cx, member), "the count begins anew after a pause");
+        alarming.on_logins(&f.cx, controller, 1);
+        assert!(!alarming.logins_fail_at(&f.cx, controller), "the count begins anew after a pause");
     }
 
     #[test]

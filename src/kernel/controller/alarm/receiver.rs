@@ -1,6 +1,6 @@
-//! Delivery state of one alarm receiver: the message in flight, failures and retry times. A
-//! *notice* records that an alarm was raised, acknowledged or cleared. The runtime sends each
-//! message as an I/O request (an *effect*), and reports the outcome in a *receipt*.
+//! Delivery state of one alarm receiver: the message in flight, failures and retry times. The
+//! runtime sends each message as an I/O request (an *effect*), and reports the outcome in a
+//! *receipt*.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -100,9 +100,9 @@ impl Receiver {
 
     /// Proposes the latest delivery to the log, and repeats the proposal until it is applied.
     pub(crate) fn log_delivered(&mut self, cx: &Context, out: &mut Sink, name: &NotifyName) {
-        let told = cx.ledger.alarms_kept().told.get(name).copied();
+        let last_delivered = cx.ledger.alarms_kept().told.get(name).copied();
         let Some(delivered) = self.delivered else { return };
-        if told.is_some_and(|told| told >= delivered) {
+        if last_delivered.is_some_and(|last_delivered| last_delivered >= delivered) {
             self.delivered = None;
             self.logged_at = None;
             return;
@@ -246,9 +246,10 @@ impl Receiver {
 
     fn first_waiting(&self, ledger: &Ledger, name: &NotifyName) -> usize {
         let kept = ledger.alarms_kept();
-        let told = kept.told.get(name).copied().unwrap_or_default();
-        let told = self.delivered.map_or(told, |delivered| delivered.max(told));
-        kept.notices.partition_point(|notice| notice.id <= told)
+        let last_delivered = kept.told.get(name).copied().unwrap_or_default();
+        let last_delivered =
+            self.delivered.map_or(last_delivered, |delivered| delivered.max(last_delivered));
+        kept.notices.partition_point(|notice| notice.id <= last_delivered)
     }
 
     fn next_notice<'a>(&self, ledger: &'a Ledger, name: &NotifyName) -> Option<&'a Arc<Notice>> {

@@ -2,9 +2,6 @@
 //! gets a receipt, and logs the delivery. A new leader resumes from the log, so a notice may arrive
 //! twice, with the same id. A notice that a receiver refuses permanently is skipped, so that it
 //! does not block later ones.
-//!
-//! A *notice* records that an alarm was raised, acknowledged or cleared. A *receipt* is the
-//! runtime's report on an attempt to send one.
 
 use std::collections::BTreeMap;
 

@@ -170,12 +170,12 @@ impl<'a> Site<'a> {
     fn is_silent_for(&self, span: Duration) -> bool {
         let Self { cx, soft, .. } = self;
         self.observers().all(|id| {
-            let heard = soft.peers.heard().get(&id).copied();
+            let last_contact = soft.peers.last_contact().get(&id).copied();
             // A controller that has just started has heard from no observer yet, so it uses the
             // log's record of lost observers.
             let logged =
-                heard.is_none() && cx.ledger.observers().get(&id).is_some_and(|it| it.lost);
-            id != cx.me && (logged || cx.now.since(heard.unwrap_or(cx.started)) >= span)
+                last_contact.is_none() && cx.ledger.observers().get(&id).is_some_and(|it| it.lost);
+            id != cx.me && (logged || cx.now.since(last_contact.unwrap_or(cx.started)) >= span)
         })
     }
 

@@ -12,9 +12,9 @@ use super::send::Notifying;
 use super::site::with_site;
 use crate::controller::compare::advice;
 use crate::controller::drill::report::{left_away, overdue_drills};
+use crate::controller::gateway::duplicates::conditions_of_twins;
 use crate::controller::gateway::newer::conditions_of_newer;
 use crate::controller::gateway::silent::conditions_of_silent;
-use crate::controller::gateway::twins::conditions_of_twins;
 use crate::controller::lease::devices::Devices;
 use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::lags::Lags;
@@ -25,9 +25,9 @@ use crate::controller::member::reach::Reach;
 use crate::controller::member::replacing::PeerStatus;
 use crate::controller::paths::alarms::PathAlarms;
 use crate::controller::paths::not_following::conditions_of_not_following;
-use crate::controller::question::ask::Questions;
-use crate::controller::question::standby::{Standby, standby_down_reason};
 use crate::controller::request::logins::conditions_of_tokens;
+use crate::controller::round::ask::Questions;
+use crate::controller::round::standby::{Standby, standby_down_reason};
 use crate::controller::shift::report::waiting_shifts;
 use crate::controller::soft_state::SoftState;
 use crate::controller::switchover::decide::{Decisions, HeldDecision};
@@ -63,7 +63,7 @@ impl AlarmSources<'_> {
         let mut all = Conditions::default();
         self.conditions_of_groups(&mut all);
         conditions_of_databases(&self.cx.ledger, self.cx.wall_now(), &mut all);
-        self.conditions_of_members(&mut all);
+        self.conditions_of_controllers(&mut all);
         self.condition_of_replacement(&mut all);
         // This goes first, because its text for a token also names the token's users.
         self.soft.credentials.conditions(self.cx, &mut all);
@@ -74,7 +74,7 @@ impl AlarmSources<'_> {
         self.soft.upkeep.conditions(self.cx, &mut all);
         self.soft.raising.conditions(self.cx, &mut all);
         advice::conditions(&self.cx.ledger, self.soft.comparing.learned(), &mut all);
-        // An older member would refuse the whole entry if it contained an unknown kind.
+        // An older controller would refuse the whole entry if it contained an unknown kind.
         let ruleset = self.cx.ledger.ruleset();
         all.0.retain(|(kind, _), _| kind.needs_ruleset() <= ruleset);
         all
@@ -210,9 +210,9 @@ impl AlarmSources<'_> {
     fn held_by(&self, group: &GroupName) -> Option<Vec<Hold>> {
         let state = self.cx.ledger.groups().get(group)?;
         let evidence = match state.question {
-            Some(question) => {
-                let told = self.decisions.held().get(group)?;
-                (!matches!(told, HeldDecision::Voting(_))).then_some(Evidence::Ballots(question))?
+            Some(round) => {
+                let logged = self.decisions.held().get(group)?;
+                (!matches!(logged, HeldDecision::Voting(_))).then_some(Evidence::Ballots(round))?
             }
             None if self.cx.ledger.in_flight(group) => return None,
             None => {
@@ -226,7 +226,7 @@ impl AlarmSources<'_> {
         }
     }
 
-    fn conditions_of_members(&self, all: &mut Conditions) {
+    fn conditions_of_controllers(&self, all: &mut Conditions) {
         let Some(config) = self.cx.ledger.config() else { return };
         let cards = self.soft.cards.shown(self.cx);
         let wall = self.cx.wall_now();
@@ -243,7 +243,7 @@ impl AlarmSources<'_> {
                 let text = reasons::controller_apart(&name);
                 all.add(AlarmKind::MemberApart, name, text);
             } else if state.is_some_and(|state| state.lost)
-                || self.soft.peers.never_heard(self.cx, *id)
+                || self.soft.peers.was_never_reached(self.cx, *id)
             {
                 let text = if voter {
                     reasons::controller_unreachable(&name)
@@ -266,7 +266,7 @@ impl AlarmSources<'_> {
             if let Some(text) = shown.clock {
                 all.add(AlarmKind::Clock, name, text);
             }
-            if let Some(text) = expiries.of_member(*id, known, shown.certificate) {
+            if let Some(text) = expiries.of_controller(*id, known, shown.certificate) {
                 all.add(AlarmKind::Certificate, name, text);
             }
             if self.alarming.logins_fail_at(self.cx, *id) {
@@ -301,8 +301,8 @@ impl AlarmSources<'_> {
         // This must precede the check for outdated epochs below. Both raise the same alarm, the
         // first text wins, and this one gives the cause.
         conditions_of_not_following(self.cx, self.soft.paths.reports(), &self.soft.gateways, all);
-        for (name, heard) in self.soft.gateways.heard() {
-            if let Some(text) = gateway_behind_reason(self.cx, name, heard) {
+        for (name, last_report) in self.soft.gateways.last_reports() {
+            if let Some(text) = gateway_behind_reason(self.cx, name, last_report) {
                 all.add(AlarmKind::GatewayBehind, name.as_str(), text);
             }
         }
@@ -315,10 +315,10 @@ impl AlarmSources<'_> {
         for (group, text) in self.lags.troubles(&self.cx.ledger) {
             all.add_of_group(AlarmKind::Lag, &group, text);
         }
-        for (member, group, text) in self.dns_behind.troubles(&self.cx.ledger) {
-            all.add(AlarmKind::DnsBehind, &member, text).group = Some(group);
+        for (controller, group, text) in self.dns_behind.troubles(&self.cx.ledger) {
+            all.add(AlarmKind::DnsBehind, &controller, text).group = Some(group);
         }
-        // An older member would not know this kind of alarm.
+        // An older controller would not know this kind of alarm.
         let known = self.cx.ledger.ruleset() >= DRILLS_SINCE;
         let agents =
             known.then(|| self.soft.holders.listener(self.cx).agents_in_trouble(&self.cx.ledger));
@@ -363,13 +363,14 @@ fn users_on_inactive_plane_reason(
     group: &GroupName,
     users: &PlaneName,
 ) -> Option<Reason> {
-    let tenure = ledger.tenure(group)?;
-    let acts = tenure.active().map(|(plane, _)| plane);
+    let lease = ledger.tenure(group)?;
+    let acts = lease.active().map(|(plane, _)| plane);
     let last = ledger.groups().get(group).and_then(|state| state.switchover);
     let last = last.and_then(|id| ledger.switchovers().get(&id));
     // A running switchover will resolve this, and a stuck one has its own alarm.
-    let told = last.is_some_and(|last| last.state.in_flight() || last.state == State::Stuck);
-    if acts == Some(users) || told {
+    let has_own_alarm =
+        last.is_some_and(|last| last.state.in_flight() || last.state == State::Stuck);
+    if acts == Some(users) || has_own_alarm {
         return None;
     }
     Some(match acts {
@@ -383,11 +384,11 @@ fn users_on_inactive_plane_reason(
 /// groups every second would be too costly.
 pub(crate) fn held_groups<'a>(
     ledger: &'a Ledger,
-    questions: &'a Questions,
+    rounds: &'a Questions,
     decisions: &'a Decisions,
 ) -> BTreeSet<&'a GroupName> {
     let held = decisions.held();
-    let backoff = questions.paused();
+    let backoff = rounds.paused();
     let open = ledger.alarms_kept().open.values();
     let open = open.filter_map(|alarm| {
         let group = alarm.condition.group.as_ref()?;

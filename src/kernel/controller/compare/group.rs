@@ -1,6 +1,5 @@
 //! The comparison state of one group, for each source of measurements. They are summed up in
-//! periods (windows). A finding is the evidence that one or both planes are worse than usual. A
-//! source's baseline is what it has learned to be usual.
+//! periods (windows). A source's baseline is what it has learned to be usual.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 

@@ -1,6 +1,5 @@
 //! The plane comparison. Every controller runs it on its own measurements; the leader raises the
-//! alarm. Measurements are summed up in periods (windows). A finding is the evidence that one or
-//! both planes are worse than usual.
+//! alarm. Measurements are summed up in periods (windows).
 //!
 //! It informs operators. Only a group with `when_slow` acts on it.
 

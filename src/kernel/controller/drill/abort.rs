@@ -25,7 +25,8 @@ struct DrillAbortState {
     retry: Retry,
     /// The reason to abort, if any. It is proposed once, which sets `told`.
     against: Option<Reason>,
-    told: bool,
+    #[serde(rename = "told")]
+    is_proposed: bool,
 }
 
 impl DrillAbortState {
@@ -116,8 +117,8 @@ impl DrillAborts {
             }
         }
         watched.retry.expire(now);
-        if let Some(why) = watched.against.clone().filter(|_| !watched.told) {
-            watched.told = true;
+        if let Some(why) = watched.against.clone().filter(|_| !watched.is_proposed) {
+            watched.is_proposed = true;
             out.propose(Command::CutShort { drill: id, why });
         } else if let Some(check) = &rule.check
             && watched.retry.due() <= now

@@ -74,20 +74,21 @@ pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, Reason)> {
     let wall = cx.wall_now();
     let regular = failed_by_schedule(&cx.ledger);
     let words = |(name, group): (&GroupName, &Group)| {
-        let license = group.policy.license.filter(|_| group.policy.mode == Mode::Auto);
-        let text = if let Some(license) = license.filter(|_| !cx.ledger.licensed_at(name, wall)) {
-            let within = license;
-            reasons::drill_license_expired(&name, &within)
-        } else if let Some(goal) =
-            config.goals.drill.filter(|_| !cx.ledger.drilled_lately(name, wall))
-        {
-            let within = goal;
-            reasons::drill_overdue(&name, &within)
-        } else {
-            let Drill { id, verdict, why, .. } = regular.get(name)?.as_ref();
-            let verdict = verdict.map_or("not over", Verdict::as_str);
-            reasons::scheduled_drill_failed(&id, &verdict, &why, &name)
-        };
+        let requirement = group.policy.license.filter(|_| group.policy.mode == Mode::Auto);
+        let text =
+            if let Some(requirement) = requirement.filter(|_| !cx.ledger.licensed_at(name, wall)) {
+                let within = requirement;
+                reasons::drill_license_expired(&name, &within)
+            } else if let Some(goal) =
+                config.goals.drill.filter(|_| !cx.ledger.drilled_lately(name, wall))
+            {
+                let within = goal;
+                reasons::drill_overdue(&name, &within)
+            } else {
+                let Drill { id, verdict, why, .. } = regular.get(name)?.as_ref();
+                let verdict = verdict.map_or("not over", Verdict::as_str);
+                reasons::scheduled_drill_failed(&id, &verdict, &why, &name)
+            };
         Some((name.clone(), text))
     };
     config.groups.iter().filter_map(words).collect()

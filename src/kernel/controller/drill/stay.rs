@@ -52,9 +52,9 @@ impl Stays {
             // Gateways notice a dead plane before the health checks do. Wait for the health checks,
             // so that a real outage is recorded as interrupting the drill.
             let detection = cx.ledger.seen_within_ms(&drill.group).unwrap_or_default();
-            let patience = Duration::from_millis(detection) + limits::RESEND;
+            let time_limit = Duration::from_millis(detection) + limits::RESEND;
             let ends_soon = drill.until.is_some_and(|until| until <= now + 2 * limits::RESEND);
-            if cx.now.since(since) >= patience || ends_soon {
+            if cx.now.since(since) >= time_limit || ends_soon {
                 self.next_look = cx.now + limits::RESEND;
                 out.propose(Command::CutShort { drill: drill.id, why });
             }

@@ -16,8 +16,8 @@ fn all_newer<'a>(
     ledger: &Ledger,
     gateways: &'a Gateways,
 ) -> impl Iterator<Item = (&'a GatewayName, &'a EpochsAhead, Epoch)> {
-    gateways.heard().iter().filter_map(|(name, heard)| {
-        let newer = heard.newer.as_ref()?;
+    gateways.last_reports().iter().filter_map(|(name, last_report)| {
+        let newer = last_report.newer.as_ref()?;
         let route = ledger.routes().get(&newer.group)?;
         (newer.follows > route.epoch).then_some((name, newer, route.epoch))
     })
@@ -47,14 +47,17 @@ pub(crate) fn outrank_newer(
     if ledger.ruleset() < WATCHED_SINCE {
         return;
     }
-    let told = |name: &GatewayName| {
+    let has_alarm = |name: &GatewayName| {
         let open = ledger.alarms_kept().about(AlarmKind::Ahead, name.as_str());
         open.is_some() || raised.contains(name.as_str())
     };
-    let told = gateways.heard().iter().filter(|(name, heard)| heard.newer.is_some() && told(name));
+    let has_alarm = gateways
+        .last_reports()
+        .iter()
+        .filter(|(name, last_report)| last_report.newer.is_some() && has_alarm(name));
     let routes = ledger.routes();
     let mut highest = BTreeMap::<&GroupName, Epoch>::new();
-    for (group, follows) in told.flat_map(|(_, heard)| &heard.report.groups) {
+    for (group, follows) in has_alarm.flat_map(|(_, last_report)| &last_report.report.groups) {
         if routes.get(group).is_some_and(|route| *follows > route.epoch) {
             let known = highest.entry(group).or_insert(*follows);
             *known = (*known).max(*follows);

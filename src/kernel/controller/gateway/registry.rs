@@ -6,8 +6,8 @@ use std::sync::Arc;
 use biplane_model::{Epoch, GatewayName, GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
+use super::duplicates::Twins;
 use super::shown::GatewaysShown;
-use super::twins::Twins;
 use crate::controller::{CarrierKind, Context, GatewayReport, Level, Sink, limits};
 use crate::ledger::{AlarmKind, Ledger};
 
@@ -48,10 +48,11 @@ pub(crate) struct EpochsAhead {
     pub(crate) follows: Epoch,
 }
 
-/// The gateways whose reports this member has received, directly or through another member.
+/// The gateways whose reports this controller has received, directly or through another controller.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Gateways {
-    heard: BTreeMap<GatewayName, LastGatewayReport>,
+    #[serde(rename = "heard")]
+    last_reports: BTreeMap<GatewayName, LastGatewayReport>,
     /// Gateways that have signed off while a `gateway-lost` alarm names them.
     farewells: BTreeSet<GatewayName>,
     /// Shared names under which one process has signed off while their `duplicate` alarm is open.
@@ -63,8 +64,8 @@ pub(crate) struct Gateways {
 }
 
 impl Gateways {
-    pub(crate) const fn heard(&self) -> &BTreeMap<GatewayName, LastGatewayReport> {
-        &self.heard
+    pub(crate) const fn last_reports(&self) -> &BTreeMap<GatewayName, LastGatewayReport> {
+        &self.last_reports
     }
 
     pub(crate) fn has_left(&self, name: &str) -> bool {
@@ -88,7 +89,7 @@ impl Gateways {
         if report.groups.is_empty() && self.on_twin_farewell(&cx.ledger, &report) {
             return Vec::new();
         }
-        let known = self.heard.get_mut(&report.gateway);
+        let known = self.last_reports.get_mut(&report.gateway);
         let mut twin_at = None;
         let mut twins = Twins::default();
         if let Some(known) = known {
@@ -119,21 +120,23 @@ impl Gateways {
             twins = std::mem::take(&mut known.twins);
             twins.swap(report.incarnation, &known.report, known.at);
             twins.review(now, now, kind);
-        } else if self.heard.len() >= limits::GATEWAYS {
-            self.heard.retain(|_, heard| now.since(heard.at) < limits::GATEWAY_FORGOTTEN);
-            if self.heard.len() >= limits::GATEWAYS {
+        } else if self.last_reports.len() >= limits::GATEWAYS {
+            self.last_reports
+                .retain(|_, last_report| now.since(last_report.at) < limits::GATEWAY_FORGOTTEN);
+            if self.last_reports.len() >= limits::GATEWAYS {
                 return Vec::new();
             }
         }
         let name = report.gateway.clone();
         let behind = behind(&cx.ledger, &report);
         let newer = newer(&cx.ledger, &report);
-        let heard = LastGatewayReport { report, at: now, twin_at, twins, behind, newer };
+        let last_report = LastGatewayReport { report, at: now, twin_at, twins, behind, newer };
         self.farewells.remove(&name);
-        let before = |group| self.heard.get(&name)?.report.groups.get(group);
-        let changed = heard.report.groups.iter().filter(|(group, at)| before(*group) != Some(at));
+        let before = |group| self.last_reports.get(&name)?.report.groups.get(group);
+        let changed =
+            last_report.report.groups.iter().filter(|(group, at)| before(*group) != Some(at));
         let changed = changed.map(|(group, _)| group.clone()).collect();
-        self.heard.insert(name, heard);
+        self.last_reports.insert(name, last_report);
         changed
     }
 
@@ -141,7 +144,7 @@ impl Gateways {
     /// nothing unless the sender is one of several processes (twins) with the same name.
     fn on_twin_farewell(&mut self, ledger: &Ledger, report: &GatewayReport) -> bool {
         let name = &report.gateway;
-        let Some(known) = self.heard.get_mut(name) else { return false };
+        let Some(known) = self.last_reports.get_mut(name) else { return false };
         if known.report.incarnation == report.incarnation {
             let Some(twin) = known.twins.take_latest() else { return false };
             (known.behind, known.newer) =
@@ -152,9 +155,10 @@ impl Gateways {
         }
         // Without this record, the alarm would stay open as if this controller had restarted.
         let alarms = ledger.alarms_kept();
-        let told = |name: &GatewayName| alarms.about(AlarmKind::Duplicate, name.as_str()).is_some();
-        self.twin_farewells.retain(told);
-        if told(name) {
+        let has_alarm =
+            |name: &GatewayName| alarms.about(AlarmKind::Duplicate, name.as_str()).is_some();
+        self.twin_farewells.retain(has_alarm);
+        if has_alarm(name) {
             self.twin_farewells.insert(name.clone());
         }
         true
@@ -163,19 +167,19 @@ impl Gateways {
     /// Handles a gateway's sign-off. It is remembered while an alarm names the gateway, or that
     /// alarm would never clear.
     fn on_farewell(&mut self, ledger: &Ledger, name: GatewayName) {
-        self.heard.remove(&name);
+        self.last_reports.remove(&name);
         let alarms = ledger.alarms_kept();
-        let told =
+        let has_alarm =
             |name: &GatewayName| alarms.about(AlarmKind::GatewayLost, name.as_str()).is_some();
-        self.farewells.retain(told);
-        if told(&name) {
+        self.farewells.retain(has_alarm);
+        if has_alarm(&name) {
             self.farewells.insert(name);
         }
     }
 
     /// Forgets a gateway that an operator has removed.
     pub(crate) fn remove(&mut self, name: &GatewayName) {
-        self.heard.remove(name);
+        self.last_reports.remove(name);
         self.farewells.remove(name);
         self.twin_farewells.remove(name);
         self.shown = None;
@@ -185,11 +189,11 @@ impl Gateways {
         if let Some(shown) = &self.shown {
             return Arc::clone(shown);
         }
-        let all = self.heard.iter();
-        let all = all.map(|(name, heard)| {
+        let all = self.last_reports.iter();
+        let all = all.map(|(name, last_report)| {
             // A name follows a route, and is reachable, only as far as all its processes are.
-            let (mut groups, mut at) = (heard.report.groups.clone(), heard.at);
-            for twin in heard.twins.confirmed() {
+            let (mut groups, mut at) = (last_report.report.groups.clone(), last_report.at);
+            for twin in last_report.twins.confirmed() {
                 at = at.min(twin.at);
                 for (group, epoch) in &twin.report.groups {
                     let oldest = groups.entry(group.clone()).or_insert(*epoch);

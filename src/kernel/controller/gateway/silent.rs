@@ -3,17 +3,17 @@
 
 use biplane_model::reasons;
 
+use super::duplicates::has_silent_twin;
 use super::registry::Gateways;
-use super::twins::has_silent_twin;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::paths::received::PathReports;
 use crate::controller::{Action, Context, Refusal, RefusalKind, limits};
 use crate::ledger::AlarmKind;
 
 pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut Conditions) {
-    let silent = gateways.heard().iter().filter(|(_, heard)| {
+    let silent = gateways.last_reports().iter().filter(|(_, last_report)| {
         // A gateway that carries no group needs no alarm.
-        cx.now.since(heard.at) > limits::GATEWAY_LOST && !heard.report.groups.is_empty()
+        cx.now.since(last_report.at) > limits::GATEWAY_LOST && !last_report.report.groups.is_empty()
     });
     let mut add = |name: &str| {
         let text = reasons::gateway_unreachable(&name);
@@ -24,7 +24,7 @@ pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut 
     // the logged alarm open.
     for alarm in cx.ledger.alarms_kept().of_kind(AlarmKind::GatewayLost) {
         let name = alarm.condition.subject.as_str();
-        if !gateways.heard().contains_key(name) && !gateways.has_left(name) {
+        if !gateways.last_reports().contains_key(name) && !gateways.has_left(name) {
             add(name);
         }
     }
@@ -42,7 +42,7 @@ pub(crate) fn refuse_gateway_removal(
     if has_silent_twin(cx, gateways, name) {
         return None;
     }
-    let Some(heard) = gateways.heard().get(name) else {
+    let Some(last_report) = gateways.last_reports().get(name) else {
         let alarm = cx.ledger.alarms_kept().about(AlarmKind::GatewayLost, name.as_str());
         return (alarm.is_none() && paths.last_of(name).is_none()).then(|| Refusal {
             kind: RefusalKind::NotFound,
@@ -51,10 +51,10 @@ pub(crate) fn refuse_gateway_removal(
         });
     };
     let wait = limits::GATEWAY_LOST;
-    (cx.now.since(heard.at) <= wait).then(|| Refusal {
+    (cx.now.since(last_report.at) <= wait).then(|| Refusal {
         kind: RefusalKind::Conflict,
         why: format!("gateway {name} is still reporting").into(),
-        next: if heard.twins.any_confirmed() {
+        next: if last_report.twins.any_confirmed() {
             format!(
                 "several processes have used this name in the last {wait:?}: give each its own \
                  `name`, restart those that you changed, and repeat this command {wait:?} later"

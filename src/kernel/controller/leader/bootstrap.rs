@@ -10,7 +10,7 @@ use crate::ledger::{Command, RECONFIGURE_SINCE};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Bootstrap {
-    /// Whether the event about waiting for the other members has been emitted.
+    /// Whether the event about waiting for the other controllers has been emitted.
     waits_for_all: bool,
     /// Whether the first configuration was proposed.
     configured: bool,

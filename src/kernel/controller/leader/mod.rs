@@ -1,9 +1,5 @@
 //! The leader's components and the order in which they run. Their state may be lost at any time,
 //! because everything essential is in the ledger.
-//!
-//! A *turn* is the work that the controller does after each input. An *effect* is I/O that the
-//! kernel asks the runtime for, such as a query or a hook. Its *receipt* reports the outcome. A
-//! *holder* is an agent or gateway process that is registered for the lease of an exclusive group.
 
 mod bootstrap;
 mod office;
@@ -29,14 +25,14 @@ use super::drill::schedule::Schedules;
 use super::drill::stay::Stays;
 use super::gateway::newer::outrank_newer;
 use super::lease::devices::Devices;
-use super::lease::fence::{Fencing, SeatRelease};
+use super::lease::fence::{Fencing, HolderRelease};
 use super::lease::lags::Lags;
 use super::member::reach::Reach;
 use super::member::replacing::{PeerStatus, ReplacementAction, Replacing};
 use super::observer::liveness::Liveness;
 use super::paths::alarms::PathAlarms;
-use super::question::ask::Questions;
-use super::question::standby::Standby;
+use super::round::ask::Questions;
+use super::round::standby::Standby;
 use super::soft_state::SoftState;
 use super::switchover::approvals::Approvals;
 use super::switchover::decide::Decisions;
@@ -71,7 +67,7 @@ pub(crate) struct Leader {
     steps: Steps,
     prechecks: Prechecks,
     fencing: Fencing,
-    seats: SeatRelease,
+    seats: HolderRelease,
     hooks: RunningHooks,
     #[serde(default)]
     wake_hooks: WakeHooks,
@@ -118,8 +114,8 @@ impl Leader {
         let Self { office, liveness, seats, .. } = std::mem::take(self);
         (self.office, self.liveness, self.seats) = (office.vacated(), liveness, seats.vacated());
         out.clear_commands();
-        soft.losses.forget_told();
-        soft.shifting.forget_told();
+        soft.losses.forget_proposals();
+        soft.shifting.forget_proposals();
     }
 
     /// Resumes every unfinished switchover, and schedules a confirmation round for every suspect
@@ -151,7 +147,7 @@ impl Leader {
         self.liveness.watch(cx, out);
         soft.users.propose(cx, out);
         soft.slow.propose(cx, out, soft.comparing.learned());
-        self.questions.propose_due_questions(cx, out);
+        self.questions.propose_due_rounds(cx, out);
         self.decisions.decide(cx, out, &mut self.steps);
         self.fencing.wake_due(cx, &mut self.steps);
         self.seats.release(cx, out, &soft.waits);
@@ -164,7 +160,7 @@ impl Leader {
         self.verifying.verify(cx, out, &RouteEvidence::of(soft), &mut self.steps);
         if soft.awaited.is_due(cx) {
             let awaited = self.verifying.awaited(cx, &RouteEvidence::of(soft));
-            soft.awaited.report_to_members(cx, out, awaited);
+            soft.awaited.report_to_controllers(cx, out, awaited);
         }
         if soft.raising.is_due(cx, &soft.peers) {
             soft.agreement.raise_ruleset(cx, out, &soft.peers);
@@ -257,7 +253,7 @@ impl Leader {
         }
     }
 
-    /// Proposes the queued commands to Raft, if this member leads.
+    /// Proposes the queued commands to Raft, if this controller leads.
     pub(crate) fn flush(
         &mut self,
         cx: &Context,
@@ -269,7 +265,7 @@ impl Leader {
     }
 
     /// Takes the next step of a controller's replacement, if one is due.
-    pub(crate) fn change_members(
+    pub(crate) fn change_controllers(
         &mut self,
         cx: &Context,
         soft: &SoftState,
@@ -280,11 +276,12 @@ impl Leader {
             return;
         }
         let cards = soft.cards.shown(cx);
-        let heard = PeerStatus::by(cx, &soft.peers, &cards).with_reports(soft.paths.reports());
-        match self.replacing.due(cx, &heard) {
-            Some(ReplacementAction::Step(plan, step, members)) => {
+        let peer_status =
+            PeerStatus::by(cx, &soft.peers, &cards).with_reports(soft.paths.reports());
+        match self.replacing.due(cx, &peer_status) {
+            Some(ReplacementAction::Step(plan, step, controllers)) => {
                 let command = Command::Members(MemberCommand::Step { plan, step });
-                self.office.propose_change(cx, consensus, command, &members);
+                self.office.propose_change(cx, consensus, command, &controllers);
             }
             Some(ReplacementAction::HandOver) => drop(consensus.transfer_leadership()),
             None => {}
@@ -317,12 +314,12 @@ impl Leader {
         }
     }
 
-    pub(crate) fn on_observer_heard(&mut self, observer: MemberId, now: Moment) {
-        self.liveness.heard(observer, now);
+    pub(crate) fn on_observer_contact(&mut self, observer: MemberId, now: Moment) {
+        self.liveness.record_contact(observer, now);
     }
 
-    pub(crate) fn on_raft_answer(&mut self, member: MemberId, now: Moment) {
-        self.reach.answered(member, now);
+    pub(crate) fn on_raft_answer(&mut self, controller: MemberId, now: Moment) {
+        self.reach.answered(controller, now);
     }
 
     /// Handles a gateway's new epochs for these groups, which may complete their verification.
@@ -360,30 +357,30 @@ impl Leader {
     pub(crate) fn sizes(
         &self,
         cx: &Context,
-        seats: usize,
-        mut tell: impl FnMut(&'static str, usize, usize),
+        holders: usize,
+        mut report: impl FnMut(&'static str, usize, usize),
     ) {
         let groups = cx.ledger.groups().len();
-        let members = cx.participant_count();
+        let controllers = cx.participant_count();
         let switchovers = 2 * ledger_limits::SWITCHOVERS_KEPT + groups;
-        tell("times of proposals", self.office.proposals_under_way(), limits::PROPOSED);
+        report("times of proposals", self.office.proposals_under_way(), limits::PROPOSED);
         for (of, is) in self.questions.sizes().into_iter().chain(self.decisions.sizes()) {
-            tell(of, is, groups);
+            report(of, is, groups);
         }
-        tell("groups with a schedule", self.schedules.size(), cx.ledger.calendars());
+        report("groups with a schedule", self.schedules.size(), cx.ledger.calendars());
         let not_safe = self.decisions.held().len() + self.standby.missing().len();
-        tell("groups held or without standby", not_safe, 2 * groups);
-        tell("switchovers with a proposed step", self.steps.size(), switchovers);
-        tell("prechecks", self.prechecks.size(), switchovers);
-        tell("verifications", self.verifying.size(), switchovers);
-        tell("programs of switchovers", self.hooks.size(), switchovers);
-        tell("groups whose standby is being woken", self.wake_hooks.size(), groups);
-        tell("groups asked for their lag", self.lags.size(), groups);
-        tell("groups asked at once for their lag", self.lags.under_way(), limits::LAGS_AT_ONCE);
-        tell("DNS servers that have not followed", self.dns_behind.size(), members);
-        tell("effects under way", self.verifying.effects(), limits::EFFECTS);
-        tell("hosts to be cut off", self.devices.size(), seats + limits::DEVICES_AT_ONCE);
-        tell("devices that are asked", self.devices.under_way(), limits::DEVICES_AT_ONCE);
-        tell("drills that are watched", self.watching.size(), ledger_limits::DRILLS_AT_ONCE);
+        report("groups held or without standby", not_safe, 2 * groups);
+        report("switchovers with a proposed step", self.steps.size(), switchovers);
+        report("prechecks", self.prechecks.size(), switchovers);
+        report("verifications", self.verifying.size(), switchovers);
+        report("programs of switchovers", self.hooks.size(), switchovers);
+        report("groups whose standby is being woken", self.wake_hooks.size(), groups);
+        report("groups asked for their lag", self.lags.size(), groups);
+        report("groups asked at once for their lag", self.lags.under_way(), limits::LAGS_AT_ONCE);
+        report("DNS servers that have not followed", self.dns_behind.size(), controllers);
+        report("effects under way", self.verifying.effects(), limits::EFFECTS);
+        report("hosts to be cut off", self.devices.size(), holders + limits::DEVICES_AT_ONCE);
+        report("devices that are asked", self.devices.under_way(), limits::DEVICES_AT_ONCE);
+        report("drills that are watched", self.watching.size(), ledger_limits::DRILLS_AT_ONCE);
     }
 }

@@ -57,7 +57,7 @@ impl Office {
     pub(super) fn is_stalled(&self, cx: &Context) -> bool {
         let window = cx.timing().question_window;
         let waited = self.proposed.oldest().map(|at| cx.now.since(at)).unwrap_or_default();
-        waited > window && waited > window + cx.patience_for_many()
+        waited > window && waited > window + cx.timeout_for_many()
     }
 
     /// Returns the number of pending proposals whose latency is being measured.
@@ -80,11 +80,11 @@ impl Office {
         if self.no_dwell_at == index {
             return false;
         }
-        let dwells = ledger.dwells();
-        if !dwells {
+        let cooldowns = ledger.dwells();
+        if !cooldowns {
             self.no_dwell_at = index;
         }
-        dwells
+        cooldowns
     }
 
     /// Proposes a tick if the log is idle while a confirmation round, a held decision or a cooldown
@@ -124,7 +124,7 @@ impl Office {
         cx: &Context,
         consensus: &mut Consensus,
         command: Command,
-        members: &Membership,
+        controllers: &Membership,
     ) {
         let Some(at) = self.ledger_now(cx) else { return };
         let envelope = Envelope {
@@ -134,7 +134,7 @@ impl Office {
             by: cx.me,
             commands: vec![command],
         };
-        if consensus.propose_change(envelope.encode(), members).is_ok() {
+        if consensus.propose_change(envelope.encode(), controllers).is_ok() {
             self.last_proposal = cx.now;
             self.proposed.made(cx.now);
         }

@@ -74,7 +74,7 @@ impl Leader {
             }
             Applied::Ask(id) => self.on_ask(cx, out, id),
             Applied::Alarm(..) => self.notifying.wake(cx),
-            Applied::Logins(member, count) => self.alarming.on_logins(cx, member, count),
+            Applied::Logins(controller, count) => self.alarming.on_logins(cx, controller, count),
             Applied::Drill(id) => {
                 if let Some(drill) = cx.ledger.drills().kept.get(&id)
                     && cx.ledger.rehearsed(&drill.group).is_some()
@@ -120,9 +120,9 @@ impl Leader {
 
     /// Handles a newly opened confirmation round (question).
     fn on_asked(&mut self, ledger: &Ledger, out: &mut Sink, id: QuestionId) {
-        let Some(question) = ledger.questions().get(&id) else { return };
-        let text = format!("{id} asked about {} group(s): {}", question.groups.len(), question.why);
-        for group in question.groups.iter() {
+        let Some(round) = ledger.questions().get(&id) else { return };
+        let text = format!("{id} asked about {} group(s): {}", round.groups.len(), round.why);
+        for group in round.groups.iter() {
             self.questions.on_asked(group);
             self.decisions.on_asked(group);
         }

@@ -2,8 +2,7 @@
 //! lease. Each request is logged before it is sent, and its result afterwards. A response that is
 //! late or belongs to an earlier request is not accepted.
 //!
-//! A *holder* is an agent or gateway process that is registered for the lease of an exclusive
-//! group. The runtime sends each request to its device, and reports the outcome in a *receipt*.
+//! The runtime sends each request to its device, and reports the outcome in a *receipt*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,8 +12,8 @@ use biplane_model::{DeviceName, GroupName, HostName, Moment, PlaneName, Reason, 
 use serde::{Deserialize, Serialize};
 
 use super::waits::LeaseWaits;
-use crate::controller::question::standby::is_up_by_reports;
 use crate::controller::retry::backoff;
+use crate::controller::round::standby::is_up_by_reports;
 use crate::controller::{
     Context, Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome, Sink, limits,
 };
@@ -76,12 +75,12 @@ impl Default for Devices {
 fn unfenced_plane_on(ledger: &Ledger, host: &HostName, fences: &Fences) -> Option<PlaneName> {
     let fenced = fences.keys().find_map(|group| ledger.last_tenure(group)?.fence_standing());
     let fenced = fenced.map(|fence| &fence.plane);
-    let mut seats = ledger.tenures().values().flat_map(|tenure| tenure.seats());
-    let needed = seats.find(|(seat, known)| {
+    let mut holders = ledger.tenures().values().flat_map(|lease| lease.seats());
+    let needed = holders.find(|(holder, known)| {
         let agent = !known.gateway && known.standing == RegistrationState::Live {};
-        agent && known.host == *host && Some(&seat.plane) != fenced
+        agent && known.host == *host && Some(&holder.plane) != fenced
     });
-    needed.map(|(seat, _)| seat.plane.clone())
+    needed.map(|(holder, _)| holder.plane.clone())
 }
 
 impl Devices {
@@ -210,8 +209,8 @@ impl Devices {
                 && self.take_any_answer(cx, out, receipt);
         };
         match &receipt.outcome {
-            Ok(ReceiptOutcome::CutOff { said, .. }) if cx.now <= until => {
-                self.confirmed(cx, out, key, asked, said.clone());
+            Ok(ReceiptOutcome::CutOff { said: output, .. }) if cx.now <= until => {
+                self.confirmed(cx, out, key, asked, output.clone());
             }
             Ok(_) => {
                 let why = reasons::device_confirmed_late();
@@ -225,20 +224,22 @@ impl Devices {
     /// Accepts any confirmation for the host, however late. This is a deliberate bug for mutation
     /// testing (M55 in `docs/mutants.md`).
     fn take_any_answer(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
-        let Ok(ReceiptOutcome::CutOff { host, said }) = &receipt.outcome else { return false };
+        let Ok(ReceiptOutcome::CutOff { host, said: output }) = &receipt.outcome else {
+            return false;
+        };
         let key = self.by_host.keys().find(|(_, of)| of == host).cloned();
         if let Some(key) = key {
-            self.confirmed(cx, out, key, 0, said.clone());
+            self.confirmed(cx, out, key, 0, output.clone());
         }
         true
     }
 
-    fn confirmed(&mut self, cx: &Context, out: &mut Sink, key: Key, asked: u64, said: String) {
+    fn confirmed(&mut self, cx: &Context, out: &mut Sink, key: Key, asked: u64, output: String) {
         let Some(request) = self.by_host.get_mut(&key) else { return };
         (request.failures, request.stage) = (0, Stage::Proposed(cx.now));
         let fences = request.fences.clone();
         let (device, host) = key;
-        out.propose(Command::Confirm { device, host, asked, fences, said });
+        out.propose(Command::Confirm { device, host, asked, fences, said: output });
         self.wake(cx);
     }
 
@@ -264,8 +265,8 @@ fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (BTreeMap<Key, Fences>, M
     let Some(config) = cx.ledger.config().filter(|config| !config.devices.is_empty()) else {
         return (wanted, due);
     };
-    for (group, tenure) in cx.ledger.tenures() {
-        let Some(fence) = tenure.fence_standing() else { continue };
+    for (group, lease) in cx.ledger.tenures() {
+        let Some(fence) = lease.fence_standing() else { continue };
         // The group has become shared, so its switchover waits for no holder.
         if cx.ledger.tenure(group).is_none() {
             continue;
@@ -276,13 +277,13 @@ fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (BTreeMap<Key, Fences>, M
         // the lease would never expire.
         let asks = |s: &&Arc<Switchover>| match s.state {
             State::Fencing => true,
-            State::Undoing => tenure.keeps(),
+            State::Undoing => lease.keeps(),
             _ => false,
         };
         let Some(switchover) = switchover.filter(asks) else { continue };
-        for host in tenure.hosts_waited_for() {
+        for host in lease.hosts_waited_for() {
             let Some((name, device)) = config.device_for(group, host) else { continue };
-            match device_due(cx, waits, switchover, tenure, device) {
+            match device_due(cx, waits, switchover, lease, device) {
                 at if at <= cx.now => {
                     let key = (name.clone(), host.clone());
                     wanted.entry(key).or_default().insert(group.clone(), fence.index);
@@ -304,17 +305,17 @@ fn device_due(
     cx: &Context,
     waits: &LeaseWaits,
     switchover: &Switchover,
-    tenure: &GroupLease,
+    lease: &GroupLease,
     device: &Device,
 ) -> Moment {
-    let Some(fence) = tenure.fence_standing() else { return Moment::NEVER };
+    let Some(fence) = lease.fence_standing() else { return Moment::NEVER };
     let Switchover { group, kind, to, .. } = switchover;
-    let grace = tenure.terms().stop + device.after;
+    let grace = lease.terms().stop + device.after;
     let patient = switchover.graceful() || switchover.state == State::Undoing;
-    let grace = if patient { grace.max(tenure.wait()) } else { grace };
+    let grace = if patient { grace.max(lease.wait()) } else { grace };
     let due = waits.lease_due(group, fence.index, grace);
-    let ended = waits.lease_due(group, fence.index, tenure.wait());
-    if !tenure.keeps() && cx.now.max(due) >= ended {
+    let ended = waits.lease_due(group, fence.index, lease.wait());
+    if !lease.keeps() && cx.now.max(due) >= ended {
         return Moment::NEVER;
     }
     let to = if switchover.state == State::Undoing { &switchover.from } else { to };

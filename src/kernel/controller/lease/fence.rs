@@ -1,8 +1,5 @@
 //! The leader's timers for exclusive groups: switchovers that wait for holders, and holder
 //! registrations (seats) that wait to be freed.
-//!
-//! A *holder* is an agent or gateway process that is registered for the lease of an exclusive
-//! group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -108,13 +105,13 @@ impl Fencing {
 
 /// Frees the registrations (seats) of removed holders, and the names of removed groups.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct SeatRelease {
+pub(crate) struct HolderRelease {
     look_at: Moment,
     /// Groups with a proposed command that is not yet applied.
     proposed: BTreeSet<GroupName>,
 }
 
-impl SeatRelease {
+impl HolderRelease {
     /// Forgets the proposals of a leader that steps down.
     pub(crate) fn vacated(self) -> Self {
         Self { proposed: BTreeSet::new(), ..self }
@@ -132,21 +129,22 @@ impl SeatRelease {
             return;
         }
         self.look_at = cx.now + limits::ALARM_CHECK_INTERVAL;
-        for (group, tenure) in cx.ledger.tenures() {
+        for (group, lease) in cx.ledger.tenures() {
             if self.proposed.contains(group) {
                 continue;
             }
-            let wait = tenure.wait();
+            let wait = lease.wait();
             let waited = |since| waits.waited(group, since, cx.now, wait);
             // With `on_loss = "keep"`, a lease never expires, so only a holder on the standby
             // plane, which has no lease, can be freed by waiting.
-            let stands_by =
-                |seat: &RegisteredHolder| tenure.active().is_some_and(|(at, _)| *at != seat.plane);
+            let stands_by = |holder: &RegisteredHolder| {
+                lease.active().is_some_and(|(at, _)| *at != holder.plane)
+            };
             let freed = mutants::active(Mutant::M60RemovedSeatFreed);
-            let ends = |seat: &RegisteredHolder| !tenure.keeps() || stands_by(seat) || freed;
-            let over = tenure.buried().filter(|(seat, since)| ends(seat) && waited(*since));
+            let ends = |holder: &RegisteredHolder| !lease.keeps() || stands_by(holder) || freed;
+            let over = lease.buried().filter(|(holder, since)| ends(holder) && waited(*since));
             let seats: Vec<(RegisteredHolder, u64)> =
-                over.take(limits::BATCH).map(|(seat, since)| (seat.clone(), since)).collect();
+                over.take(limits::BATCH).map(|(holder, since)| (holder.clone(), since)).collect();
             if !seats.is_empty() {
                 self.proposed.insert(group.clone());
                 out.propose(Command::ForgetSeats { group: group.clone(), seats });
@@ -185,7 +183,7 @@ mod tests {
     #[test]
     fn removed_holders_seat_is_freed_once_after_lease_expires() {
         let mut f = Fixture::new(exclusive());
-        let mut seats = SeatRelease::default();
+        let mut holders = HolderRelease::default();
         let mut waits = LeaseWaits::default();
         f.register();
         let request = f.key();
@@ -193,7 +191,7 @@ mod tests {
         f.log(Command::RemoveHolder { request, by: "ann".into(), name, reason: "gone".into() });
         waits.on_restored(&f.cx);
         for proposed in [0, 1, 1] {
-            seats.release(&f.cx, &mut f.out, &waits);
+            holders.release(&f.cx, &mut f.out, &waits);
             assert_eq!(f.out.commands().len(), proposed);
             f.pass(f.cx.ledger.tenure(&shop()).unwrap().wait());
         }
@@ -210,7 +208,7 @@ mod tests {
         f.log(Command::RemoveHolder { request, by: "ann".into(), name, reason: "gone".into() });
         waits.on_restored(&f.cx);
         f.pass(f.cx.ledger.tenure(&shop()).unwrap().wait() * 2);
-        SeatRelease::default().release(&f.cx, &mut f.out, &waits);
+        HolderRelease::default().release(&f.cx, &mut f.out, &waits);
         assert_eq!(f.out.commands(), []);
     }
 }

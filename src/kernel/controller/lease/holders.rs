@@ -1,8 +1,5 @@
-//! Tracks the last contact of any member with each agent, for display and to keep a running agent's
-//! name from being taken. Also builds the responses to lease renewals.
-//!
-//! A *holder* is an agent or gateway process that is registered for the lease of an exclusive
-//! group.
+//! Tracks the last contact of any controller with each agent, for display and to keep a running
+//! agent's name from being taken. Also builds the responses to lease renewals.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +7,7 @@ use std::sync::Arc;
 use biplane_model::{GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
-use super::heard::HolderLiveness;
+use super::contacts::HolderLiveness;
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Action, Context, HolderContacts, Refusal, RefusalKind, Sink, limits};
@@ -21,24 +18,26 @@ use crate::lease::{
 };
 use crate::ledger::{DRILLS_SINCE, Ledger};
 
-/// The last contact with each holder, and the contacts not yet shared with the other members.
+/// The last contact with each holder, and the contacts not yet shared with the other controllers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Holders {
-    heard: Arc<HolderContacts>,
-    untold: BTreeSet<Holder>,
+    #[serde(rename = "heard")]
+    contacts: Arc<HolderContacts>,
+    #[serde(rename = "untold")]
+    unreported: BTreeSet<Holder>,
 }
 
 impl Holders {
-    pub(crate) const fn heard(&self) -> &Arc<HolderContacts> {
-        &self.heard
+    pub(crate) const fn contacts(&self) -> &Arc<HolderContacts> {
+        &self.contacts
     }
 
     pub(crate) fn size(&self) -> usize {
-        self.heard.0.len().max(self.untold.len())
+        self.contacts.0.len().max(self.unreported.len())
     }
 
     fn note(&mut self, holder: &Holder, now: Moment) {
-        let at = &mut Arc::make_mut(&mut self.heard).0;
+        let at = &mut Arc::make_mut(&mut self.contacts).0;
         if let Some(known) = at.get_mut(holder) {
             *known = now;
         } else if at.len() < limits::HOLDERS_HEARD {
@@ -48,44 +47,45 @@ impl Holders {
 
     /// Records a renewal request. Only registered holders are recorded, because any client with a
     /// token can invent names.
-    pub(crate) fn hear(&mut self, cx: &Context, renewals: &[Renewal]) {
+    pub(crate) fn record_contact(&mut self, cx: &Context, renewals: &[Renewal]) {
         let Some(Renewal { holder, plane, group, .. }) = renewals.first() else { return };
-        let seat = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
-        if cx.ledger.last_tenure(group).is_some_and(|tenure| tenure.seats().contains_key(&seat)) {
+        let registered = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
+        if cx.ledger.last_tenure(group).is_some_and(|lease| lease.seats().contains_key(&registered))
+        {
             self.note(holder, cx.now);
-            if self.untold.len() < limits::HOLDERS_HEARD {
-                self.untold.insert(holder.clone());
+            if self.unreported.len() < limits::HOLDERS_HEARD {
+                self.unreported.insert(holder.clone());
             }
         }
     }
 
-    /// Forgets unregistered holders and shares new contacts with the other members. Called whenever
-    /// this member sends its periodic status message.
-    pub(crate) fn report_to_members(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
-        let untold = std::mem::take(&mut self.untold);
-        if self.heard.0.is_empty() {
+    /// Forgets unregistered holders and shares new contacts with the other controllers. Called
+    /// whenever this controller sends its periodic status message.
+    pub(crate) fn report_to_controllers(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
+        let unreported = std::mem::take(&mut self.unreported);
+        if self.contacts.0.is_empty() {
             return;
         }
-        let seats = cx.ledger.tenures().values().flat_map(|tenure| tenure.seats().keys());
-        let seated: BTreeSet<&Holder> = seats.map(|seat| &seat.holder).collect();
-        if self.heard.0.keys().any(|holder| !seated.contains(holder)) {
-            let heard = Arc::make_mut(&mut self.heard);
-            heard.0.retain(|holder, _| seated.contains(holder));
+        let holders = cx.ledger.tenures().values().flat_map(|lease| lease.seats().keys());
+        let seated: BTreeSet<&Holder> = holders.map(|registered| &registered.holder).collect();
+        if self.contacts.0.keys().any(|holder| !seated.contains(holder)) {
+            let contacts = Arc::make_mut(&mut self.contacts);
+            contacts.0.retain(|holder, _| seated.contains(holder));
         }
-        if untold.is_empty() {
+        if unreported.is_empty() {
             return;
         }
-        let frame = PeerMessage::Holders(untold.into_iter().collect()).encode();
+        let frame = PeerMessage::Holders(unreported.into_iter().collect()).encode();
         peers.broadcast_since(cx, out, DRILLS_SINCE, &frame);
     }
 
     /// Called when a group's lease changes. A newly registered holder has just contacted some
-    /// member, so this counts as contact.
+    /// controller, so this counts as contact.
     pub(crate) fn note_new_holders(&mut self, cx: &Context, group: &GroupName) {
-        let Some(tenure) = cx.ledger.last_tenure(group) else { return };
-        let unmet = |seat: &&RegisteredHolder| !self.heard.0.contains_key(&seat.holder);
+        let Some(lease) = cx.ledger.last_tenure(group) else { return };
+        let unmet = |holder: &&RegisteredHolder| !self.contacts.0.contains_key(&holder.holder);
         let new: Vec<Holder> =
-            tenure.seats().keys().filter(unmet).map(|seat| seat.holder.clone()).collect();
+            lease.seats().keys().filter(unmet).map(|holder| holder.holder.clone()).collect();
         self.on_holders(cx, new);
     }
 
@@ -95,7 +95,7 @@ impl Holders {
     }
 
     pub(crate) fn listener(&self, cx: &Context) -> HolderLiveness<'_> {
-        HolderLiveness { heard: &self.heard, since: cx.started, now: cx.now }
+        HolderLiveness { contacts: &self.contacts, since: cx.started, now: cx.now }
     }
 
     /// Refuses a registration under the name of a running agent. Two processes with one name would
@@ -106,12 +106,12 @@ impl Holders {
             return None;
         };
         groups.iter().find_map(|group| {
-            let tenure = cx.ledger.last_tenure(group)?;
-            let mut rivals = tenure.seats().iter();
-            let (seat, known) =
-                rivals.find(|(seat, known)| self.is_rival(cx, tenure, seat, known, holder, after))?;
+            let lease = cx.ledger.last_tenure(group)?;
+            let mut rivals = lease.seats().iter();
+            let (registered, known) =
+                rivals.find(|(registered, known)| self.is_rival(cx, lease, registered, known, holder, after))?;
             let name = &holder.name;
-            let plane = &seat.plane;
+            let plane = &registered.plane;
             Some(Refusal {
                 kind: RefusalKind::Conflict,
                 why: format!("another agent is called {name}: it runs on {}, for {plane}", known.host).into(),
@@ -125,22 +125,22 @@ impl Holders {
     fn is_rival(
         &self,
         cx: &Context,
-        tenure: &GroupLease,
-        seat: &RegisteredHolder,
+        lease: &GroupLease,
+        registered: &RegisteredHolder,
         known: &Registration,
         holder: &Holder,
         after: &BTreeSet<Run>,
     ) -> bool {
-        let acts = tenure.active().filter(|(plane, _)| **plane == seat.plane);
+        let acts = lease.active().filter(|(plane, _)| **plane == registered.plane);
         // Only a live, active agent keeps its name. A standby agent loses nothing if displaced, and
         // a dead agent must be replaceable before its plane may run the group.
         acts.is_some_and(|(_, epoch)| known.acts == Some(epoch))
-            && seat.holder.name == holder.name
-            && seat.holder.run != holder.run
+            && registered.holder.name == holder.name
+            && registered.holder.run != holder.run
             && !known.gateway
             && known.standing == (RegistrationState::Live {})
-            && !after.contains(&seat.holder.run)
-            && self.listener(cx).lives(tenure, seat)
+            && !after.contains(&registered.holder.run)
+            && self.listener(cx).lives(lease, registered)
     }
 }
 
@@ -183,7 +183,7 @@ pub(crate) fn answer_renewals(ledger: &Ledger, renewals: &[Renewal]) -> Vec<Rene
             next.next().filter(|(name, _)| *name == group)
         })
     };
-    answer(renewals.iter().cloned(), |group| find(group).map(|(_, tenure)| &**tenure))
+    answer(renewals.iter().cloned(), |group| find(group).map(|(_, lease)| &**lease))
 }
 
 #[cfg(test)]
@@ -196,10 +196,10 @@ mod tests {
     fn renewal_is_judged_by_the_lease_of_its_own_group_only() {
         let mut f = Fixture::new(exclusive());
         f.register();
-        let tenure = f.cx.ledger.tenure(&shop()).unwrap();
-        let holder = tenure.seats().keys().next().unwrap().holder.clone();
-        let mut hold = HeldLease::new((holder, shop(), plane("east")), *tenure.terms(), None);
-        let own = hold.renew(tenure.last(), f.cx.now).unwrap();
+        let lease = f.cx.ledger.tenure(&shop()).unwrap();
+        let holder = lease.seats().keys().next().unwrap().holder.clone();
+        let mut hold = HeldLease::new((holder, shop(), plane("east")), *lease.terms(), None);
+        let own = hold.renew(lease.last(), f.cx.now).unwrap();
         let unknown = Renewal { group: group("blog"), ..own.clone() };
         let answers = answer_renewals(&f.cx.ledger, &[own.clone(), unknown, own]);
         let granted = answers.iter().map(|it| matches!(it, RenewalReply::Granted(_)));

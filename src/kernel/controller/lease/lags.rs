@@ -111,10 +111,10 @@ impl Lags {
         let Some((group, asked)) = found else { return false };
         let Some(plane) = asked.plane.take() else { return false };
         let group = group.clone();
-        let said = receipt_of(Hook::Replication, None, &receipt.outcome);
-        asked.retry.finish(said.lag_ms.is_some());
-        let Some(lag_ms) = said.lag_ms else {
-            asked.why = said.text;
+        let result = receipt_of(Hook::Replication, None, &receipt.outcome);
+        asked.retry.finish(result.lag_ms.is_some());
+        let Some(lag_ms) = result.lag_ms else {
+            asked.why = result.text;
             return true;
         };
         asked.why.clear();
@@ -132,7 +132,7 @@ impl Lags {
     /// Returns an alarm text for each group whose lag cannot be measured, or is more than a planned
     /// switchover would wait for.
     pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(GroupName, Reason)> {
-        let told = self.by_group.iter().filter_map(|(group, asked)| {
+        let failing = self.by_group.iter().filter_map(|(group, asked)| {
             let settings = replication(ledger, group)?;
             if asked.retry.failures() >= limits::LAG_FAILURES {
                 let why = &asked.why;
@@ -147,7 +147,7 @@ impl Lags {
                 (group.clone(), text)
             })
         });
-        told.collect()
+        failing.collect()
     }
 }
 

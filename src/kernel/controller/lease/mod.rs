@@ -1,8 +1,8 @@
 //! Exclusive groups: leases, fencing devices and replication lag.
 
+pub(super) mod contacts;
 pub(super) mod devices;
 pub(super) mod fence;
-pub(super) mod heard;
 pub(super) mod holders;
 pub(super) mod lags;
 pub(super) mod waits;

@@ -1,5 +1,5 @@
 //! Records when this process applied each fence. It waits for leases to expire from that moment, on
-//! its own clock. A *fence* is the log entry that ends a plane's right to run an exclusive group.
+//! its own clock.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use crate::lease::FenceTimes;
 use crate::ledger::{Command, FenceProof, Ledger};
 use crate::switchover::Event;
 
-/// The times at which this process applied fences. Every member records them, so that a new leader
-/// need not restart the wait.
+/// The times at which this process applied fences. Every controller records them, so that a new
+/// leader need not restart the wait.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct LeaseWaits(FenceTimes);
 
@@ -42,9 +42,9 @@ impl LeaseWaits {
     /// Called when the ledger is replaced as a whole. Its pending waits start at this moment, as if
     /// their entries had just been applied.
     pub(crate) fn on_restored(&mut self, cx: &Context) {
-        let waits = cx.ledger.tenures().iter().flat_map(|(group, tenure)| {
-            let fence = tenure.fence_standing().map(|fence| fence.index);
-            let buried = tenure.buried().map(|(_, since)| since);
+        let waits = cx.ledger.tenures().iter().flat_map(|(group, lease)| {
+            let fence = lease.fence_standing().map(|fence| fence.index);
+            let buried = lease.buried().map(|(_, since)| since);
             buried.chain(fence).map(|index| (group.clone(), index)).collect::<Vec<_>>()
         });
         let waits: BTreeSet<(GroupName, u64)> = waits.collect();
@@ -60,8 +60,8 @@ impl LeaseWaits {
     /// Restarts the wait for the fences of a restore, because a controller from before the restore
     /// is running and may grant leases.
     pub(crate) fn on_old_controller(&mut self, cx: &Context) {
-        for (group, tenure) in cx.ledger.tenures() {
-            if let Some(fence) = tenure.fence_standing().filter(|fence| fence.restored.is_some()) {
+        for (group, lease) in cx.ledger.tenures() {
+            if let Some(fence) = lease.fence_standing().filter(|fence| fence.restored.is_some()) {
                 self.0.begin_again(group, fence.index, cx.now);
             }
         }
@@ -70,8 +70,8 @@ impl LeaseWaits {
     /// Treats the wait for every current fence as over. This is a deliberate bug for mutation
     /// testing (M99 in `docs/mutants.md`).
     pub(crate) fn count_as_waited(&mut self, ledger: &Ledger) {
-        for (group, tenure) in ledger.tenures().iter() {
-            if let Some(fence) = tenure.fence_standing() {
+        for (group, lease) in ledger.tenures().iter() {
+            if let Some(fence) = lease.fence_standing() {
                 self.0.applied(group, fence.index, Moment::ZERO);
             }
         }
@@ -80,9 +80,9 @@ impl LeaseWaits {
     /// Called when a group's lease changes. Drops the waits that are over.
     pub(crate) fn on_lease(&mut self, ledger: &Ledger, group: &GroupName) {
         let waited_for = |index: u64| {
-            ledger.last_tenure(group).is_some_and(|tenure| {
-                tenure.fence_standing().is_some_and(|fence| fence.index == index)
-                    || tenure.buried().any(|(_, since)| since == index)
+            ledger.last_tenure(group).is_some_and(|lease| {
+                lease.fence_standing().is_some_and(|fence| fence.index == index)
+                    || lease.buried().any(|(_, since)| since == index)
             })
         };
         self.0.forget(group, ledger.index(), waited_for);
@@ -95,8 +95,8 @@ impl LeaseWaits {
         cx: &Context,
         group: &GroupName,
     ) -> Result<FenceProof, Moment> {
-        let tenure = cx.ledger.last_tenure(group).ok_or(Moment::NEVER)?;
-        let (fence, proof) = self.0.proof(group, tenure, cx.now)?;
+        let lease = cx.ledger.last_tenure(group).ok_or(Moment::NEVER)?;
+        let (fence, proof) = self.0.proof(group, lease, cx.now)?;
         Ok(FenceProof { fence, proof })
     }
 
@@ -123,16 +123,17 @@ impl LeaseWaits {
         &self,
         cx: &'a Context,
     ) -> impl Iterator<Item = (&'a GroupName, Reason)> {
-        cx.ledger.tenures().iter().filter_map(|(group, tenure)| {
-            let fence = tenure.fence_standing()?;
-            let told = self.0.waited(group, fence.index, cx.now, limits::NO_ACTIVE_AGENT_AFTER);
-            if cx.ledger.is_exclusive(group) || !tenure.keeps() || !told {
+        cx.ledger.tenures().iter().filter_map(|(group, lease)| {
+            let fence = lease.fence_standing()?;
+            let is_overdue =
+                self.0.waited(group, fence.index, cx.now, limits::NO_ACTIVE_AGENT_AFTER);
+            if cx.ledger.is_exclusive(group) || !lease.keeps() || !is_overdue {
                 return None;
             }
 
             let plane = &fence.plane;
-            let hosts = tenure.hosts_waited_for();
-            let text = if tenure.awaits_certificate() {
+            let hosts = lease.hosts_waited_for();
+            let text = if lease.awaits_certificate() {
                 reasons::closed_by_restore(&group, &plane)
             } else {
                 reasons::group_name_not_free(&group, &hosts, &plane)

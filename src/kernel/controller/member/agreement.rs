@@ -1,9 +1,9 @@
-//! Checks that members have equal states at equal log indexes, and support the active ruleset.
+//! Checks that controllers have equal states at equal log indexes, and support the active ruleset.
 //!
-//! Applying the log is a pure function, so members that applied the same log have the same state.
-//! They exchange digests of it periodically. A member that disagrees with a majority has faulty
-//! memory, disk or build, and leaves consensus before it can lead. It also leaves if its version
-//! cannot apply the log as the others do.
+//! Applying the log is a pure function, so controllers that applied the same log have the same
+//! state. They exchange digests of it periodically. A controller that disagrees with a majority has
+//! faulty memory, disk or build, and leaves consensus before it can lead. It also leaves if its
+//! version cannot apply the log as the others do.
 
 use std::collections::BTreeMap;
 
@@ -15,17 +15,17 @@ use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Level, Sink, limits};
 use crate::ledger::{Command, Envelope, FORMAT, Ledger};
 
-/// Compares digests and rulesets. An error from any method says why this member must leave
+/// Compares digests and rulesets. An error from any method says why this controller must leave
 /// consensus.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Agreement {
-    /// Hex digests of the state, by log index and member.
+    /// Hex digests of the state, by log index and controller.
     digests: BTreeMap<u64, BTreeMap<MemberId, String>>,
     /// The newest ruleset that this version supports. Only tests vary it.
     ruleset: u32,
     /// When the leader may next propose a newer ruleset.
     raise_at: Moment,
-    /// Whether this member has stopped applying entries.
+    /// Whether this controller has stopped applying entries.
     halted: bool,
 }
 
@@ -46,7 +46,7 @@ impl Agreement {
         self.digests.len()
     }
 
-    /// Halts at an entry in a newer format, which other members would apply differently.
+    /// Halts at an entry in a newer format, which other controllers would apply differently.
     pub(crate) fn check_format(&mut self, index: u64, data: &[u8]) -> Result<(), String> {
         let newer = Envelope::format_of(data).filter(|format| *format > FORMAT);
         if let (false, Some(format)) = (self.halted, newer) {
@@ -86,7 +86,7 @@ impl Agreement {
         self.note_digest(cx, out, cx.me, index, digest)
     }
 
-    /// Handles another member's digest. Ignores one that is malformed or too far ahead.
+    /// Handles another controller's digest. Ignores one that is malformed or too far ahead.
     pub(crate) fn on_digest(
         &mut self,
         cx: &Context,
@@ -128,11 +128,11 @@ impl Agreement {
         index: u64,
         from: MemberId,
     ) -> Result<(), String> {
-        let Some(told) = self.digests.get(&index) else { return Ok(()) };
-        let Some(own) = told.get(&cx.me) else { return Ok(()) };
+        let Some(reported) = self.digests.get(&index) else { return Ok(()) };
+        let Some(own) = reported.get(&cx.me) else { return Ok(()) };
         let majority = cx.roster().config().voting().majority();
         let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
-        for digest in told.values() {
+        for digest in reported.values() {
             *counts.entry(digest).or_default() += 1;
         }
         if counts.iter().any(|(digest, count)| *digest != own && *count >= majority) {
@@ -142,13 +142,15 @@ impl Agreement {
             );
             return self.halt(why);
         }
-        let odd: Vec<MemberId> = told
+        let odd: Vec<MemberId> = reported
             .iter()
-            .filter(|(member, digest)| *digest != own && (from == cx.me || from == **member))
-            .map(|(member, _)| *member)
+            .filter(|(controller, digest)| {
+                *digest != own && (from == cx.me || from == **controller)
+            })
+            .map(|(controller, _)| *controller)
             .collect();
-        for member in odd {
-            let text = format!("member {member} holds another state at log index {index}");
+        for controller in odd {
+            let text = format!("member {controller} holds another state at log index {index}");
             out.event(Level::Warn, "state", None, text);
         }
         Ok(())
@@ -159,13 +161,14 @@ impl Agreement {
         Err(why)
     }
 
-    /// Proposes the newest ruleset that every member supports, if it is above the active one. It
-    /// takes effect from that entry on.
+    /// Proposes the newest ruleset that every controller supports, if it is above the active one.
+    /// It takes effect from that entry on.
     pub(crate) fn raise_ruleset(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         if self.ruleset <= cx.ledger.ruleset() {
             return;
         }
-        let known = cx.others().map(|member| peers.known_by(member)).fold(self.ruleset, u32::min);
+        let known =
+            cx.others().map(|controller| peers.known_by(controller)).fold(self.ruleset, u32::min);
         if known > cx.ledger.ruleset() && cx.now >= self.raise_at {
             self.raise_at = cx.now + limits::RESEND;
             out.propose(Command::Raise { ruleset: known });

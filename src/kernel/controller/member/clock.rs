@@ -81,18 +81,18 @@ impl Context {
     }
 
     /// Records the wall clock that another controller has sent.
-    pub(crate) fn on_clock_of(&mut self, member: MemberId, sent: WallTime) {
+    pub(crate) fn on_clock_of(&mut self, controller: MemberId, sent: WallTime) {
         // The sender has just started and has not read its clock yet.
         if sent == WallTime::default() {
             return;
         }
         // Add the travel time, but cap it: a round trip that was measured while the network was
         // slow must not put the reading far into the future.
-        let travel_ms = whole_ms(self.distances.to(member) / 2).min(SAME_MS);
+        let travel_ms = whole_ms(self.distances.to(controller) / 2).min(SAME_MS);
         let wall = WallTime(sent.0.saturating_add(travel_ms));
         let now = self.now;
         self.clocks.others.retain(|_, reading| reading.is_current(now));
-        self.clocks.others.insert(member, Reading { wall, at: now });
+        self.clocks.others.insert(controller, Reading { wall, at: now });
         self.follow_majority();
     }
 

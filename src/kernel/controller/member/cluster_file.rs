@@ -14,7 +14,8 @@ pub(crate) struct ClusterFile {
     changed: Option<Arc<Cluster>>,
     differs: bool,
     /// Whether the warning about the difference has been emitted.
-    told: bool,
+    #[serde(rename = "told")]
+    has_warned: bool,
 }
 
 impl ClusterFile {
@@ -32,7 +33,7 @@ impl ClusterFile {
         self.differs
     }
 
-    /// Returns whether the file differs from the active configuration, ignoring the members'
+    /// Returns whether the file differs from the active configuration, ignoring the controllers'
     /// addresses.
     fn differs_now(&self, cx: &Context) -> bool {
         let Some(config) = cx.ledger.config() else { return false };
@@ -50,15 +51,15 @@ impl ClusterFile {
     /// to update the file, and then reports its content.
     pub(crate) fn on_configured(&mut self, cx: &Context) {
         self.differs = self.differs_now(cx);
-        self.told &= self.differs;
+        self.has_warned &= self.differs;
     }
 
     /// Compares the file with the active configuration, and warns once of a difference.
     pub(crate) fn compare(&mut self, cx: &Context, out: &mut Sink, in_quorum: bool) {
         self.on_configured(cx);
         // Warn only when in a quorum, because older configurations are replayed at start-up.
-        if self.differs && in_quorum && !self.told {
-            self.told = true;
+        if self.differs && in_quorum && !self.has_warned {
+            self.has_warned = true;
             let text = "this node's cluster file differs from the active configuration, which is in the replicated log: the \
                 file is ignored"
                 .to_owned();

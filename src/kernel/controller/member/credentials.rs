@@ -13,7 +13,7 @@ use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
 use crate::ledger::AlarmKind;
 
-/// First ruleset in which members understand [`CredentialReport`].
+/// First ruleset in which controllers understand [`CredentialReport`].
 const REPORTS_SINCE: u32 = 9;
 const DAY_MS: u64 = 86_400_000;
 
@@ -47,7 +47,7 @@ impl Credentials {
     }
 
     /// Repeats this controller's report, unless it is empty.
-    pub(crate) fn report_to_members(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_controllers(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
         if self.own != CredentialReport::default() {
             self.send(cx, out, peers);
         }

@@ -27,12 +27,13 @@ impl Distances {
         ask & ECHO != 0
     }
 
-    /// Returns the round-trip time to a member or an observer, or zero until it is measured.
+    /// Returns the round-trip time to a controller or an observer, or zero until it is measured.
     pub(crate) fn to(&self, other: MemberId) -> Duration {
         self.own.get(&other).and_then(RoundTrip::get).unwrap_or_default()
     }
 
-    /// Returns the time to add to a timeout for one round trip to the farthest member or observer.
+    /// Returns the time to add to a timeout for one round trip to the farthest controller or
+    /// observer.
     pub(crate) fn allowance(&self) -> Duration {
         let farthest = self.own.values().filter_map(RoundTrip::get).max();
         RoundTrip::allowance(farthest.unwrap_or_default())
@@ -47,7 +48,7 @@ impl Distances {
         self.own.keys().chain(self.table.keys()).copied()
     }
 
-    /// Forgets the members and observers that have left the cluster.
+    /// Forgets the controllers and observers that have left the cluster.
     pub(crate) fn forget(&mut self, gone: &[MemberId]) {
         self.own.retain(|id, _| !gone.contains(id));
         self.table.retain(|id, row| {

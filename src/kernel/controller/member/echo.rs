@@ -23,7 +23,7 @@ pub(crate) fn measure(cx: &mut Context, out: &mut Sink, peers: &Peers) {
         cx.distances.due = cx.now + limits::CARD;
         share(cx, out, peers);
     }
-    for other in peers.heard().keys().filter(|id| !peers.is_silent(cx, **id)) {
+    for other in peers.last_contact().keys().filter(|id| !peers.is_silent(cx, **id)) {
         if due || !cx.distances.own.get(other).is_some_and(RoundTrip::is_settled) {
             let group = GroupName::new(ECHO_GROUP).expect("letters and a hyphen are a name");
             let ask = ECHO | cx.now.as_micros();
@@ -53,7 +53,7 @@ mod tests {
         let mut f = Fixture::new(shared());
         let mut cards = Cards::default();
         let far = MemberId(2);
-        // The other member's clock is 40 ms ahead.
+        // The other controller's clock is 40 ms ahead.
         let reading = f.cx.wall_now().0 + 40;
         let ask = ECHO | f.cx.now.as_micros();
         f.pass(MS * 150);

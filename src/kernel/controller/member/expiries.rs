@@ -23,18 +23,18 @@ pub(crate) struct Expiries<'a> {
 }
 
 impl Expiries<'_> {
-    /// Returns each member's certificate chain, or `None` until the runtime has reported them. This
-    /// controller reads them from its own connections, so they also cover standalone observers and
-    /// members of older versions.
+    /// Returns each controller's certificate chain, or `None` until the runtime has reported them.
+    /// This controller reads them from its own connections, so they also cover standalone observers
+    /// and members of older versions.
     fn chains(&self) -> Option<&BTreeMap<MemberId, Vec<Expiry>>> {
         let (_, own) = self.reports.controllers(self.now).find(|(id, _)| *id == self.me)?;
         Some(&own.member_chains).filter(|chains| !chains.is_empty())
     }
 
-    /// Returns the warning about a member's own certificate. Until the chains are known, returns
-    /// `by_card`, the warning from the member's status message. That message tells neither the
-    /// lifetime nor which certificate of the chain expires.
-    pub(crate) fn of_member(
+    /// Returns the warning about a controller's own certificate. Until the chains are known,
+    /// returns `by_card`, the warning from the controller's status message. That message tells
+    /// neither the lifetime nor which certificate of the chain expires.
+    pub(crate) fn of_controller(
         &self,
         id: MemberId,
         name: &MemberName,
@@ -101,7 +101,7 @@ impl Expiries<'_> {
     /// Adds a condition for each of [`Self::others`].
     pub(crate) fn conditions(&self, ruleset: u32, all: &mut Conditions) {
         for (subject, text) in self.others() {
-            // An older member cannot render these reasons.
+            // An older controller cannot render these reasons.
             let text = if ruleset >= OPERATIONS_SINCE { text } else { text.to_string().into() };
             all.add(AlarmKind::Certificate, &subject, text);
         }
@@ -153,7 +153,7 @@ mod tests {
 
     fn warning(f: &Fixture) -> Option<String> {
         let name = MemberName::new("b").expect("a name");
-        let text = expiries(f).of_member(MemberId(2), &name, Some("by card".into()));
+        let text = expiries(f).of_controller(MemberId(2), &name, Some("by card".into()));
         text.map(|text| text.to_string())
     }
 

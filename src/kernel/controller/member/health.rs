@@ -1,9 +1,7 @@
-//! Cards: periodic messages in which members share their wall clock and certificate expiry. They
-//! are shown to operators, raise alarms, and are consulted by the replacement of a controller.
-//! Clock offsets are relative to the cluster time, so if this member's own clock is wrong, the
-//! alarm names this member and not the others.
-//!
-//! A *view* is the snapshot of its state that the controller publishes for the API and metrics.
+//! Cards: periodic messages in which controllers share their wall clock and certificate expiry.
+//! They are shown to operators, raise alarms, and are consulted by the replacement of a controller.
+//! Clock offsets are relative to the cluster time, so if this controller's own clock is wrong, the
+//! alarm names this controller and not the others.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -18,11 +16,11 @@ use super::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, MemberHealth, Sink, limits};
 
-/// First ruleset in which members understand cards, the messages with a member's clock and
+/// First ruleset in which controllers understand cards, the messages with a controller's clock and
 /// certificate expiry.
 const CARDS_SINCE: u32 = 2;
 
-/// The data from one member's recent cards.
+/// The data from one controller's recent cards.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct CardHistory {
     /// The start of each recent time span, and the smallest clock offset seen in it.
@@ -44,7 +42,7 @@ impl CardHistory {
         }
     }
 
-    /// Returns the member's health. Corrects for a clock reading being half a round trip old on
+    /// Returns the controller's health. Corrects for a clock reading being half a round trip old on
     /// arrival.
     fn card(&self, round_trip: Duration) -> MemberHealth {
         let travel_ms = i64::try_from(whole_ms(round_trip / 2)).unwrap_or_default();
@@ -61,17 +59,18 @@ impl CardHistory {
     }
 }
 
-/// The cards received from other members, and the time to send the next one.
+/// The cards received from other controllers, and the time to send the next one.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Cards {
-    /// When this member's own certificate expires.
+    /// When this controller's own certificate expires.
     certificate_until: Option<WallTime>,
     due: Moment,
-    told: BTreeMap<MemberId, CardHistory>,
-    /// The offsets of this member's own clock.
+    #[serde(rename = "told")]
+    histories: BTreeMap<MemberId, CardHistory>,
+    /// The offsets of this controller's own clock.
     #[serde(default)]
     own: CardHistory,
-    /// For each member, the last of its processes to which `greet` has sent a card.
+    /// For each controller, the last of its processes to which `greet` has sent a card.
     #[serde(default)]
     greeted: BTreeMap<MemberId, Incarnation>,
     /// The summary for views, cached until a card changes.
@@ -84,7 +83,8 @@ impl Cards {
         Self { certificate_until, ..Self::default() }
     }
 
-    /// Records the expiry of this member's certificate. A change is sent with the next heartbeat.
+    /// Records the expiry of this controller's certificate. A change is sent with the next
+    /// heartbeat.
     pub(crate) fn on_own_certificate(&mut self, out: &mut Sink, until: Option<WallTime>) {
         if std::mem::replace(&mut self.certificate_until, until) != until {
             (self.due, self.shown) = (Moment::default(), None);
@@ -92,25 +92,26 @@ impl Cards {
         }
     }
 
-    /// Sends a card with the next heartbeat, because the others still count this member's old time.
+    /// Sends a card with the next heartbeat, because the others still count this controller's old
+    /// time.
     pub(crate) fn on_clock_jump(&mut self, out: &mut Sink) {
         self.due = Moment::default();
         out.view_changed();
     }
 
-    /// Answers the first heartbeat of a member's process with a card, so that it learns the cluster
-    /// time at once.
+    /// Answers the first heartbeat of a controller's process with a card, so that it learns the
+    /// cluster time at once.
     pub(crate) fn greet(
         &mut self,
         cx: &Context,
         out: &mut Sink,
-        member: MemberId,
+        controller: MemberId,
         process: Incarnation,
         ruleset: u32,
     ) {
         let Some(wall) = cx.own_wall().filter(|_| ruleset >= CARDS_SINCE) else { return };
-        if self.greeted.insert(member, process) != Some(process) {
-            out.send(member, self.card_at(wall).encode());
+        if self.greeted.insert(controller, process) != Some(process) {
+            out.send(controller, self.card_at(wall).encode());
         }
     }
 
@@ -119,9 +120,9 @@ impl Cards {
         PeerMessage::Card { wall: wall.0, certificate_until: until.0 }
     }
 
-    /// Forgets the members that have left the cluster.
+    /// Forgets the controllers that have left the cluster.
     pub(crate) fn keep(&mut self, stays: impl Fn(MemberId) -> bool) {
-        self.told.retain(|id, _| stays(*id));
+        self.histories.retain(|id, _| stays(*id));
         self.greeted.retain(|id, _| stays(*id));
         self.shown = None;
     }
@@ -136,8 +137,8 @@ impl Cards {
         cx.now >= self.due && cx.own_wall().is_some()
     }
 
-    /// Sends this member's card to the others.
-    pub(crate) fn report_to_members(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    /// Sends this controller's card to the others.
+    pub(crate) fn report_to_controllers(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         self.due = cx.now + limits::CARD;
         let Some(wall) = cx.own_wall() else { return };
         self.own.note(cx.now, offset_ms(cx, wall));
@@ -145,7 +146,7 @@ impl Cards {
         peers.broadcast_since(cx, out, CARDS_SINCE, &self.card_at(wall).encode());
     }
 
-    /// Records another member's card.
+    /// Records another controller's card.
     pub(crate) fn on_card(
         &mut self,
         cx: &Context,
@@ -154,15 +155,15 @@ impl Cards {
         wall: u64,
         certificate_until: u64,
     ) {
-        // This member or the sender has just started and has not read its wall clock yet.
+        // This controller or the sender has just started and has not read its wall clock yet.
         if cx.own_wall().is_none() || wall == 0 {
             return;
         }
         let clock_ms = offset_ms(cx, WallTime(wall));
         self.shown = None;
-        let told = self.told.entry(from).or_default();
-        told.note(cx.now, clock_ms);
-        told.certificate_until = Some(WallTime(certificate_until)).filter(|until| until.0 > 0);
+        let history = self.histories.entry(from).or_default();
+        history.note(cx.now, clock_ms);
+        history.certificate_until = Some(WallTime(certificate_until)).filter(|until| until.0 > 0);
         // Metrics come from the published view, and in an idle cluster nothing else would refresh
         // it.
         out.view_changed();
@@ -175,15 +176,16 @@ impl Cards {
         }
     }
 
-    /// Returns the health of this member and of all that have sent a card.
+    /// Returns the health of this controller and of all that have sent a card.
     pub(crate) fn shown(&self, cx: &Context) -> Arc<BTreeMap<MemberId, MemberHealth>> {
         if let Some(shown) = &self.shown {
             return Arc::clone(shown);
         }
         let certificate_until = self.certificate_until;
         let own = MemberHealth { certificate_until, ..self.own.card(Duration::ZERO) };
-        let told = self.told.iter().map(|(id, told)| (*id, told.card(cx.distances.to(*id))));
-        Arc::new(told.chain([(cx.me, own)]).collect())
+        let history =
+            self.histories.iter().map(|(id, history)| (*id, history.card(cx.distances.to(*id))));
+        Arc::new(history.chain([(cx.me, own)]).collect())
     }
 }
 
@@ -200,7 +202,7 @@ pub(crate) fn days_left(now: WallTime, until: WallTime) -> Option<i64> {
     Some(left.div_euclid(DAY_MS))
 }
 
-/// Warnings about a member's clock and certificate.
+/// Warnings about a controller's clock and certificate.
 pub(crate) struct CardWarnings {
     pub(crate) clock: Option<Reason>,
     pub(crate) certificate: Option<Reason>,

@@ -33,7 +33,8 @@ pub(crate) fn conditions_of_identity(cx: &Context, reports: &PathReports, all: &
     if !outdated.is_empty() {
         let named: Vec<&str> = outdated.iter().copied().take(limits::PATHS_NAMED).collect();
         let more = Some(outdated.len() - named.len()).filter(|more| *more > 0);
-        let addresses = config.members.values().filter_map(|member| member.api_address.as_ref());
+        let addresses =
+            config.members.values().filter_map(|controller| controller.api_address.as_ref());
         let addresses: Vec<_> = addresses.map(ToString::to_string).collect();
         let text = reasons::addresses_outdated(&named.join(", "), &more, &addresses.join(", "));
         all.add(AlarmKind::OutdatedFile, OUTDATED, text);

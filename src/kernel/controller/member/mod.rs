@@ -1,5 +1,5 @@
-//! The state of the members themselves: disks, clocks, versions, and whether they keep up with the
-//! log.
+//! The state of the controllers themselves: disks, clocks, versions, and whether they keep up with
+//! the log.
 
 pub(super) mod agreement;
 pub(super) mod clock;

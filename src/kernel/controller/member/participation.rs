@@ -1,4 +1,4 @@
-//! Tracks whether this member can take part in consensus, and whether its state is current.
+//! Tracks whether this controller can take part in consensus, and whether its state is current.
 //!
 //! A write that takes longer than an election timeout makes the node report that it has no quorum,
 //! and makes a leader hand over. After [`STUCK_ELECTIONS`] times as long, the node takes no part in
@@ -6,8 +6,8 @@
 //! permanent.
 //!
 //! A node may also receive heartbeats but no entries, on a path that drops large packets (RFC 2923,
-//! section 2.1). It reports that it has no quorum while it has not applied what another member had
-//! applied an election timeout ago.
+//! section 2.1). It reports that it has no quorum while it has not applied what another controller
+//! had applied an election timeout ago.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -29,9 +29,9 @@ pub(crate) const SLOW_DISK: &str =
 pub(crate) const BEHIND: &str =
     "this node receives messages, but no log entries: it shows what it last knew";
 
-/// The applied index of a member that was ahead of this node, and when that was reported.
+/// The applied index of a controller that was ahead of this node, and when that was reported.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-struct FurthestMember {
+struct FurthestController {
     index: u64,
     since: Moment,
 }
@@ -43,7 +43,7 @@ pub(crate) struct Participation {
     /// Why this node left consensus, if it did.
     left: Option<String>,
     disk_stuck: bool,
-    ahead: FurthestMember,
+    ahead: FurthestController,
 }
 
 impl Participation {
@@ -91,21 +91,21 @@ impl Participation {
         out.view_changed();
     }
 
-    /// Records that another participating member has applied the log up to `index`.
+    /// Records that another participating controller has applied the log up to `index`.
     pub(crate) fn on_applied_elsewhere(&mut self, cx: &Context, index: u64, by_leader: bool) {
         let here = cx.ledger.index();
-        // The leader's log is authoritative. Another member may claim more if its data directory is
-        // a later copy.
+        // The leader's log is authoritative. Another controller may claim more if its data
+        // directory is a later copy.
         if by_leader && index <= here {
-            self.ahead = FurthestMember::default();
+            self.ahead = FurthestController::default();
         }
         if self.ahead.index <= here && index > here {
-            self.ahead = FurthestMember { index, since: cx.now };
+            self.ahead = FurthestController { index, since: cx.now };
         }
     }
 
     /// Returns whether this node has failed for longer than an election timeout to reach an index
-    /// that another member had applied.
+    /// that another controller had applied.
     pub(crate) fn is_behind(&self, cx: &Context) -> bool {
         cx.ledger.index() < self.ahead.index
             && cx.now.since(self.ahead.since) > cx.timing().election_max

@@ -1,4 +1,4 @@
-//! The latest status that the other members and observers have reported.
+//! The latest status that the other controllers and observers have reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,8 @@ use crate::controller::{Context, Level, Sink};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Peers {
-    heard: BTreeMap<MemberId, Moment>,
+    #[serde(rename = "heard")]
+    last_contact: BTreeMap<MemberId, Moment>,
     apart: BTreeSet<MemberId>,
     applied: BTreeMap<MemberId, u64>,
     rulesets: BTreeMap<MemberId, u32>,
@@ -18,30 +19,30 @@ pub(crate) struct Peers {
 
 impl Peers {
     /// Returns when this process last received a message from each peer.
-    pub(crate) const fn heard(&self) -> &BTreeMap<MemberId, Moment> {
-        &self.heard
+    pub(crate) const fn last_contact(&self) -> &BTreeMap<MemberId, Moment> {
+        &self.last_contact
     }
 
-    /// Returns the members that take no part in consensus.
+    /// Returns the controllers that take no part in consensus.
     pub(crate) const fn apart(&self) -> &BTreeSet<MemberId> {
         &self.apart
     }
 
-    /// Returns the log index that each member has applied.
+    /// Returns the log index that each controller has applied.
     pub(crate) const fn applied(&self) -> &BTreeMap<MemberId, u64> {
         &self.applied
     }
 
     /// Forgets the peers that have left the cluster.
     pub(crate) fn keep(&mut self, stays: impl Fn(MemberId) -> bool) {
-        self.heard.retain(|id, _| stays(*id));
+        self.last_contact.retain(|id, _| stays(*id));
         self.apart.retain(|id| stays(*id));
         self.applied.retain(|id, _| stays(*id));
         self.rulesets.retain(|id, _| stays(*id));
     }
 
-    pub(crate) fn hear(&mut self, from: MemberId, now: Moment) {
-        self.heard.insert(from, now);
+    pub(crate) fn record_contact(&mut self, from: MemberId, now: Moment) {
+        self.last_contact.insert(from, now);
     }
 
     pub(crate) fn on_heartbeat(&mut self, from: MemberId, applied: u64, ruleset: u32) {
@@ -49,42 +50,43 @@ impl Peers {
         self.rulesets.insert(from, ruleset);
     }
 
-    /// Returns the newest ruleset that a member supports, or 0 if it has not reported one yet.
-    pub(crate) fn known_by(&self, member: MemberId) -> u32 {
-        self.rulesets.get(&member).copied().unwrap_or_default()
+    /// Returns the newest ruleset that a controller supports, or 0 if it has not reported one yet.
+    pub(crate) fn known_by(&self, controller: MemberId) -> u32 {
+        self.rulesets.get(&controller).copied().unwrap_or_default()
     }
 
-    /// Records whether another member has stopped taking part in consensus, and logs a change.
-    pub(crate) fn on_apart(&mut self, out: &mut Sink, member: MemberId, apart: bool) {
-        let changed = if apart { self.apart.insert(member) } else { self.apart.remove(&member) };
+    /// Records whether another controller has stopped taking part in consensus, and logs a change.
+    pub(crate) fn on_apart(&mut self, out: &mut Sink, controller: MemberId, apart: bool) {
+        let changed =
+            if apart { self.apart.insert(controller) } else { self.apart.remove(&controller) };
         if changed {
             out.view_changed();
             let (level, text) = if apart {
                 let text =
-                    format!("controller {member} takes no part in consensus: its log says why");
+                    format!("controller {controller} takes no part in consensus: its log says why");
                 (Level::Warn, text)
             } else {
-                (Level::Info, format!("controller {member} takes part in consensus again"))
+                (Level::Info, format!("controller {controller} takes part in consensus again"))
             };
             out.event(level, "apart", None, text);
         }
     }
 
-    /// Returns whether a member has been silent for too long to wait for it.
-    pub(crate) fn is_silent(&self, cx: &Context, member: MemberId) -> bool {
+    /// Returns whether a controller has been silent for too long to wait for it.
+    pub(crate) fn is_silent(&self, cx: &Context, controller: MemberId) -> bool {
         let silence = cx.timing().observer_silence;
-        self.heard.get(&member).is_none_or(|at| cx.now.since(*at) > silence)
+        self.last_contact.get(&controller).is_none_or(|at| cx.now.since(*at) > silence)
     }
 
-    /// Returns whether this process has received nothing from a member, despite having run for long
-    /// enough.
-    pub(crate) fn never_heard(&self, cx: &Context, id: MemberId) -> bool {
+    /// Returns whether this process has received nothing from a controller, despite having run for
+    /// long enough.
+    pub(crate) fn was_never_reached(&self, cx: &Context, id: MemberId) -> bool {
         id != cx.me
-            && !self.heard.contains_key(&id)
+            && !self.last_contact.contains_key(&id)
             && cx.now.since(cx.started) > cx.timing().observer_silence
     }
 
-    /// Sends a frame to the members that support `ruleset`, which introduced that frame.
+    /// Sends a frame to the controllers that support `ruleset`, which introduced that frame.
     pub(crate) fn broadcast_since(
         &self,
         cx: &Context,

@@ -1,8 +1,9 @@
 //! Decides when a newer ruleset is activated (raised). Older versions cannot run after that, so a
 //! cluster may wait for a set time or for an operator.
 //!
-//! The wait is not in the log, whose entries older members must understand. Each member times it
-//! locally and starts over after a restart, so the wait can only be longer than configured.
+//! The wait is not in the log, whose entries older controllers must understand. Each controller
+//! times it locally and starts over after a restart, so the wait can only be longer than
+//! configured.
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{MemberId, MemberName, Moment, reasons};
@@ -19,18 +20,18 @@ pub(crate) const fn newest_ruleset() -> u32 {
     RULESET
 }
 
-/// This member's raise setting, and what it has seen of all members' versions.
+/// This controller's raise setting, and what it has seen of all controllers' versions.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Raising {
     raise: Raise,
-    /// A ruleset newer than the active one that all members support, and the time since which they
-    /// have.
+    /// A ruleset newer than the active one that all controllers support, and the time since which
+    /// they have.
     ready: Option<(u32, Moment)>,
-    /// The time since which members have supported different rulesets.
+    /// The time since which controllers have supported different rulesets.
     mixed: Option<Moment>,
 }
 
-/// Returns the newest ruleset of each member, or 0 for one that has not reported it.
+/// Returns the newest ruleset of each controller, or 0 for one that has not reported it.
 fn known(cx: &Context, peers: &Peers, own: u32) -> impl Iterator<Item = (MemberId, u32)> {
     cx.others().map(|id| (id, peers.known_by(id))).chain([(cx.me, own)])
 }
@@ -46,7 +47,7 @@ impl Raising {
         Self { raise, ..Self::default() }
     }
 
-    /// Updates the state from the members' reported rulesets. `own` is this member's newest
+    /// Updates the state from the controllers' reported rulesets. `own` is this controller's newest
     /// ruleset.
     pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, peers: &Peers, own: u32) {
         let rulesets = || known(cx, peers, own).map(|(_, ruleset)| ruleset);
@@ -59,8 +60,8 @@ impl Raising {
         self.mixed = mixed.then(|| self.mixed.unwrap_or(cx.now));
     }
 
-    /// Returns whether the ruleset may be raised. A timed raise also waits while any member is
-    /// silent, because that member may be about to restart on its old version.
+    /// Returns whether the ruleset may be raised. A timed raise also waits while any controller is
+    /// silent, because that controller may be about to restart on its old version.
     pub(crate) fn is_due(&self, cx: &Context, peers: &Peers) -> bool {
         match self.raise {
             // During a replacement, the new controller's ruleset is not yet taken into account.
@@ -89,7 +90,7 @@ impl Raising {
 }
 
 /// Returns a refusal if `action` is a request to finish an upgrade that cannot be granted. `own` is
-/// this member's newest ruleset.
+/// this controller's newest ruleset.
 pub(crate) fn refuse_finish_upgrade(
     cx: &Context,
     peers: &Peers,
@@ -100,7 +101,7 @@ pub(crate) fn refuse_finish_upgrade(
     let refusal = |kind, why: String, next: &str| {
         Some(Refusal { kind, why: why.into(), next: next.to_owned() })
     };
-    let members = &cx.ledger.config()?.members;
+    let controllers = &cx.ledger.config()?.members;
     if *ruleset <= cx.ledger.ruleset() || *ruleset < RESTORE_SINCE {
         let why = format!("the cluster uses ruleset {} already", cx.ledger.ruleset());
         return refusal(RefusalKind::Conflict, why, "nothing needs to be done");
@@ -108,7 +109,8 @@ pub(crate) fn refuse_finish_upgrade(
     if let Err(why) = cx.ledger.members().check_no_replacement() {
         return refusal(RefusalKind::Conflict, why.to_string(), "finish the upgrade after that");
     }
-    let is_member = |name: &&MemberName| members.values().any(|member| member.name == **name);
+    let is_member =
+        |name: &&MemberName| controllers.values().any(|controller| controller.name == **name);
     if let Some(name) = lost.iter().find(|name| !is_member(name)) {
         let why = format!("there is no controller `{name}`");
         return refusal(RefusalKind::NotFound, why, "`biplane status` lists the controllers");
@@ -118,7 +120,7 @@ pub(crate) fn refuse_finish_upgrade(
         return refusal(RefusalKind::Unavailable, why, "try again in a few seconds");
     }
     known(cx, peers, own).find_map(|(id, known)| {
-        let name = &members.get(&id)?.name;
+        let name = &controllers.get(&id)?.name;
         let silent = id != cx.me && peers.is_silent(cx, id);
         let (why, next) = match (lost.contains(name), silent) {
             (true, true) => return None,

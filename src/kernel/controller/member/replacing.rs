@@ -16,8 +16,8 @@ use crate::ledger::{
     Cluster, Command, Ledger, MemberCommand, Replacement, ReplacementStep as Step, Transition,
 };
 
-/// One controller's knowledge of the others from their heartbeats. Heartbeats go to all members, so
-/// each can report what a replacement is waiting for.
+/// One controller's knowledge of the others from their heartbeats. Heartbeats go to all
+/// controllers, so each can report what a replacement is waiting for.
 pub(crate) struct PeerStatus<'a> {
     pub(crate) me: MemberId,
     pub(crate) now: Moment,
@@ -37,7 +37,7 @@ impl<'a> PeerStatus<'a> {
         peers: &'a Peers,
         cards: &'a BTreeMap<MemberId, MemberHealth>,
     ) -> Self {
-        let at = peers.heard();
+        let at = peers.last_contact();
         let apart = peers.apart();
         let applied = peers.applied();
         Self {
@@ -95,7 +95,7 @@ impl<'a> PeerStatus<'a> {
         let warnings = card_warnings(&new.name, self.cards.get(&new.id), self.wall);
         let Self { reports, me, now, wall, .. } = *self;
         let certificate = match reports.map(|reports| Expiries { config, reports, me, now, wall }) {
-            Some(expiries) => expiries.of_member(new.id, &new.name, warnings.certificate),
+            Some(expiries) => expiries.of_controller(new.id, &new.name, warnings.certificate),
             None => warnings.certificate,
         };
         let warning = warnings.clock.or(certificate).filter(|_| !change.promoted);
@@ -155,18 +155,18 @@ impl Replacing {
     pub(crate) fn due(
         &mut self,
         cx: &Context,
-        heard: &PeerStatus<'_>,
+        peer_status: &PeerStatus<'_>,
     ) -> Option<ReplacementAction> {
         let (config, change) = cx.ledger.config().zip(cx.ledger.members().change.as_ref())?;
         let hasty = mutants::active(Mutant::M93VotesBeforeCaughtUp) && change.step == Step::Learner;
-        if heard.obstacle(&cx.ledger, config, change).is_some() && !hasty {
+        if peer_status.obstacle(&cx.ledger, config, change).is_some() && !hasty {
             self.steady = None;
             return None;
         }
         let at = |step| change.membership_at(step, config.voters());
-        let (step, members) = match change.step {
+        let (step, controllers) = match change.step {
             Step::Planned => (Transition::Admit, at(Step::Learner)),
-            Step::Learner if hasty || self.has_settled(cx, heard, change) => {
+            Step::Learner if hasty || self.has_settled(cx, peer_status, change) => {
                 (Transition::Enter, at(Step::Joint))
             }
             Step::Learner => return None,
@@ -178,16 +178,21 @@ impl Replacing {
             }
             Step::Cancelling => (Transition::Dismiss, at(Step::Planned)),
         };
-        Some(ReplacementAction::Step(change.plan, step, members))
+        Some(ReplacementAction::Step(change.plan, step, controllers))
     }
 
     /// Returns whether the learner may get its vote: an operator promoted it, or it has kept up for
     /// long enough. Waits a bounded time longer while the cluster is busy.
-    fn has_settled(&mut self, cx: &Context, heard: &PeerStatus<'_>, change: &Replacement) -> bool {
+    fn has_settled(
+        &mut self,
+        cx: &Context,
+        peer_status: &PeerStatus<'_>,
+        change: &Replacement,
+    ) -> bool {
         let fresh =
             LearnerProgress { plan: change.plan, since: cx.now, mark: (cx.ledger.index(), cx.now) };
         let mut steady = self.steady.filter(|it| it.plan == change.plan).unwrap_or(fresh);
-        if heard.has_applied(&cx.ledger, change.new.id, steady.mark.0) {
+        if peer_status.has_applied(&cx.ledger, change.new.id, steady.mark.0) {
             steady.mark = fresh.mark;
         } else if cx.now.since(steady.mark.1) > limits::KEEPS_UP {
             steady.since = cx.now;
@@ -209,13 +214,15 @@ impl Replacing {
     /// then, some may still need the replaced controller's vote.
     pub(crate) fn release(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         let Some(config) = cx.ledger.config().filter(|_| cx.now >= self.release_at) else { return };
-        for (member, retired) in cx.ledger.members().retired.iter().filter(|(_, it)| !it.released) {
+        for (controller, retired) in
+            cx.ledger.members().retired.iter().filter(|(_, it)| !it.released)
+        {
             let knows = |id: &MemberId| {
                 *id == cx.me || peers.applied().get(id).is_some_and(|at| *at >= retired.index)
             };
             if config.members.keys().all(knows) || mutants::active(Mutant::M92ReleasedTooEarly) {
                 self.release_at = cx.now + limits::RESEND;
-                out.propose(Command::Members(MemberCommand::Release { member: *member }));
+                out.propose(Command::Members(MemberCommand::Release { member: *controller }));
             }
         }
     }
@@ -227,27 +234,27 @@ mod tests {
     use crate::controller::tests::fixture::*;
     use crate::ledger::{MemberWish, NewFile};
 
-    /// Returns a fixture in which member 4 is planned to replace member `old`.
+    /// Returns a fixture in which controller 4 is planned to replace controller `old`.
     fn planned(old: u64) -> Fixture {
         let mut f = Fixture::new(shared());
         let mut cluster = Box::new(shared());
-        let mut member = cluster.members.remove(&MemberId(old)).unwrap();
-        member.id = MemberId(4);
-        cluster.members.insert(member.id, member);
+        let mut controller = cluster.members.remove(&MemberId(old)).unwrap();
+        controller.id = MemberId(4);
+        cluster.members.insert(controller.id, controller);
         let file = NewFile { base: f.cx.ledger.config_version(), text: "new".to_owned(), cluster };
-        let wish = MemberWish::Replace { file, hold: false, living: true, accept_site: false };
+        let operation = MemberWish::Replace { file, hold: false, living: true, accept_site: false };
         let request = f.key();
         let by = "ann".to_owned();
         let reason = "disk".to_owned();
-        f.log(Command::Members(MemberCommand::Request { request, by, reason, wish }));
+        f.log(Command::Members(MemberCommand::Request { request, by, reason, wish: operation }));
         f
     }
 
-    /// Returns peers in which the `running` members are alive and have applied the whole log.
+    /// Returns peers in which the `running` controllers are alive and have applied the whole log.
     fn peers(f: &Fixture, running: &[u64]) -> Peers {
         let mut peers = Peers::default();
         for id in running.iter().copied().map(MemberId) {
-            peers.hear(id, f.cx.now);
+            peers.record_contact(id, f.cx.now);
             peers.on_heartbeat(id, f.cx.ledger.index(), 1);
         }
         peers

@@ -33,13 +33,13 @@ impl Controller {
 
     /// Calls `tell` with the size of each table that can grow with any input. The callback lets a
     /// caller check limits without allocating a list.
-    pub fn own_sizes(&self, mut tell: impl FnMut(Size)) {
+    pub fn own_sizes(&self, mut report: impl FnMut(Size)) {
         let groups = self.cx.ledger.groups().len();
-        let members = self.cx.participant_count();
+        let controllers = self.cx.participant_count();
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let state = &self.cx.ledger;
-        let seats: usize = state.tenures().values().map(|tenure| tenure.seats().len()).sum();
-        let groups_waited = seats + state.tenures().len();
+        let holders: usize = state.tenures().values().map(|lease| lease.seats().len()).sum();
+        let groups_waited = holders + state.tenures().len();
         let (requests, keys) = self.requests.sizes();
         let (readies, messages) = self.consensus.waiting();
         // Each confirmed write may start a compaction, and at most `PERSISTS` writes are confirmed
@@ -48,43 +48,43 @@ impl Controller {
         let (lost, counted) = self.soft.losses.sizes();
         let counts = 2 + (limits::LOSSES_BEFORE.as_secs() / limits::LOSSES_STEP.as_secs()) as usize;
         let digests = usize::try_from(limits::DIGESTS_KEPT).unwrap_or(usize::MAX);
-        tell(size("requests", requests, limits::REQUESTS));
-        tell(size("keys of requests", keys, limits::REQUESTS));
-        tell(size("reads", self.reads.size(), limits::REQUESTS));
-        tell(size("writes under way", self.participation.writes(), writes));
-        tell(size("readies that wait for the disk", readies, consensus::READIES));
-        tell(size("messages held", messages, consensus::HELD_MESSAGES + consensus::MEMBERS));
-        tell(size("commands to propose", self.out.commands().len(), limits::OUTBOX));
-        self.leader.sizes(&self.cx, seats, |of, is, at_most| tell(size(of, is, at_most)));
+        report(size("requests", requests, limits::REQUESTS));
+        report(size("keys of requests", keys, limits::REQUESTS));
+        report(size("reads", self.reads.size(), limits::REQUESTS));
+        report(size("writes under way", self.participation.writes(), writes));
+        report(size("readies that wait for the disk", readies, consensus::READIES));
+        report(size("messages held", messages, consensus::HELD_MESSAGES + consensus::MEMBERS));
+        report(size("commands to propose", self.out.commands().len(), limits::OUTBOX));
+        self.leader.sizes(&self.cx, holders, |of, is, at_most| report(size(of, is, at_most)));
         // A round that its groups have left for a newer one stays open until its time is over.
         let rounds = groups.max(state.open_questions().count());
-        tell(size("questions that are answered", self.soft.local.size(), rounds));
-        tell(size("notes of waits for leases", self.soft.waits.size(), groups_waited));
-        tell(size("holders heard", self.soft.holders.size(), limits::HOLDERS_HEARD));
-        tell(size("gateways", self.soft.gateways.heard().len(), limits::GATEWAYS));
-        tell(size("groups of which connections were lost", lost, groups));
-        tell(size("counts of them of one group", self.soft.losses.longest(), counts));
-        tell(size("switchovers whose losses are counted", counted, 2 * switchovers));
-        tell(size("gateways that count for shifts", self.soft.shifting.size(), limits::GATEWAYS));
-        tell(size("path reports", self.soft.paths.size(), limits::GATEWAYS));
-        tell(size("members heard", self.soft.peers.heard().len(), members));
-        tell(size("digests", self.soft.agreement.size(), digests));
+        report(size("questions that are answered", self.soft.local.size(), rounds));
+        report(size("notes of waits for leases", self.soft.waits.size(), groups_waited));
+        report(size("holders heard", self.soft.holders.size(), limits::HOLDERS_HEARD));
+        report(size("gateways", self.soft.gateways.last_reports().len(), limits::GATEWAYS));
+        report(size("groups of which connections were lost", lost, groups));
+        report(size("counts of them of one group", self.soft.losses.longest(), counts));
+        report(size("switchovers whose losses are counted", counted, 2 * switchovers));
+        report(size("gateways that count for shifts", self.soft.shifting.size(), limits::GATEWAYS));
+        report(size("path reports", self.soft.paths.size(), limits::GATEWAYS));
+        report(size("members heard", self.soft.peers.last_contact().len(), controllers));
+        report(size("digests", self.soft.agreement.size(), digests));
     }
 
     /// Returns the sizes of the ledger's tables, which only change when an entry is applied.
     pub fn ledger_sizes(&self) -> [Size; 14] {
         let state = &self.cx.ledger;
         let groups = state.groups().len();
-        let members = self.cx.participant_count().max(self.cx.file.observing().configured());
+        let controllers = self.cx.participant_count().max(self.cx.file.observing().configured());
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let alarms = state.alarms_kept();
         let unreturned = state.unreturned().values().map(BTreeMap::len).sum();
-        let ballots = state.questions().values().map(|question| question.ballots.len()).max();
+        let votes = state.questions().values().map(|round| round.ballots.len()).max();
         [
             size("shifts that go on", state.shifts().live.len(), ledger::SHIFTS_AT_ONCE),
             size("shifts", state.shifts().kept.len(), ledger::SHIFTS_KEPT + ledger::SHIFTS_AT_ONCE),
             size("questions", state.questions().len(), ledger::QUESTIONS_KEPT.max(groups)),
-            size("ballots for one question", ballots.unwrap_or_default(), members),
+            size("ballots for one question", votes.unwrap_or_default(), controllers),
             size("switchovers", state.switchovers().len(), switchovers),
             size("outcomes", state.outcomes_kept(), ledger::OUTCOMES_KEPT),
             size("events", state.events().kept.len(), ledger::EVENTS_KEPT),

@@ -44,7 +44,7 @@ impl Upkeep {
     }
 
     /// Repeats this controller's report, unless it is empty.
-    pub(crate) fn report_to_members(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_controllers(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
         if self.own != UpkeepReport::default() {
             self.send(cx, out, peers);
         }
@@ -62,7 +62,7 @@ impl Upkeep {
     }
 
     /// Returns whether a controller from before a restore has recently contacted any controller.
-    pub(crate) fn hears_old_controller(&self, cx: &Context) -> bool {
+    pub(crate) fn is_old_controller_running(&self, cx: &Context) -> bool {
         self.reports(cx).any(|(_, report)| !report.old_controllers.is_empty())
     }
 
@@ -121,7 +121,10 @@ mod tests {
         for alarms in [1 + limits::OLD_CONTROLLERS, 0] {
             let mut all = Conditions::default();
             upkeep.conditions(&f.cx, &mut all);
-            assert_eq!((all.0.len(), upkeep.hears_old_controller(&f.cx)), (alarms, alarms > 0));
+            assert_eq!(
+                (all.0.len(), upkeep.is_old_controller_running(&f.cx)),
+                (alarms, alarms > 0)
+            );
             f.pass(limits::UPKEEP_REPORT_LIFE + MS);
         }
     }

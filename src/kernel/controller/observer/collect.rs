@@ -51,11 +51,11 @@ impl Explaining {
         seen.insert(cx.me, Arc::new(local.seen(cx, group)));
         self.counter += 1;
         let ask = self.counter;
-        let members = cx.others().filter(|member| {
-            peers.known_by(*member) >= ALARMS_SINCE && cx.ledger.votes_on_health(*member)
+        let controllers = cx.others().filter(|controller| {
+            peers.known_by(*controller) >= ALARMS_SINCE && cx.ledger.votes_on_health(*controller)
         });
         let observers = cx.ledger.config().map(|config| config.observers.keys().copied());
-        let waiting: BTreeSet<MemberId> = members
+        let waiting: BTreeSet<MemberId> = controllers
             .chain(observers.into_iter().flatten())
             .filter(|observer| !peers.is_silent(cx, *observer))
             .collect();

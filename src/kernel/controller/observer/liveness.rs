@@ -10,21 +10,22 @@ use crate::ledger::Command;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Liveness {
-    heard: BTreeMap<MemberId, Moment>,
+    #[serde(rename = "heard")]
+    last_contact: BTreeMap<MemberId, Moment>,
     /// A cached (log index, time): while the index is unchanged, no observer can become silent
     /// before that time.
     none_silent: (u64, Moment),
 }
 
 impl Liveness {
-    pub(crate) fn heard(&mut self, member: MemberId, at: Moment) {
-        self.heard.insert(member, at);
+    pub(crate) fn record_contact(&mut self, controller: MemberId, at: Moment) {
+        self.last_contact.insert(controller, at);
     }
 
     /// Resets the timers, so that a new leader gives every observer the full timeout.
     pub(crate) fn restart(&mut self, cx: &Context) {
         let observers = cx.ledger.config().into_iter().flat_map(|config| config.observers.keys());
-        self.heard.extend(cx.others().chain(observers.copied()).map(|id| (id, cx.now)));
+        self.last_contact.extend(cx.others().chain(observers.copied()).map(|id| (id, cx.now)));
         self.none_silent = (0, Moment::ZERO);
     }
 
@@ -36,21 +37,21 @@ impl Liveness {
             return;
         }
         let silence = cx.timing().observer_silence;
-        self.heard.retain(|id, _| !cx.ledger.members().retired.contains_key(id));
-        let heard = self.heard.values().min();
-        self.none_silent = (index, heard.map_or(cx.now, |at| *at + silence));
+        self.last_contact.retain(|id, _| !cx.ledger.members().retired.contains_key(id));
+        let oldest_contact = self.last_contact.values().min();
+        self.none_silent = (index, oldest_contact.map_or(cx.now, |at| *at + silence));
         let lost: Vec<Command> = cx
             .ledger
             .observers()
             .iter()
-            .filter(|(member, state)| {
-                let heard = self.heard.get(member);
-                **member != cx.me
+            .filter(|(controller, state)| {
+                let oldest_contact = self.last_contact.get(controller);
+                **controller != cx.me
                     && !state.lost
-                    && heard.is_some_and(|at| cx.now.since(*at) > silence)
+                    && oldest_contact.is_some_and(|at| cx.now.since(*at) > silence)
             })
-            .map(|(member, state)| Command::ObserverLost {
-                observer: *member,
+            .map(|(controller, state)| Command::ObserverLost {
+                observer: *controller,
                 incarnation: state.incarnation,
             })
             .filter(|command| !out.commands().contains(command))
@@ -59,7 +60,7 @@ impl Liveness {
         // timeout.
         for command in lost {
             if let Command::ObserverLost { observer, .. } = &command {
-                self.heard.insert(*observer, cx.now);
+                self.last_contact.insert(*observer, cx.now);
             }
             out.propose(command);
         }
@@ -77,7 +78,7 @@ mod tests {
         let mut liveness = Liveness::default();
         liveness.restart(&f.cx);
         f.pass(f.cx.timing().observer_silence);
-        liveness.heard(MemberId(2), f.cx.now);
+        liveness.record_contact(MemberId(2), f.cx.now);
         liveness.watch(&f.cx, &mut f.out);
         assert_eq!(f.out.commands(), []);
         f.pass(MS);

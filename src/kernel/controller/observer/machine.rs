@@ -1,6 +1,6 @@
 //! The state machine of `biplane observer`. It runs checks, reports and votes like a controller,
-//! but has no ledger. The members send it briefs with the state that it needs, and the leader logs
-//! its commands.
+//! but has no ledger. The controllers send it briefs with the state that it needs, and the leader
+//! logs its commands.
 //!
 //! It is driven like the controller: `handle(now, input)`, then `poll()` until that returns `None`.
 //! The last output is [`ObserverOutput::WaitUntil`].
@@ -17,7 +17,7 @@ use bytes::Bytes;
 use super::own_reports::{ObserverView, OwnReports};
 use super::seen::{seen_frame, seen_of};
 use super::turn::{landmarks_of, references_of};
-use super::unmade::UnrunnableReportTimer;
+use super::unrunnable::UnrunnableReportTimer;
 use crate::controller::peer::{Brief, ObserverHeartbeat, PeerMessage};
 use crate::controller::{Event, Level, limits};
 use crate::health::{Changes, Prober};
@@ -28,7 +28,7 @@ use crate::ledger::{Ballot, Cluster, Member, ObserverState};
 pub struct ObserverBoot {
     /// The observer's id.
     pub me: MemberId,
-    /// The observer's cluster file, which gives the members' addresses.
+    /// The observer's cluster file, which gives the controllers' addresses.
     pub cluster: Arc<Cluster>,
     /// The process number, incremented durably at each start.
     pub incarnation: Incarnation,
@@ -43,7 +43,7 @@ pub struct ObserverBoot {
 pub enum ObserverInput {
     /// The time of the last `WaitUntil` has been reached.
     TimePassed,
-    /// A frame from an authenticated member.
+    /// A frame from an authenticated controller.
     Told {
         /// The sender.
         from: MemberId,
@@ -60,7 +60,7 @@ pub enum ObserverInput {
 /// An action for the runtime to perform.
 #[derive(Clone, Debug)]
 pub enum ObserverOutput {
-    /// Send a frame to a member. It may be lost.
+    /// Send a frame to a controller. It may be lost.
     Send {
         /// The recipient.
         to: MemberId,
@@ -80,7 +80,7 @@ pub enum ObserverOutput {
 
 /// An open confirmation round (question), as described by the last brief.
 #[derive(Clone, Debug)]
-struct OpenQuestion {
+struct OpenRound {
     services: BTreeSet<ServiceName>,
     ballot: Option<Ballot>,
 }
@@ -102,15 +102,15 @@ pub struct Observer {
     /// The log index of the newest brief applied.
     taken: u64,
     held: Option<ObserverState>,
-    questions: BTreeMap<QuestionId, OpenQuestion>,
+    questions: BTreeMap<QuestionId, OpenRound>,
     present_due: Moment,
-    telling: UnrunnableReportTimer,
+    unrunnable_timer: UnrunnableReportTimer,
     left: bool,
     outputs: VecDeque<ObserverOutput>,
 }
 
 impl Observer {
-    /// Creates an observer. It runs no checks until a member has sent it the configuration.
+    /// Creates an observer. It runs no checks until a controller has sent it the configuration.
     pub fn start(now: Moment, boot: ObserverBoot) -> Self {
         let ObserverBoot { me, cluster, incarnation, certificate_until, seed } = boot;
         Self {
@@ -127,7 +127,7 @@ impl Observer {
             held: None,
             questions: BTreeMap::new(),
             present_due: now,
-            telling: UnrunnableReportTimer::default(),
+            unrunnable_timer: UnrunnableReportTimer::default(),
             left: false,
             outputs: VecDeque::new(),
         }
@@ -139,7 +139,7 @@ impl Observer {
         self.now = now;
         match input {
             ObserverInput::TimePassed => {}
-            ObserverInput::Told { from, frame } => self.on_member_frame(from, &frame),
+            ObserverInput::Told { from, frame } => self.on_controller_frame(from, &frame),
             ObserverInput::Probed(result) => self.on_probed(result),
             ObserverInput::WallClock(wall) => self.wall = (wall, now),
             ObserverInput::Certificate(until) => {
@@ -176,10 +176,10 @@ impl Observer {
         let incarnation = self.incarnation;
         let now = self.now;
         let eye = ObserverView { me, incarnation, now, prober: &self.prober };
-        let questions = &self.questions;
-        let ballot = |id: QuestionId| questions.get(&id).map(|open| open.ballot.as_ref());
-        let commands = self.observing.commands(&eye, self.held.as_ref(), ballot);
-        // Send to all members. The leader accepts the commands and the others ignore them.
+        let rounds = &self.questions;
+        let vote = |id: QuestionId| rounds.get(&id).map(|open| open.ballot.as_ref());
+        let commands = self.observing.commands(&eye, self.held.as_ref(), vote);
+        // Send to all controllers. The leader accepts the commands and the others ignore them.
         for message in PeerMessage::forward(&commands) {
             self.send_all(&message);
         }
@@ -197,8 +197,9 @@ impl Observer {
         };
         self.send_all(&PeerMessage::Present(present));
         let config = self.config.as_ref().map(|(_, config)| config);
-        let telling = &mut self.telling;
-        let unmade = config.and_then(|config| telling.frame(self.now, &self.prober, config));
+        let unrunnable_timer = &mut self.unrunnable_timer;
+        let unmade =
+            config.and_then(|config| unrunnable_timer.frame(self.now, &self.prober, config));
         if let Some(frame) = unmade {
             self.send_frame(&frame);
         }
@@ -209,8 +210,8 @@ impl Observer {
     }
 
     fn send_frame(&mut self, frame: &Bytes) {
-        for member in self.members.keys() {
-            let to = *member;
+        for controller in self.members.keys() {
+            let to = *controller;
             let frame = frame.clone();
             self.outputs.push_back(ObserverOutput::Send { to, frame });
         }
@@ -226,12 +227,12 @@ impl Observer {
     }
 
     fn on_changes(&mut self, changes: Changes) {
-        let questions = &self.questions;
+        let rounds = &self.questions;
         self.observing.on_changes(&changes, |service| {
-            let of = |(id, open): (&QuestionId, &OpenQuestion)| {
+            let of = |(id, open): (&QuestionId, &OpenRound)| {
                 open.services.contains(service).then_some(*id)
             };
-            questions.iter().find_map(of)
+            rounds.iter().find_map(of)
         });
         let Changes { suspects, .. } = changes;
         if !suspects.is_empty() {
@@ -241,7 +242,7 @@ impl Observer {
         }
     }
 
-    fn on_member_frame(&mut self, from: MemberId, frame: &Bytes) {
+    fn on_controller_frame(&mut self, from: MemberId, frame: &Bytes) {
         match PeerMessage::decode(frame) {
             Some(PeerMessage::Brief(brief)) => self.on_brief(from, brief),
             Some(PeerMessage::WantSeen { ask, group }) => {
@@ -257,8 +258,8 @@ impl Observer {
         }
     }
 
-    /// Applies a brief. Members may lag behind each other, so a brief older than the last one is
-    /// ignored.
+    /// Applies a brief. Controllers may lag behind each other, so a brief older than the last one
+    /// is ignored.
     fn on_brief(&mut self, from: MemberId, brief: Brief) {
         let Brief { index, config, settings, held, questions } = brief;
         if index < self.taken || self.left {
@@ -266,7 +267,7 @@ impl Observer {
         }
         let known = self.config.as_ref().is_some_and(|(version, _)| *version == config);
         if !known && !settings.is_some_and(|json| self.configure(from, config, &json)) {
-            // The brief is unusable without its configuration, which the member will resend.
+            // The brief is unusable without its configuration, which the controller will resend.
             return;
         }
         if self.taken == 0 && held.is_none() {
@@ -276,16 +277,16 @@ impl Observer {
         let incarnation = self.incarnation;
         let now = self.now;
         if let Some(held) = held {
-            let heard = changed(self.held.as_ref(), held.as_ref());
+            let acknowledged = changed(self.held.as_ref(), held.as_ref());
             self.held = held;
             if self.is_superseded() {
                 return;
             }
             let eye = ObserverView { me, incarnation, now, prober: &self.prober };
-            self.observing.on_reported(&eye, self.held.as_ref(), &heard);
+            self.observing.on_reported(&eye, self.held.as_ref(), &acknowledged);
             self.observing.on_announced(incarnation, self.held.as_ref());
         }
-        self.take_questions(questions);
+        self.take_rounds(questions);
         self.taken = index;
     }
 
@@ -302,9 +303,9 @@ impl Observer {
             return false;
         };
         let planes = cluster.planes.each_ref().map(|plane| plane.name.clone());
-        self.follow_members(&cluster);
-        let address = |member: &Member| {
-            self.members.get(&member.id).unwrap_or(member).member_address.endpoint()
+        self.follow_controllers(&cluster);
+        let address = |controller: &Member| {
+            self.members.get(&controller.id).unwrap_or(controller).member_address.endpoint()
         };
         let references = references_of(&cluster, &site, address);
         self.prober.locate_planes(landmarks_of(&cluster, &site, address));
@@ -318,17 +319,18 @@ impl Observer {
 
     /// Updates the controllers' addresses. One from the local file is used until that controller is
     /// replaced or its address in the log changes.
-    fn follow_members(&mut self, cluster: &Cluster) {
+    fn follow_controllers(&mut self, cluster: &Cluster) {
         let before = self.config.as_ref().map(|(_, config)| &config.members);
         let reached = |(id, logged): (&MemberId, &Member)| {
             let was = before.and_then(|before| before.get(id));
             let stays = was.is_none_or(|was| was.member_address == logged.member_address);
             (*id, self.members.get(id).filter(|_| stays).unwrap_or(logged).clone())
         };
-        let members: BTreeMap<MemberId, Member> = cluster.members.iter().map(reached).collect();
-        if members != self.members {
-            self.outputs.push_back(ObserverOutput::Members(members.values().cloned().collect()));
-            self.members = members;
+        let controllers: BTreeMap<MemberId, Member> = cluster.members.iter().map(reached).collect();
+        if controllers != self.members {
+            self.outputs
+                .push_back(ObserverOutput::Members(controllers.values().cloned().collect()));
+            self.members = controllers;
         }
     }
 
@@ -348,11 +350,11 @@ impl Observer {
         true
     }
 
-    fn take_questions(&mut self, told: Vec<(QuestionId, Vec<ServiceName>, Option<Ballot>)>) {
+    fn take_rounds(&mut self, open_rounds: Vec<(QuestionId, Vec<ServiceName>, Option<Ballot>)>) {
         let was = std::mem::take(&mut self.questions);
-        for (id, services, ballot) in told {
+        for (id, services, ballot) in open_rounds {
             let services: BTreeSet<ServiceName> = services.into_iter().collect();
-            let open = OpenQuestion { services, ballot };
+            let open = OpenRound { services, ballot };
             match was.get(&id) {
                 None => {
                     self.prober.question(self.now, &open.services);
@@ -363,14 +365,14 @@ impl Observer {
                     let incarnation = self.incarnation;
                     let now = self.now;
                     let eye = ObserverView { me, incarnation, now, prober: &self.prober };
-                    let heard = voted(was.ballot.as_ref(), open.ballot.as_ref());
-                    self.observing.on_voted(&eye, id, open.ballot.as_ref(), &heard);
+                    let acknowledged = voted(was.ballot.as_ref(), open.ballot.as_ref());
+                    self.observing.on_voted(&eye, id, open.ballot.as_ref(), &acknowledged);
                 }
             }
             self.questions.insert(id, open);
         }
-        let questions = &self.questions;
-        self.observing.keep_open(|id| questions.contains_key(&id));
+        let rounds = &self.questions;
+        self.observing.keep_open(|id| rounds.contains_key(&id));
     }
 }
 
@@ -383,7 +385,7 @@ fn changed(was: Option<&ObserverState>, is: Option<&ObserverState>) -> Vec<Servi
 
 fn voted(was: Option<&Ballot>, is: Option<&Ballot>) -> Vec<ServiceName> {
     let empty = BTreeMap::new();
-    let [was, is] = [was, is].map(|ballot| ballot.map_or(&empty, |ballot| &ballot.states));
+    let [was, is] = [was, is].map(|vote| vote.map_or(&empty, |vote| &vote.states));
     differing(was, is)
 }
 

@@ -9,4 +9,4 @@ pub(super) mod remote;
 pub(super) mod retransmit;
 pub(super) mod seen;
 pub(super) mod turn;
-pub(super) mod unmade;
+pub(super) mod unrunnable;

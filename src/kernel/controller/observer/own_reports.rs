@@ -40,7 +40,7 @@ impl ObserverView<'_> {
 
 /// This observer's state for one open confirmation round (question).
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct PendingBallot {
+struct PendingVote {
     /// When this process learned of the round. Only checks begun later count for it.
     seen: Moment,
     /// The part of the observer's vote that the ledger lacks.
@@ -51,7 +51,7 @@ struct PendingBallot {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct OwnReports {
     seq: u64,
-    asked: BTreeMap<QuestionId, PendingBallot>,
+    asked: BTreeMap<QuestionId, PendingVote>,
     /// The reports that the ledger lacks.
     reports: Outgoing,
     /// Whether to send a report even if no state differs, so that the ledger learns of this
@@ -103,13 +103,13 @@ impl OwnReports {
         // One probed endpoint may cover hundreds of services and be checked several times a second,
         // so skip results that are not new to any round.
         let is_news =
-            |asked: &PendingBallot| changes.no_news_since.is_none_or(|began| began < asked.seen);
+            |asked: &PendingVote| changes.no_news_since.is_none_or(|began| began < asked.seen);
         if !self.asked.values().any(is_news) {
             return;
         }
         for service in &changes.results {
-            let question = question_of(service);
-            let asked = question.and_then(|id| self.asked.get_mut(&id));
+            let round = question_of(service);
+            let asked = round.and_then(|id| self.asked.get_mut(&id));
             if let Some(asked) = asked.filter(|asked| is_news(asked)) {
                 asked.ballot.add(service.clone());
             }
@@ -120,7 +120,7 @@ impl OwnReports {
     pub(crate) fn on_asked(&mut self, now: Moment, id: QuestionId) {
         let ever = mutants::active(Mutant::M27OldProbesCounted);
         let seen = if ever { Moment::ZERO } else { now };
-        self.asked.insert(id, PendingBallot { seen, ballot: Outgoing::default() });
+        self.asked.insert(id, PendingVote { seen, ballot: Outgoing::default() });
     }
 
     pub(crate) fn on_closed(&mut self, id: QuestionId) {
@@ -144,7 +144,7 @@ impl OwnReports {
         if !eye.is_held(held) {
             return self.announce(eye.prober);
         }
-        self.reports.heard(services);
+        self.reports.acknowledge(services);
         for service in services {
             if eye.differs(held, service).is_none() {
                 self.reports.pending.remove(service);
@@ -163,10 +163,10 @@ impl OwnReports {
         services: &[ServiceName],
     ) {
         let Some(asked) = self.asked.get_mut(&id) else { return };
-        let Some(held) = held.filter(|ballot| ballot.incarnation == eye.incarnation) else {
+        let Some(held) = held.filter(|vote| vote.incarnation == eye.incarnation) else {
             return;
         };
-        asked.ballot.heard(services);
+        asked.ballot.acknowledge(services);
         for service in services {
             let pair = eye.prober.ballot(service, asked.seen);
             if pair.is_some_and(|pair| held.states.get(service).is_some_and(|held| *held != pair)) {
@@ -188,7 +188,7 @@ impl OwnReports {
         &mut self,
         eye: &ObserverView<'_>,
         held: Option<&ObserverState>,
-        ballot: impl Fn(QuestionId) -> Option<Option<&'a Ballot>>,
+        vote: impl Fn(QuestionId) -> Option<Option<&'a Ballot>>,
     ) -> Vec<Command> {
         let votes: usize = self.asked.values().map(|asked| asked.ballot.in_flight()).sum();
         let backlog = self.reports.in_flight() + votes;
@@ -198,14 +198,14 @@ impl OwnReports {
         if let Some(report) = self.next_report(eye, held) {
             commands.push(report);
         }
-        let lacks = |asked: &PendingBallot| !asked.ballot.pending.is_empty() || asked.ballot.fresh;
+        let lacks = |asked: &PendingVote| !asked.ballot.pending.is_empty() || asked.ballot.fresh;
         let open = self.asked.iter().filter(|(_, asked)| lacks(asked));
         let open: Vec<QuestionId> = open.map(|(id, _)| *id).collect();
         for id in open {
-            if let Some(held) = ballot(id)
-                && let Some(ballot) = self.next_ballot(eye, id, held)
+            if let Some(held) = vote(id)
+                && let Some(vote) = self.next_vote(eye, id, held)
             {
-                commands.push(ballot);
+                commands.push(vote);
             }
         }
         // The errors of failed checks (faults) go first, so that the ledger has the cause when the
@@ -229,13 +229,13 @@ impl OwnReports {
             return None;
         }
         let states = self.reports.take(eye.now, |service| eye.differs(held, service));
-        let patience = self.reports.resend_timeout();
+        let time_limit = self.reports.resend_timeout();
         let nothing_new = states.is_empty() && !self.announce && !isolation_differs;
         if !nothing_new {
             self.reports.left(eye.now);
         }
         if !self.reports.pending.is_empty() || !nothing_new {
-            self.wake(eye.now + patience);
+            self.wake(eye.now + time_limit);
         }
         if nothing_new {
             return None;
@@ -250,7 +250,7 @@ impl OwnReports {
     /// Returns the part of this observer's vote that the ledger lacks. Nothing is sent until checks
     /// begun after the round opened show whether the observer is isolated: cut off from other
     /// sites.
-    fn next_ballot(
+    fn next_vote(
         &mut self,
         eye: &ObserverView<'_>,
         id: QuestionId,
@@ -265,22 +265,22 @@ impl OwnReports {
             self.wake(until);
             return None;
         }
-        let held = held.filter(|ballot| ballot.incarnation == eye.incarnation);
-        let isolation_differs = held.is_some_and(|ballot| ballot.isolated != isolated);
+        let held = held.filter(|vote| vote.incarnation == eye.incarnation);
+        let isolation_differs = held.is_some_and(|vote| vote.isolated != isolated);
         let seen = asked.seen;
         let states = asked.ballot.take(eye.now, |service| {
-            let held = held.and_then(|ballot| ballot.states.get(service).copied());
+            let held = held.and_then(|vote| vote.states.get(service).copied());
             let pair = eye.prober.ballot(service, seen);
             pair.filter(|pair| *pair != held.unwrap_or_default())
         });
-        let patience = asked.ballot.resend_timeout();
+        let time_limit = asked.ballot.resend_timeout();
         let nothing_new = states.is_empty() && !isolation_differs;
         if !nothing_new {
             asked.ballot.left(eye.now);
         }
         let waits = !asked.ballot.pending.is_empty() || !nothing_new;
         if waits {
-            self.wake(eye.now + patience);
+            self.wake(eye.now + time_limit);
         }
         if nothing_new {
             return None;

@@ -1,10 +1,10 @@
 //! A controller's side of standalone observers: accepts their reports and votes, and sends them
 //! briefs (state updates).
 //!
-//! Every member sends briefs, so that observers survive the failure of any one member. A brief is
-//! self-contained, except that the observer's reports in the ledger, which may be large, are
-//! omitted while it already has them. Each of the observer's heartbeats names the last brief that
-//! it applied, so lost briefs are resent.
+//! Every controller sends briefs, so that observers survive the failure of any one controller. A
+//! brief is self-contained, except that the observer's reports in the ledger, which may be large,
+//! are omitted while it already has them. Each of the observer's heartbeats names the last brief
+//! that it applied, so lost briefs are resent.
 
 use std::collections::BTreeMap;
 
@@ -146,9 +146,9 @@ impl Briefs {
 
     fn brief(&mut self, cx: &Context, peers: &Peers, id: MemberId) -> Option<Bytes> {
         let now = cx.now;
-        let heard = !peers.is_silent(cx, id);
+        let is_in_contact = !peers.is_silent(cx, id);
         let visitor = self.visitors.get_mut(&id)?;
-        let present = visitor.present.filter(|_| heard)?;
+        let present = visitor.present.filter(|_| is_in_contact)?;
         let lost = |at: Moment| now.since(at) >= limits::RESEND;
         let due = match visitor.sent {
             None => true,
@@ -174,10 +174,10 @@ impl Briefs {
         let held = news.then(|| cx.ledger.observers().get(&id).cloned());
         let questions = cx.ledger.open_questions();
         let questions = questions
-            .map(|(question, asked)| {
+            .map(|(round, asked)| {
                 let services = services_of(&cx.ledger, &asked.groups).into_iter().collect();
-                let ballot = asked.ballots.get(&id).map(|ballot| ballot.as_ref().clone());
-                (question, services, ballot)
+                let vote = asked.ballots.get(&id).map(|vote| vote.as_ref().clone());
+                (round, services, vote)
             })
             .collect();
         Some(PeerMessage::Brief(Brief { index, config, settings, held, questions }).encode())

@@ -50,7 +50,7 @@ impl Outgoing {
     }
 
     /// Records that the ledger has received states for these services.
-    pub(crate) fn heard(&mut self, services: &[ServiceName]) {
+    pub(crate) fn acknowledge(&mut self, services: &[ServiceName]) {
         self.repeats = 0;
         for service in services {
             self.sent.remove(service);
@@ -94,10 +94,10 @@ impl Outgoing {
         now: Moment,
         differs: impl Fn(&ServiceName) -> Option<StatePair>,
     ) -> BTreeMap<ServiceName, StatePair> {
-        let patience = self.resend_timeout();
+        let time_limit = self.resend_timeout();
         let added = std::mem::take(&mut self.added);
         // Scan only the newly added services, unless earlier ones may have been lost.
-        let all = !self.fresh || self.searched.is_none_or(|at| at + patience <= now);
+        let all = !self.fresh || self.searched.is_none_or(|at| at + time_limit <= now);
         let services = if all { self.pending.clone() } else { added };
         self.searched = if all { Some(now) } else { self.searched };
         self.fresh = false;
@@ -110,9 +110,9 @@ impl Outgoing {
                 continue;
             };
             match self.sent.get(&service) {
-                Some((said, at)) if *said == pair && now < *at + patience => {}
-                said => {
-                    repeated |= said.is_some_and(|(said, _)| *said == pair);
+                Some((sent, at)) if *sent == pair && now < *at + time_limit => {}
+                sent => {
+                    repeated |= sent.is_some_and(|(sent, _)| *sent == pair);
                     states.insert(service, pair);
                 }
             }
@@ -161,7 +161,7 @@ mod tests {
         assert!(outgoing.take(at(499), down).is_empty());
         assert_eq!(outgoing.take(at(501), down).len(), 2, "both may be lost");
         assert!(outgoing.take(at(1100), down).is_empty(), "a repetition waits longer");
-        outgoing.heard(&[service("a")]);
+        outgoing.acknowledge(&[service("a")]);
         assert_eq!(outgoing.resend_timeout(), limits::RESEND);
     }
 

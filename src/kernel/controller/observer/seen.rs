@@ -1,4 +1,4 @@
-//! Summarises an observer's recent check results for other members.
+//! Summarises an observer's recent check results for other controllers.
 
 use biplane_model::{GroupName, HealthState, Moment, ServiceName};
 use bytes::Bytes;
@@ -45,7 +45,7 @@ pub(crate) fn seen_of(
         .collect()
 }
 
-/// Encodes the response to another member's request for these results (`WantSeen`).
+/// Encodes the response to another controller's request for these results (`WantSeen`).
 pub(crate) fn seen_frame(ask: u64, seen: &ObservedChecks) -> Bytes {
     let seen = serde_json::to_string(seen).expect("names, numbers and words are all JSON");
     PeerMessage::Seen { ask, seen }.encode()

@@ -17,7 +17,7 @@ use crate::controller::{Context, Output, Sink};
 use crate::health::{Changes, ObservedChecks, Prober};
 use crate::ledger::{Cluster, Command, Ledger, Member};
 
-/// This member as an observer: its health checks, and the results that the ledger still lacks.
+/// This controller as an observer: its health checks, and the results that the ledger still lacks.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct LocalObserver {
     prober: Prober,
@@ -50,8 +50,8 @@ impl LocalObserver {
     pub(crate) fn configure(&mut self, cx: &Context) {
         let Some(config) = cx.ledger.config().cloned() else { return };
         let planes: [PlaneName; 2] = [config.planes[0].name.clone(), config.planes[1].name.clone()];
-        let address = |member: &Member| {
-            cx.roster().get(member.id).unwrap_or(member).member_address.endpoint()
+        let address = |controller: &Member| {
+            cx.roster().get(controller.id).unwrap_or(controller).member_address.endpoint()
         };
         let mut references = Vec::new();
         if let Some(me) = config.members.get(&cx.me) {
@@ -96,8 +96,8 @@ impl LocalObserver {
 
     /// Handles a new confirmation round (question). Only checks begun after this call count for it.
     pub(crate) fn on_asked(&mut self, cx: &Context, id: QuestionId) {
-        let Some(question) = cx.ledger.questions().get(&id) else { return };
-        let services = services_of(&cx.ledger, &question.groups);
+        let Some(round) = cx.ledger.questions().get(&id) else { return };
+        let services = services_of(&cx.ledger, &round.groups);
         self.prober.question(cx.now, &services);
         self.reports.on_asked(cx.now, id);
     }
@@ -109,8 +109,8 @@ impl LocalObserver {
     /// Forgets closed rounds after the ledger was replaced by a snapshot, which may have skipped
     /// their closing entries.
     pub(crate) fn forget_closed(&mut self, ledger: &Ledger) {
-        let questions = ledger.questions();
-        self.reports.keep_open(|id| questions.get(&id).is_some_and(|question| question.open));
+        let rounds = ledger.questions();
+        self.reports.keep_open(|id| rounds.get(&id).is_some_and(|round| round.open));
     }
 
     /// Called when the ledger has recorded a report of `observer` for `services`.
@@ -130,9 +130,9 @@ impl LocalObserver {
 
     /// Called when the ledger has recorded a vote for `services` in round `id`.
     pub(crate) fn on_voted(&mut self, cx: &Context, id: QuestionId, services: &[ServiceName]) {
-        let Some(question) = cx.ledger.questions().get(&id) else { return };
+        let Some(round) = cx.ledger.questions().get(&id) else { return };
         let eye = observer_view(cx, &self.prober);
-        self.reports.on_voted(&eye, id, question.ballots.get(&cx.me).map(Arc::as_ref), services);
+        self.reports.on_voted(&eye, id, round.ballots.get(&cx.me).map(Arc::as_ref), services);
     }
 
     /// Returns the commands for the reports and votes that the ledger lacks.
@@ -144,11 +144,11 @@ impl LocalObserver {
         }
         let ledger = &cx.ledger;
         let eye = observer_view(cx, &self.prober);
-        let ballot = |id: QuestionId| {
-            let question = ledger.questions().get(&id)?;
-            Some(question.ballots.get(&cx.me).map(Arc::as_ref))
+        let vote = |id: QuestionId| {
+            let round = ledger.questions().get(&id)?;
+            Some(round.ballots.get(&cx.me).map(Arc::as_ref))
         };
-        self.reports.commands(&eye, ledger.observers().get(&cx.me), ballot)
+        self.reports.commands(&eye, ledger.observers().get(&cx.me), vote)
     }
 
     /// Returns this observer's recent results for a group's services, as many as fit in one
@@ -166,9 +166,9 @@ const fn observer_view<'a>(cx: &Context, prober: &'a Prober) -> ObserverView<'a>
     ObserverView { me: cx.me, incarnation: cx.incarnation, now: cx.now, prober }
 }
 
-/// Returns, for each plane, the members and reference targets (addresses at which an observer tests
-/// its own network) at its site, for an observer at `site` to check. If the plane's site has none,
-/// those of all sites other than `site` are used. Empty for a plane at `site` itself.
+/// Returns, for each plane, the controllers and reference targets (addresses at which an observer
+/// tests its own network) at its site, for an observer at `site` to check. If the plane's site has
+/// none, those of all sites other than `site` are used. Empty for a plane at `site` itself.
 pub(crate) fn landmarks_of(
     config: &Cluster,
     site: &SiteName,
@@ -178,24 +178,26 @@ pub(crate) fn landmarks_of(
         if plane.site == *site {
             return Vec::new();
         }
-        let members = config.members.values().filter(|member| member.site == plane.site);
+        let controllers =
+            config.members.values().filter(|controller| controller.site == plane.site);
         let references = config.references.get(&plane.site).into_iter().flatten().cloned();
-        let there: Vec<Endpoint> = members.map(&address).chain(references).collect();
+        let there: Vec<Endpoint> = controllers.map(&address).chain(references).collect();
         if there.is_empty() { references_of(config, site, &address) } else { there }
     })
 }
 
-/// Returns the members and reference targets outside `site`. An observer that reaches none of them
-/// is isolated. `address` gives a member's endpoint.
+/// Returns the controllers and reference targets outside `site`. An observer that reaches none of
+/// them is isolated. `address` gives a controller's endpoint.
 pub(crate) fn references_of(
     config: &Cluster,
     site: &SiteName,
     address: impl Fn(&Member) -> Endpoint,
 ) -> Vec<Endpoint> {
-    let members = config.members.values().filter(|member| member.site != *site).map(address);
+    let controllers =
+        config.members.values().filter(|controller| controller.site != *site).map(address);
     let own = mutants::active(Mutant::M74OwnSiteIsOutside);
     let others = config.references.iter().filter(|(at, _)| own || *at != site);
-    members.chain(others.flat_map(|(_, targets)| targets.iter().cloned())).collect()
+    controllers.chain(others.flat_map(|(_, targets)| targets.iter().cloned())).collect()
 }
 
 /// Returns the services of these groups.

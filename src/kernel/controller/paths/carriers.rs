@@ -67,12 +67,12 @@ struct Leg<'a> {
 
 impl Survey<'_> {
     pub(super) fn carriers<'s>(&'s self, target: Target<'s>) -> impl Iterator<Item = Carrier<'s>> {
-        self.gateways.iter().filter_map(move |(name, (groups, heard))| {
+        self.gateways.iter().filter_map(move |(name, (groups, last_contact))| {
             Some(Carrier {
                 name,
                 epoch: *groups.get(target.group)?,
                 kind: self.reports.last_of(name).map(|report| report.kind).unwrap_or_default(),
-                silent: self.now.since(*heard) > limits::GATEWAY_LOST,
+                silent: self.now.since(*last_contact) > limits::GATEWAY_LOST,
                 report: self.reports.carrier(name, self.now),
             })
         })

@@ -140,7 +140,7 @@ impl Survey<'_> {
         let mut faults: BTreeMap<&String, Option<&String>> = BTreeMap::new();
         for (id, report) in &self.controllers {
             for (server, fault) in &report.name_servers {
-                let is_own = self.dns_member(server) == Some(*id);
+                let is_own = self.dns_controller(server) == Some(*id);
                 if !is_own || self.controllers.len() == 1 {
                     let known = faults.entry(server).or_insert(fault.as_ref());
                     *known = known.filter(|_| fault.is_some());
@@ -163,7 +163,7 @@ impl Survey<'_> {
     fn silent_name_server(&self, server: &str, why: &str) -> Finding {
         let text = reasons::dns_server_silent(&server, &why);
         let lost = |id| self.ledger.observers().get(&id).is_some_and(|state| state.lost);
-        match self.dns_member(server) {
+        match self.dns_controller(server) {
             Some(id) => {
                 let advice = "check `dns` of this controller in the cluster file, and open that port for UDP and TCP";
                 Finding::no(Dns, text, advice).quiet_if(lost(id))
@@ -175,9 +175,9 @@ impl Survey<'_> {
         }
     }
 
-    fn dns_member(&self, server: &str) -> Option<MemberId> {
-        let mut members = self.config.members.values();
-        members
+    fn dns_controller(&self, server: &str) -> Option<MemberId> {
+        let mut controllers = self.config.members.values();
+        controllers
             .find(|it| it.dns_address.as_ref().is_some_and(|at| at.to_string() == server))
             .map(|it| it.id)
     }

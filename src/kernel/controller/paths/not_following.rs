@@ -23,7 +23,10 @@ pub(crate) fn conditions_of_not_following(
         let name = &report.gateway;
         let missing = report.routes.keys().find(|route| !config.routes.contains_key(*route));
         // A target that follows a newer epoch than the cluster's has an alarm of its own.
-        let is_ahead = gateways.heard().get(name).is_some_and(|heard| heard.newer.is_some());
+        let is_ahead = gateways
+            .last_reports()
+            .get(name)
+            .is_some_and(|last_report| last_report.newer.is_some());
         let text = match (missing, &report.fault) {
             (Some(route), _) => reasons::carrier_without_route(&label(report.kind, name), route),
             (None, Some(why)) if !is_ahead => reasons::driver_target_failing(name, why),

@@ -17,7 +17,7 @@ use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::location::checks_of;
 use super::survey::{Survey, Target, texts};
 use super::wiring::names_plane;
-use crate::controller::lease::heard::HolderLiveness;
+use crate::controller::lease::contacts::HolderLiveness;
 use crate::controller::limits;
 use crate::controller::view::database::{DatabaseView, NoGuarantee};
 use crate::lease::RegistrationState;
@@ -291,9 +291,9 @@ impl<'a> Inspector<'a> {
         }
         let site = group.active_site;
         let is_live = |id: MemberId| ledger.observers().get(&id).is_some_and(|state| !state.lost);
-        let elsewhere = config.members.values().filter(|member| member.site != *site);
+        let elsewhere = config.members.values().filter(|controller| controller.site != *site);
         let needed = config.voting().majority();
-        let left = elsewhere.clone().filter(|member| is_live(member.id)).count();
+        let left = elsewhere.clone().filter(|controller| is_live(controller.id)).count();
         let too_few = || reasons::controllers_too_few(site, &left, &needed);
         if elsewhere.count() < needed {
             return Some(Finding::note(Quorum, too_few()));
@@ -432,19 +432,19 @@ impl<'a> Inspector<'a> {
     fn exclusive(&self, group: Subject<'_>) -> Vec<Finding> {
         let Subject { name, standby, settings, .. } = group;
         let ledger = self.survey.ledger;
-        let Some(tenure) = ledger.tenure(name) else { return Vec::new() };
+        let Some(lease) = ledger.tenure(name) else { return Vec::new() };
         let live =
-            tenure.seats().iter().filter(|(_, it)| it.standing == (RegistrationState::Live {}));
+            lease.seats().iter().filter(|(_, it)| it.standing == (RegistrationState::Live {}));
         let agents = live.filter(|(_, it)| !it.gateway);
-        let standing_by = agents.clone().any(|(seat, known)| {
-            seat.plane == *standby && self.agents.trouble(tenure, seat, known).is_none()
+        let standing_by = agents.clone().any(|(holder, known)| {
+            holder.plane == *standby && self.agents.trouble(lease, holder, known).is_none()
         });
         let mut findings = Vec::new();
         if standing_by {
             findings.push(Finding::ok(Agents, format!("an agent stands by on {standby}")));
-        } else if agents.count() > 0 || tenure.seats().is_empty() {
+        } else if agents.count() > 0 || lease.seats().is_empty() {
             let advice = "start `biplane agent` there; if it runs, its log says why the controllers do not hear it";
-            let has_alarm = !tenure.seats().is_empty();
+            let has_alarm = !lease.seats().is_empty();
             findings.push(
                 Finding::no(Agents, reasons::no_agent_on_standby(name, standby), advice)
                     .quiet_if(has_alarm),

@@ -184,7 +184,9 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
         hosts.truncate(limits::ADDRESSES_CHECKED);
         hosts.iter_mut().for_each(shorten);
     }
-    report.controllers.retain(|name| config.members.values().any(|member| member.name == *name));
+    report
+        .controllers
+        .retain(|name| config.members.values().any(|controller| controller.name == *name));
     report.fault.iter_mut().for_each(|fault| shorten_to(fault, limits::TARGET_FAULT_CHARS));
     report
 }

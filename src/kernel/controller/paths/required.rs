@@ -77,8 +77,8 @@ impl Survey<'_> {
     }
 
     fn is_silent(&self, report: &CarrierReport) -> bool {
-        let heard = self.gateways.get(&report.gateway);
-        heard.is_none_or(|(_, at)| self.now.since(*at) > limits::GATEWAY_LOST)
+        let last_report = self.gateways.get(&report.gateway);
+        last_report.is_none_or(|(_, at)| self.now.since(*at) > limits::GATEWAY_LOST)
     }
 
     fn has_confirmed(&self, report: &CarrierReport, group: &GroupName, epoch: Epoch) -> bool {

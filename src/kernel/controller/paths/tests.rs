@@ -12,7 +12,7 @@ use super::readiness::{Inspector, Readiness};
 use super::report::*;
 use super::survey::Survey;
 use super::verdict::{NewRoute, VerificationProgress};
-use crate::controller::lease::heard::{HolderContacts, HolderLiveness};
+use crate::controller::lease::contacts::{HolderContacts, HolderLiveness};
 use crate::controller::tests::fixture::*;
 use crate::controller::{GatewayReport, limits};
 use crate::ledger::{Cluster, Command, ConfigCommand, GatewayRoute};
@@ -136,7 +136,7 @@ fn judged_after(f: &Fixture, drill: bool, age: Duration) -> VerificationProgress
 
 fn readiness(f: &Fixture) -> Readiness {
     let agents =
-        HolderLiveness { heard: &HolderContacts::default(), since: f.cx.started, now: f.cx.now };
+        HolderLiveness { contacts: &HolderContacts::default(), since: f.cx.started, now: f.cx.now };
     Inspector::new(survey(f), agents, f.cx.wall_now(), true).readiness(&shop()).unwrap()
 }
 
@@ -426,9 +426,9 @@ fn driver_target_is_judged_by_the_hosts_that_it_gives_users() {
         let current = epoch(&f);
         target_reports_hosts(&mut f, current, None, hosts);
         let found = judged(&f, false).verification;
-        let said: String =
+        let output: String =
             found.broken.iter().chain(&found.unproven).map(ToString::to_string).collect();
-        assert!(found.result == result && said.contains(text), "{found:?}");
+        assert!(found.result == result && output.contains(text), "{found:?}");
     }
 }
 

@@ -7,7 +7,7 @@ use crate::ledger::{
     TOKENS_SINCE, WATCHED_SINCE,
 };
 
-/// Returns the ruleset that every member must support before this action can be logged.
+/// Returns the ruleset that every controller must support before this action can be logged.
 pub(crate) fn required_ruleset(action: &Action) -> u32 {
     match action {
         Action::Token { change, .. } if change.creates_proposer() => PROPOSER_SINCE,

@@ -195,7 +195,7 @@ impl Requests {
         out: &mut Sink,
         leader_at: LeaderAt,
         id: RequestId,
-        wish: &ConfigRequest,
+        change: &ConfigRequest,
     ) {
         let Some(pending) = self.pending.get(&id) else { return };
         let by = pending.principal.clone();
@@ -208,7 +208,7 @@ impl Requests {
             return self.reply(out, id, Response::Refused(refusal));
         };
         let key = RequestKey { client, ..self.next_key(cx) };
-        match configure_command(&cx.ledger, config, key, by, wish) {
+        match configure_command(&cx.ledger, config, key, by, change) {
             ControlFlow::Continue(command) => self.submit(cx, out, leader_at, id, key, command),
             ControlFlow::Break(response) => self.reply(out, id, response),
         }
@@ -308,9 +308,9 @@ fn client_key(ledger: &Ledger, request: &ClientRequest) -> Option<ClientKey> {
         Action::Look | Action::Read | Action::Explain(_) | Action::Renew(_) | Action::Switch(_) => {
             return None;
         }
-        Action::Configure(wish) if wish.dry_run => return None,
+        Action::Configure(change) if change.dry_run => return None,
         // As for a switch, the base version is not part of the request's identity.
-        Action::Configure(wish) => serde_json::to_vec(&(&wish.text, &wish.reason)),
+        Action::Configure(change) => serde_json::to_vec(&(&change.text, &change.reason)),
         action => serde_json::to_vec(action),
     };
     Some(ClientKey::new(&request.principal, key, &body.expect("names and words are all JSON")))
@@ -350,8 +350,8 @@ fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Co
         Action::FinishUpgrade { ruleset, lost } => {
             Command::Upgrade(UpgradeCommand { request, by, ruleset, lost })
         }
-        Action::Members { wish, reason } => {
-            Command::Members(MemberCommand::Request { request, by, reason, wish })
+        Action::Members { wish: operation, reason } => {
+            Command::Members(MemberCommand::Request { request, by, reason, wish: operation })
         }
         Action::Drill(drill) => Command::Drill(drill.command(request, by)),
         Action::Shift(shift) => Command::Shift(shift.command(request, by)),

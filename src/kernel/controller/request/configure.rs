@@ -15,29 +15,29 @@ pub(crate) fn configure_command(
     config: &Cluster,
     key: RequestKey,
     by: String,
-    wish: &ConfigRequest,
+    change: &ConfigRequest,
 ) -> ControlFlow<Response, Command> {
     let version = ledger.config_version();
-    let base = wish.base.unwrap_or(version);
+    let base = change.base.unwrap_or(version);
     let kept = ledger.configs().get(&version);
-    let same = base == version && kept.is_some_and(|kept| kept.text == wish.text);
+    let same = base == version && kept.is_some_and(|kept| kept.text == change.text);
     let command = Command::Reconfigure(ConfigCommand {
         request: key,
         by,
-        reason: wish.reason.clone(),
+        reason: change.reason.clone(),
         base,
-        text: wish.text.clone(),
-        cluster: Box::new(wish.cluster.as_ref().clone()),
+        text: change.text.clone(),
+        cluster: Box::new(change.cluster.as_ref().clone()),
     });
-    let against = config_refusal(ledger, base, &wish.cluster, &command);
-    if wish.dry_run {
-        let (changes, all) = ledger.changes_to(config, &wish.cluster);
+    let against = config_refusal(ledger, base, &change.cluster, &command);
+    if change.dry_run {
+        let (changes, all) = ledger.changes_to(config, &change.cluster);
         // A repeat of the request that made the active configuration succeeds, so it has no
         // obstacle.
         let by = if let Command::Reconfigure(it) = &command { it.by.as_str() } else { "" };
-        let in_force = same || ledger.is_repeated(base, &wish.text, by);
+        let in_force = same || ledger.is_repeated(base, &change.text, by);
         let obstacle = against.filter(|_| !in_force).map(|refusal| refusal.why);
-        let effects = ledger.effects_of(config, &wish.cluster);
+        let effects = ledger.effects_of(config, &change.cluster);
         let plan = ConfigPlan {
             version,
             changes,
@@ -46,7 +46,7 @@ pub(crate) fn configure_command(
             notes: effects
                 .notes
                 .into_iter()
-                .chain(ignored_addresses(config, &wish.cluster))
+                .chain(ignored_addresses(config, &change.cluster))
                 .collect(),
             in_force,
             obstacle: obstacle.map(|why| why.to_string()),

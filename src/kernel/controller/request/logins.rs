@@ -20,7 +20,8 @@ pub(crate) struct Logins {
     /// When to send or resend the report.
     due: Option<Moment>,
     /// The sequence number and count of the last report that is not yet applied.
-    said: (u64, u64),
+    #[serde(rename = "said")]
+    pending: (u64, u64),
 }
 
 impl Logins {
@@ -45,12 +46,12 @@ impl Logins {
         }
         self.due = Some(cx.now + limits::FAILED_LOGIN_REPORT_INTERVAL);
         if cx.ledger.ruleset() < ALARMS_SINCE {
-            // A new cluster's ruleset stays too low for this command until all members have
+            // A new cluster's ruleset stays too low for this command until all controllers have
             // reported in. Retry later.
             return;
         }
         self.seq += 1;
-        self.said = (self.seq, self.count);
+        self.pending = (self.seq, self.count);
         let command = Command::LoginsFailed {
             member: cx.me,
             incarnation: cx.incarnation,
@@ -61,14 +62,14 @@ impl Logins {
         out.submit(leader_at, vec![command]);
     }
 
-    /// Called when a member's report has been applied. If it is this member's last one, subtracts
-    /// its count.
-    pub(crate) fn on_logged(&mut self, cx: &Context, member: MemberId) {
-        let held = cx.ledger.logins_told(member);
-        let (seq, count) = self.said;
-        if member == cx.me && held == Some((cx.incarnation, seq)) {
+    /// Called when a controller's report has been applied. If it is this controller's last one,
+    /// subtracts its count.
+    pub(crate) fn on_logged(&mut self, cx: &Context, controller: MemberId) {
+        let held = cx.ledger.logins_told(controller);
+        let (seq, count) = self.pending;
+        if controller == cx.me && held == Some((cx.incarnation, seq)) {
             self.count = self.count.saturating_sub(count);
-            self.said = (seq, 0);
+            self.pending = (seq, 0);
         }
     }
 }

@@ -1,5 +1,4 @@
-//! Takes a request through admission, a linearizable read if it needs one, and the response. A
-//! *turn* is one pass through the controller's stages, which follows each input.
+//! Takes a request through admission, a linearizable read if it needs one, and the response.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -144,11 +143,11 @@ impl Controller {
                     *id,
                     &switch,
                 ),
-                Action::Configure(wish) => {
-                    self.requests.begin_configure(&self.cx, &mut self.out, leader_at, *id, &wish);
+                Action::Configure(change) => {
+                    self.requests.begin_configure(&self.cx, &mut self.out, leader_at, *id, &change);
                 }
                 Action::Renew(renewals) => {
-                    self.soft.holders.hear(&self.cx, &renewals);
+                    self.soft.holders.record_contact(&self.cx, &renewals);
                     let answers = answer_renewals(&self.cx.ledger, &renewals);
                     self.requests.reply(&mut self.out, *id, Response::Renewed(answers));
                 }

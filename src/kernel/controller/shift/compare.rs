@@ -2,7 +2,7 @@
 //! current step began.
 //!
 //! Gateways restart their counters with each epoch of a route and always report totals. So every
-//! member has the same data, and a new leader continues where the old one stopped.
+//! controller has the same data, and a new leader continues where the old one stopped.
 
 use std::collections::BTreeMap;
 
@@ -57,9 +57,11 @@ impl StepSamples {
 /// The traffic counters of groups in a shift or drill.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Shifting {
-    heard: TrafficByGateway,
+    #[serde(rename = "heard")]
+    traffic: TrafficByGateway,
     /// The step (by epoch) for which this leader last proposed a comparison, and when.
-    told: BTreeMap<ShiftId, (Epoch, Moment)>,
+    #[serde(rename = "told")]
+    proposed: BTreeMap<ShiftId, (Epoch, Moment)>,
     /// The sampling windows of each shift's current step.
     sampled: BTreeMap<ShiftId, StepSamples>,
 }
@@ -67,19 +69,19 @@ pub(crate) struct Shifting {
 impl Shifting {
     /// Returns the number of gateways with counters.
     pub(crate) fn size(&self) -> usize {
-        self.heard.len()
+        self.traffic.len()
     }
 
     /// Forgets this leader's proposals when it steps down.
-    pub(crate) fn forget_told(&mut self) {
-        self.told.clear();
+    pub(crate) fn forget_proposals(&mut self) {
+        self.proposed.clear();
     }
 
     /// Returns the sum of all gateways' counters for the group's active plane in the route's epoch.
     pub(crate) fn tally_of(&self, group: &GroupName, route: &Route) -> Tally {
         let mut all = Tally::default();
-        let said = self.heard.values().filter_map(|groups| groups.get(group));
-        let counted = said.filter(|traffic| traffic.epoch == route.epoch);
+        let reports = self.traffic.values().filter_map(|groups| groups.get(group));
+        let counted = reports.filter(|traffic| traffic.epoch == route.epoch);
         counted.filter_map(|it| it.planes.get(&route.plane)).for_each(|tally| all.add(tally));
         all
     }
@@ -88,17 +90,17 @@ impl Shifting {
     fn of(&self, shift: &Shift, epoch: Epoch) -> (Tally, Tally) {
         let mut home = Tally::default();
         let mut to = Tally::default();
-        let said = self.heard.values().filter_map(|groups| groups.get(&shift.group));
-        for traffic in said.filter(|traffic| traffic.epoch == epoch) {
+        let reports = self.traffic.values().filter_map(|groups| groups.get(&shift.group));
+        for traffic in reports.filter(|traffic| traffic.epoch == epoch) {
             traffic.planes.get(&shift.home).into_iter().for_each(|tally| home.add(tally));
             traffic.planes.get(&shift.to).into_iter().for_each(|tally| to.add(tally));
         }
         (home, to)
     }
 
-    /// Records a gateway's counters and relays them to the other members.
+    /// Records a gateway's counters and relays them to the other controllers.
     pub(crate) fn pass_on(&mut self, cx: &Context, out: &mut Sink, report: &GatewayReport) {
-        if report.traffic.is_empty() && !self.heard.contains_key(&report.gateway) {
+        if report.traffic.is_empty() && !self.traffic.contains_key(&report.gateway) {
             return;
         }
         if cx.ledger.ruleset() >= DRILLS_SINCE {
@@ -124,17 +126,17 @@ impl Shifting {
                 traffic.planes.retain(|plane, _| config.plane_index(plane).is_some());
             }
         }
-        let known = self.heard.contains_key(&gateway);
+        let known = self.traffic.contains_key(&gateway);
         if traffic.is_empty() {
-            self.heard.remove(&gateway);
-        } else if known || self.heard.len() < limits::GATEWAYS {
-            self.heard.insert(gateway, traffic);
+            self.traffic.remove(&gateway);
+        } else if known || self.traffic.len() < limits::GATEWAYS {
+            self.traffic.insert(gateway, traffic);
         }
         self.sample(cx);
     }
 
-    /// Adds a window to each running step about once a second. Every member does this, because any
-    /// may lead next.
+    /// Adds a window to each running step about once a second. Every controller does this, because
+    /// any may lead next.
     fn sample(&mut self, cx: &Context) {
         let shifts = cx.ledger.shifts();
         let now = cx.now;
@@ -169,9 +171,9 @@ impl Shifting {
             .filter_map(|shift| self.compared(cx, shift, ledger_now?))
             .collect();
         let kept = &cx.ledger.shifts().kept;
-        self.told.retain(|id, _| kept.get(id).is_some_and(|s| s.state != State::Ended));
+        self.proposed.retain(|id, _| kept.get(id).is_some_and(|s| s.state != State::Ended));
         for (shift, epoch, compared) in compared {
-            self.told.insert(shift, (epoch, cx.now));
+            self.proposed.insert(shift, (epoch, cx.now));
             out.propose(Command::Compared { shift, epoch, compared });
         }
     }
@@ -206,9 +208,9 @@ impl Shifting {
     ) -> Option<(ShiftId, Epoch, Compared)> {
         let epoch = cx.ledger.routes().get(&shift.group)?.epoch;
         let frozen = cx.ledger.groups().get(&shift.group)?.frozen.is_some();
-        let told = self.told.get(&shift.id);
+        let proposed = self.proposed.get(&shift.id);
         let again = |at: &Moment| cx.now.since(*at) >= limits::COMPARED_AGAIN;
-        if frozen || told.is_some_and(|(of, at)| *of == epoch && !again(at)) {
+        if frozen || proposed.is_some_and(|(of, at)| *of == epoch && !again(at)) {
             return None;
         }
         let (home, to) = self.of(shift, epoch);

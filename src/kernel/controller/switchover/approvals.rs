@@ -7,7 +7,7 @@ use std::sync::Arc;
 use biplane_model::{AskId, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
-use crate::controller::question::ask::Questions;
+use crate::controller::round::ask::Questions;
 use crate::controller::{Context, Sink, limits};
 use crate::ledger::{ApprovalRequest, AskState, Command, Evidence, Ledger};
 
@@ -21,7 +21,7 @@ impl Approvals {
     /// Checks a bounded batch of approval requests, in rotation. Closes those whose cause is gone,
     /// and repeats the confirmation round for approved ones until the votes decide. A denial
     /// suppresses new requests for a time, but is also closed when its cause is gone.
-    pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, questions: &mut Questions) {
+    pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, rounds: &mut Questions) {
         let current = |ask: &&Arc<ApprovalRequest>| {
             let denied = matches!(ask.state, AskState::Denied { .. });
             let group = cx.ledger.groups().get(&ask.group);
@@ -45,7 +45,7 @@ impl Approvals {
                     out.propose(Command::AskOver { ask: ask.id, why });
                 }
                 None if matches!(ask.state, AskState::Approved { .. }) => {
-                    questions.ask_soon(cx, &ask.group);
+                    rounds.ask_soon(cx, &ask.group);
                 }
                 None => {}
             }
@@ -70,9 +70,8 @@ fn why_over(ledger: &Ledger, ask: &ApprovalRequest) -> Option<Reason> {
     let facts = ledger.facts_toward(&ask.group, &ask.to, Evidence::Reports)?;
     // Reports may lag behind the health votes. Closing a request that the votes still support would
     // only reopen it at once.
-    let question = ledger.groups().get(&ask.group).and_then(|state| state.question);
-    let voted =
-        question.and_then(|q| ledger.facts_toward(&ask.group, &ask.to, Evidence::Ballots(q)));
+    let round = ledger.groups().get(&ask.group).and_then(|state| state.question);
+    let voted = round.and_then(|q| ledger.facts_toward(&ask.group, &ask.to, Evidence::Ballots(q)));
     let voted_out =
         voted.is_some_and(|voted| voted.source.out(voted.out_when, voted.policy.degraded_is_out));
     (facts.source.good() && !voted_out).then_some(reasons::active_plane_recovered())

@@ -34,8 +34,8 @@ impl Awaited {
         cx.now >= self.next_look && cx.ledger.ruleset() >= HEALTH_SINCE
     }
 
-    /// Stores the leader's own report and sends it to the other members.
-    pub(crate) fn report_to_members(
+    /// Stores the leader's own report and sends it to the other controllers.
+    pub(crate) fn report_to_controllers(
         &mut self,
         cx: &Context,
         out: &mut Sink,
@@ -45,10 +45,10 @@ impl Awaited {
         if !awaited.is_empty() {
             out.broadcast(cx, &PeerMessage::Awaited(awaited.clone()));
         }
-        self.on_member_report(out, awaited);
+        self.on_controller_report(out, awaited);
     }
 
-    pub(crate) fn on_member_report(&mut self, out: &mut Sink, awaited: AwaitedShown) {
+    pub(crate) fn on_controller_report(&mut self, out: &mut Sink, awaited: AwaitedShown) {
         if *self.shown != awaited && awaited.len() <= limits::AWAITED_TOLD {
             self.shown = Arc::new(awaited);
             out.view_changed();

@@ -1,8 +1,6 @@
 //! Decides on failovers. A decision is *held* while a condition, such as a freeze or missing votes,
 //! blocks the failover; each such reason is a *hold*. The leader evaluates a group when its health
 //! votes (ballots) change, or when time passes while its decision is held.
-//!
-//! A *turn* is one pass through the controller's stages, which follows each input.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,10 +64,10 @@ impl Decisions {
     pub(crate) fn on_voted(
         &mut self,
         ledger: &Ledger,
-        question: QuestionId,
+        round: QuestionId,
         services: &[ServiceName],
     ) {
-        let Some(asked) = ledger.questions().get(&question) else { return };
+        let Some(asked) = ledger.questions().get(&round) else { return };
         for service in services {
             if let Some(group) = ledger.group_of(service)
                 && asked.groups.contains(group)
@@ -130,7 +128,7 @@ impl Decisions {
     ) -> Option<(QuestionId, Move)> {
         let ledger = &cx.ledger;
         let state = ledger.groups().get(group)?;
-        let question = state.question?;
+        let round = state.question?;
         if let Some(last) = state.switchover
             && ledger.in_flight(group)
         {
@@ -141,19 +139,19 @@ impl Decisions {
         if self.deciding.contains(group) {
             return None;
         }
-        let decision = ledger.decision(group, Evidence::Ballots(question))?;
+        let decision = ledger.decision(group, Evidence::Ballots(round))?;
         match &decision {
             Decision::Switch => {
                 self.held.remove(group);
                 let route = ledger.routes().get(group)?;
-                let to = ledger.failover_planes(group, Evidence::Ballots(question))?[1].clone();
-                Some((question, Move { group: group.clone(), to, base: route.epoch }))
+                let to = ledger.failover_planes(group, Evidence::Ballots(round))?[1].clone();
+                Some((round, Move { group: group.clone(), to, base: route.epoch }))
             }
             Decision::Hold(_) | Decision::Ask => {
                 if decision == Decision::Ask {
-                    self.request_approval(ledger, group, question);
+                    self.request_approval(ledger, group, round);
                 }
-                match voting_until(cx, question, &decision) {
+                match voting_until(cx, round, &decision) {
                     Some(until) => {
                         self.held.entry(group.clone()).or_insert(HeldDecision::Voting(until));
                     }
@@ -169,16 +167,16 @@ impl Decisions {
     }
 
     /// Queues an approval request for the group, unless it already has one.
-    fn request_approval(&mut self, ledger: &Ledger, group: &GroupName, question: QuestionId) {
+    fn request_approval(&mut self, ledger: &Ledger, group: &GroupName, round: QuestionId) {
         let asked = ledger.groups().get(group).is_none_or(|state| state.ask.is_some());
         if asked || ledger.ruleset() < ALARMS_SINCE {
             return;
         }
-        let planes = ledger.failover_planes(group, Evidence::Ballots(question));
+        let planes = ledger.failover_planes(group, Evidence::Ballots(round));
         let (Some(route), Some([_, to])) = (ledger.routes().get(group), planes) else { return };
         let moved = Move { group: group.clone(), to: to.clone(), base: route.epoch };
         if self.asking_people.insert(group.clone()) {
-            self.to_ask.entry(question).or_default().push(moved);
+            self.to_ask.entry(round).or_default().push(moved);
         }
     }
 
@@ -200,11 +198,11 @@ impl Decisions {
         };
         let shape: String =
             drill.chars().chain(why.chars()).filter(|c| !c.is_ascii_digit()).collect();
-        let told = HeldDecision::Told(shape);
-        if self.held.get(group) == Some(&told) {
+        let logged = HeldDecision::Told(shape);
+        if self.held.get(group) == Some(&logged) {
             return;
         }
-        self.held.insert(group.clone(), told);
+        self.held.insert(group.clone(), logged);
         let text = format!("{}: {words}", decision.word());
         out.event(Level::Warn, "decision", Some(group.clone()), text);
     }
@@ -246,16 +244,16 @@ const VOTING_ROUND_TRIPS: u32 = 10;
 
 /// Returns the deadline for votes if the hold may only mean that votes are still missing. Such a
 /// hold is not logged yet.
-fn voting_until(cx: &Context, question: QuestionId, decision: &Decision) -> Option<LedgerTime> {
+fn voting_until(cx: &Context, round: QuestionId, decision: &Decision) -> Option<LedgerTime> {
     let Decision::Hold(reasons) = decision else { return None };
     let unclear = matches!(
         reasons.first(),
         Some(Hold::NoData | Hold::Partial | Hold::TargetNotGood(_) | Hold::OneSiteVoted)
     );
     let ledger = &cx.ledger;
-    let asked_at = ledger.questions().get(&question)?.asked_at;
+    let asked_at = ledger.questions().get(&round)?.asked_at;
     let travel = cx.distances.allowance() * VOTING_ROUND_TRIPS;
-    let until = asked_at + limits::VOTING + travel + cx.patience_for_many();
+    let until = asked_at + limits::VOTING + travel + cx.timeout_for_many();
     (unclear && ledger.time() < until).then_some(until)
 }
 
@@ -263,7 +261,7 @@ fn voting_until(cx: &Context, question: QuestionId, decision: &Decision) -> Opti
 mod tests {
     use super::*;
     use crate::controller::alarm::watch::held_groups;
-    use crate::controller::question::ask::Questions;
+    use crate::controller::round::ask::Questions;
     use crate::controller::tests::fixture::*;
 
     fn decide(f: &mut Fixture, decisions: &mut Decisions) {
@@ -325,14 +323,14 @@ mod tests {
         for groups in [judged, judged + 1] {
             let f = Fixture::new(many(groups, crate::policy::Mode::Auto));
             let decisions = holding(groups);
-            let mut questions = Questions::default();
-            assert_eq!(held_groups(&f.cx.ledger, &questions, &decisions).len(), judged);
+            let mut rounds = Questions::default();
+            assert_eq!(held_groups(&f.cx.ledger, &rounds, &decisions).len(), judged);
             for (name, group) in &f.cx.file.groups {
-                questions.suspect(&f.cx, &group.services[0], 0, reasons::suspected_by_leader());
-                questions.on_closed(&f.cx, name);
+                rounds.suspect(&f.cx, &group.services[0], 0, reasons::suspected_by_leader());
+                rounds.on_closed(&f.cx, name);
             }
-            assert_eq!(questions.paused().len(), groups);
-            assert_eq!(held_groups(&f.cx.ledger, &questions, &decisions).len(), 2 * judged);
+            assert_eq!(rounds.paused().len(), groups);
+            assert_eq!(held_groups(&f.cx.ledger, &rounds, &decisions).len(), 2 * judged);
         }
     }
 }

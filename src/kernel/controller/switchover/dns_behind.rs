@@ -30,7 +30,8 @@ struct LateDnsServer {
     /// The newest switchover that the server had not followed.
     switchover: SwitchoverId,
     group: GroupName,
-    said: DnsAnswer,
+    #[serde(rename = "said")]
+    last_answer: DnsAnswer,
     retry: Retry,
 }
 
@@ -64,14 +65,16 @@ impl DnsBehind {
         // This switchover supersedes the group's earlier ones.
         self.late.retain(|_, late| late.group != switchover.group);
         for word in &switchover.converging {
-            let member = config.serving().find(|member| word.is(&reasons::member(&member.name)));
-            let Some(member) = member.map(|member| member.id) else { continue };
-            let known = self.late.get(&member);
+            let controller =
+                config.serving().find(|controller| word.is(&reasons::member(&controller.name)));
+            let Some(controller) = controller.map(|controller| controller.id) else { continue };
+            let known = self.late.get(&controller);
             if known.is_none_or(|known| known.switchover < id) {
                 let group = switchover.group.clone();
-                let said = DnsAnswer::Nothing;
-                let late = LateDnsServer { switchover: id, group, said, retry: Retry::at(cx.now) };
-                self.late.insert(member, late);
+                let last_answer = DnsAnswer::Nothing;
+                let late =
+                    LateDnsServer { switchover: id, group, last_answer, retry: Retry::at(cx.now) };
+                self.late.insert(controller, late);
             }
         }
     }
@@ -104,13 +107,13 @@ impl DnsBehind {
     /// Handles the runtime's result (receipt) of a query. Returns false for any other result.
     pub(crate) fn on_receipt(&mut self, ledger: &Ledger, receipt: &Receipt) -> bool {
         let found = self.late.iter_mut().find(|(_, late)| late.retry.awaits(receipt));
-        let Some((member, late)) = found else { return false };
+        let Some((controller, late)) = found else { return false };
         late.retry.finish(receipt.outcome.is_ok());
         let current = ledger.routes().get(&late.group).map(|route| route.epoch);
-        late.said = match &receipt.outcome {
+        late.last_answer = match &receipt.outcome {
             Ok(ReceiptOutcome::Dns(record)) if current.is_none_or(|now| record.epoch >= now) => {
-                let member = *member;
-                self.late.remove(&member);
+                let controller = *controller;
+                self.late.remove(&controller);
                 return true;
             }
             Ok(ReceiptOutcome::Dns(record)) => DnsAnswer::Old(record.plane.clone(), record.epoch),
@@ -121,14 +124,15 @@ impl DnsBehind {
         true
     }
 
-    /// Returns an alarm for each server that is behind or silent, as (member name, group, text).
+    /// Returns an alarm for each server that is behind or silent, as (controller name, group,
+    /// text).
     pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(String, GroupName, Reason)> {
         let Some(config) = ledger.config() else { return Vec::new() };
-        let told = self.late.iter().filter_map(|(member, late)| {
-            let name = config.name_of(*member)?;
+        let overdue = self.late.iter().filter_map(|(controller, late)| {
+            let name = config.name_of(*controller)?;
             let group = &late.group;
             let route = ledger.routes().get(group)?;
-            let text = match &late.said {
+            let text = match &late.last_answer {
                 DnsAnswer::Nothing | DnsAnswer::Absent => return None,
                 DnsAnswer::Old(plane, epoch) => {
                     reasons::dns_behind(&name, &group, &plane, &epoch, &route.plane, &route.epoch)
@@ -139,7 +143,7 @@ impl DnsBehind {
             };
             Some((name.to_string(), group.clone(), text))
         });
-        told.collect()
+        overdue.collect()
     }
 }
 

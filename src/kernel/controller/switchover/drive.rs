@@ -1,8 +1,5 @@
 //! Drives switchovers from step to step. Every step is a command. A lost proposal is repeated, and
 //! the ledger refuses duplicates.
-//!
-//! A *turn* is one pass through the controller's stages, which follows each input. A *holder* is an
-//! agent or a gateway that is registered for a lease.
 
 use std::sync::Arc;
 
@@ -16,8 +13,8 @@ use super::verify::Verifying;
 use super::witnesses::RouteEvidence;
 use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::waits::LeaseWaits;
-use crate::controller::question::ask::Questions;
-use crate::controller::question::standby::is_up_by_reports;
+use crate::controller::round::ask::Questions;
+use crate::controller::round::standby::is_up_by_reports;
 use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
 use crate::lease::Proof;
@@ -120,15 +117,8 @@ impl Driver<'_> {
             return self.fencing.wait_until(id, self.cx.now + limits::VERIFY_PAUSE);
         }
         match self.prechecks.judge(&self.cx.ledger, self.questions, switchover) {
-            Precheck::Passed(question) => {
-                self.steps.advance_with(
-                    self.out,
-                    id,
-                    event,
-                    Some(question),
-                    None,
-                    Reason::default(),
-                );
+            Precheck::Passed(round) => {
+                self.steps.advance_with(self.out, id, event, Some(round), None, Reason::default());
             }
             Precheck::Waiting => {}
             Precheck::Failed(why) => self.steps.advance(self.out, id, Event::Abandon, why),
@@ -171,7 +161,7 @@ impl Driver<'_> {
             return self.go_back_or_wait(switchover, reasons::precheck_condition_changed(&hold));
         }
         match (self.confirm_target(switchover, proof.is_ok()), proof) {
-            (TargetHealth::Up(question), Ok(proof)) => {
+            (TargetHealth::Up(round), Ok(proof)) => {
                 let database = self.cx.ledger.database(group).is_some();
                 match self.catch_up(switchover, proof) {
                     CatchUp::Near => {
@@ -179,7 +169,7 @@ impl Driver<'_> {
                             self.out,
                             id,
                             Event::Activate,
-                            question,
+                            round,
                             Some(proof),
                             Reason::default(),
                         );
@@ -231,7 +221,7 @@ impl Driver<'_> {
         if *kind == Kind::Forced {
             return TargetHealth::Up(None);
         }
-        let Some(question) = self.cx.ledger.groups().get(group).and_then(|state| state.question)
+        let Some(round) = self.cx.ledger.groups().get(group).and_then(|state| state.question)
         else {
             if self.questions.is_asking(group) {
                 return TargetHealth::Waiting;
@@ -241,14 +231,14 @@ impl Driver<'_> {
             let late = reasons::target_unconfirmed();
             return if again { TargetHealth::NotUp(late) } else { TargetHealth::Waiting };
         };
-        let Some(facts) = self.cx.ledger.facts(group, Evidence::Ballots(question)) else {
+        let Some(facts) = self.cx.ledger.facts(group, Evidence::Ballots(round)) else {
             return TargetHealth::Waiting;
         };
         if facts.target.good() {
             // The switchover may still wait for something else, so allow further rounds for as long
             // as that takes.
             self.fencing.target_is_up(*id);
-            return TargetHealth::Up(Some(question));
+            return TargetHealth::Up(Some(round));
         }
         match &facts.target.first_not_up {
             Some((service, verdict @ (Verdict::Down | Verdict::Degraded))) if sure => {
@@ -262,7 +252,7 @@ impl Driver<'_> {
     /// the group. Otherwise keeps waiting.
     fn go_back_or_wait(&mut self, switchover: &Switchover, why: Reason) {
         let Switchover { id, group, from, .. } = switchover;
-        let fenced = self.cx.ledger.tenure(group).and_then(|tenure| tenure.fence_standing());
+        let fenced = self.cx.ledger.tenure(group).and_then(|lease| lease.fence_standing());
         let source = fenced.is_some_and(|fence| fence.plane == *from);
         let users = self.cx.ledger.routes().get(group).is_some_and(|route| route.plane == *from);
         if source && users && is_up_by_reports(&self.cx.ledger, group, from) {
@@ -276,7 +266,7 @@ impl Driver<'_> {
     fn route_if_started(&mut self, switchover: &Switchover) -> bool {
         let Switchover { id, group, to, epoch, .. } = switchover;
         let lease = self.cx.ledger.tenure(group).zip(*epoch);
-        let runs = lease.is_some_and(|(tenure, epoch)| tenure.acting(to, epoch).1 > 0);
+        let runs = lease.is_some_and(|(group_lease, epoch)| group_lease.acting(to, epoch).1 > 0);
         if runs {
             self.steps.advance(self.out, *id, Event::Route, Reason::default());
         }
@@ -287,11 +277,11 @@ impl Driver<'_> {
     /// starts in time, the switchover is stuck.
     fn drive_activating(&mut self, switchover: &Arc<Switchover>) {
         let Switchover { id, group, to, epoch, .. } = &**switchover;
-        let (Some(tenure), Some(epoch)) = (self.cx.ledger.tenure(group), *epoch) else { return };
+        let (Some(lease), Some(epoch)) = (self.cx.ledger.tenure(group), *epoch) else { return };
         if self.route_if_started(switchover) {
             return;
         }
-        let (seats, _) = tenure.acting(to, epoch);
+        let (holders, _) = lease.acting(to, epoch);
         let exclusive = self.cx.ledger.config().and_then(|c| c.groups.get(group)?.exclusive);
         let start = exclusive.map_or(limits::RECEIPT_LOST, |exclusive| exclusive.start);
         let due = self.fencing.opened_at(self.cx, *id) + start;
@@ -302,10 +292,10 @@ impl Driver<'_> {
         if mutants::active(Mutant::M142StartAwaitedForEver) {
             return;
         }
-        let who = if seats == 0 {
+        let who = if holders == 0 {
             reasons::no_agent_registered()
         } else {
-            reasons::no_holder_started(&seats)
+            reasons::no_holder_started(&holders)
         };
         let note = reasons::activation_timed_out(&to, &epoch, &start, &who, &id);
         self.steps.advance(self.out, *id, Event::Strand, note);
@@ -335,7 +325,7 @@ impl Driver<'_> {
     /// stop, records that for an alarm.
     fn wait_for_holders(&mut self, switchover: &Switchover, due: Moment) {
         self.fencing.wait_until(switchover.id, due);
-        let keeps = self.cx.ledger.tenure(&switchover.group).is_some_and(|tenure| tenure.keeps());
+        let keeps = self.cx.ledger.tenure(&switchover.group).is_some_and(|lease| lease.keeps());
         if keeps && due == Moment::NEVER {
             let why = reasons::agents_not_stopped();
             self.fencing.note_no_active_plane(self.cx, switchover.id, why);

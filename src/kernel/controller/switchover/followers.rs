@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use biplane_model::{Epoch, GatewayName, GroupName, Reason, reasons};
 
+use crate::controller::gateway::duplicates::has_forgotten_twin;
 use crate::controller::gateway::registry::{EpochsBehind, Gateways, LastGatewayReport};
-use crate::controller::gateway::twins::has_forgotten_twin;
 use crate::controller::{Context, limits};
 
 /// How gateways follow the route of one switchover.
@@ -52,11 +52,11 @@ impl Followers<'_> {
 pub(crate) fn gateway_behind_reason(
     cx: &Context,
     name: &GatewayName,
-    heard: &LastGatewayReport,
+    last_report: &LastGatewayReport,
 ) -> Option<Reason> {
-    let EpochsBehind { groups, worst, follows, current } = heard.behind.as_ref()?;
+    let EpochsBehind { groups, worst, follows, current } = last_report.behind.as_ref()?;
     let groups = (*groups != 1).then_some(groups);
-    let silent = cx.now.since(heard.at) > limits::GATEWAY_LOST;
+    let silent = cx.now.since(last_report.at) > limits::GATEWAY_LOST;
     (!silent).then(|| reasons::gateway_behind(&name, &groups, &worst, &follows, &current))
 }
 
@@ -71,9 +71,9 @@ pub(crate) fn followers<'a>(
     in_time: Duration,
 ) -> Followers<'a> {
     let mut followers = Followers::default();
-    for (name, heard) in gateways.heard() {
-        let twins = heard.twins.with_users(cx.now).map(|twin| (&twin.report, twin.at));
-        let processes = twins.chain([(&heard.report, heard.at)]);
+    for (name, last_report) in gateways.last_reports() {
+        let twins = last_report.twins.with_users(cx.now).map(|twin| (&twin.report, twin.at));
+        let processes = twins.chain([(&last_report.report, last_report.at)]);
         match processes.filter_map(|(report, at)| Some((*report.groups.get(group)?, at))).min() {
             None => {}
             Some(_) if has_forgotten_twin(cx, gateways, name) => followers.silent.push(name),

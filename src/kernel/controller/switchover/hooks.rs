@@ -97,14 +97,14 @@ impl RunningHooks {
         why: &Reason,
     ) -> Reason {
         let Switchover { id, group, from, to, .. } = switchover;
-        let closed = cx.ledger.tenure(group).filter(|tenure| tenure.awaits_certificate());
-        if let Some(fence) = closed.and_then(|tenure| tenure.fence_standing()) {
+        let closed = cx.ledger.tenure(group).filter(|lease| lease.awaits_certificate());
+        if let Some(fence) = closed.and_then(|lease| lease.fence_standing()) {
             return reasons::closed_by_restore(&group, &fence.plane);
         }
         let measured = cx.ledger.database(group).is_some()
             || self.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
         let behind = measured && cx.ledger.caught_up(switchover).is_err();
-        let unsaid = cx.ledger.tenure(group).is_some_and(|tenure| tenure.keeps())
+        let unsaid = cx.ledger.tenure(group).is_some_and(|lease| lease.keeps())
             && waits.fence_proof(cx, group).is_err();
         let way_out = if unsaid {
             reasons::advice_certify_fence(&group)
@@ -196,18 +196,18 @@ impl RunningHooks {
         let hook = running.hook;
         let fence = running.fence;
         running.retry.wait_until(cx.now + limits::HOOK_PAUSE);
-        let said = receipt_of(hook, fence, &receipt.outcome);
-        if !said.passed {
+        let result = receipt_of(hook, fence, &receipt.outcome);
+        if !result.passed {
             running.failures = running.failures.saturating_add(1);
         }
-        let again = !said.passed && hook == Hook::After && running.failures < limits::HOOK_TRIES;
-        if !said.passed {
-            let text = format!("{id} hook `{hook}`: {}", said.text);
+        let again = !result.passed && hook == Hook::After && running.failures < limits::HOOK_TRIES;
+        if !result.passed {
+            let text = format!("{id} hook `{hook}`: {}", result.text);
             let group = cx.ledger.switchovers().get(&id).map(|s| s.group.clone());
             out.event(Level::Warn, "hook", group, text);
         }
-        if !again && changes_record(&cx.ledger, id, &said) {
-            out.propose(Command::HookEnded { switchover: id, receipt: said });
+        if !again && changes_record(&cx.ledger, id, &result) {
+            out.propose(Command::HookEnded { switchover: id, receipt: result });
         }
         true
     }
@@ -231,12 +231,12 @@ fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>
 
 /// Returns whether this result would change the record. A hook that runs every second must not be
 /// logged every second.
-fn changes_record(ledger: &Ledger, id: SwitchoverId, said: &HookReceipt) -> bool {
+fn changes_record(ledger: &Ledger, id: SwitchoverId, result: &HookReceipt) -> bool {
     let switchover = ledger.switchovers().get(&id);
-    let note = switchover.and_then(|switchover| switchover.handover.hooks.get(&said.hook));
+    let note = switchover.and_then(|switchover| switchover.handover.hooks.get(&result.hook));
     note.is_none_or(|note| {
-        (note.passed, note.lag_ms, note.fence) != (said.passed, said.lag_ms, said.fence)
-            || !note.text.is(&said.text)
+        (note.passed, note.lag_ms, note.fence) != (result.passed, result.lag_ms, result.fence)
+            || !note.text.is(&result.text)
     })
 }
 
@@ -247,12 +247,12 @@ pub(crate) fn receipt_of(
     outcome: &Result<ReceiptOutcome, String>,
 ) -> HookReceipt {
     let failed = |text: Reason| HookReceipt { hook, passed: false, text, lag_ms: None, fence };
-    let said = match outcome {
-        Ok(ReceiptOutcome::Hook(said)) => said,
+    let result = match outcome {
+        Ok(ReceiptOutcome::Hook(result)) => result,
         Ok(_) => return failed(reasons::hook_receipt_mismatch()),
         Err(why) => return failed(why.as_str().into()),
     };
-    let first = said.lines().next().unwrap_or("").trim();
+    let first = result.lines().next().unwrap_or("").trim();
     if hook != Hook::Replication {
         return HookReceipt { hook, passed: true, text: first.into(), lag_ms: None, fence };
     }
@@ -292,8 +292,9 @@ mod tests {
     #[test]
     fn replication_hook_passes_only_if_it_prints_duration() {
         for (text, lag) in [("350ms\nmore", Some(350)), ("soon", None)] {
-            let said = receipt_of(Hook::Replication, None, &Ok(ReceiptOutcome::Hook(text.into())));
-            assert_eq!((said.passed, said.lag_ms), (lag.is_some(), lag));
+            let output =
+                receipt_of(Hook::Replication, None, &Ok(ReceiptOutcome::Hook(text.into())));
+            assert_eq!((output.passed, output.lag_ms), (lag.is_some(), lag));
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Counts the connections that gateways lost during a switchover.
 //!
 //! Gateway reports are not fully trusted, so the count is recorded but decides nothing. Every
-//! member receives every gateway's counts, so any leader can log the total when a switchover has
-//! ended.
+//! controller receives every gateway's counts, so any leader can log the total when a switchover
+//! has ended.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,10 +24,11 @@ struct UnloggedLosses {
     group: GroupName,
     /// The group's total shortly before the switchover began.
     before: u64,
-    /// When this member saw the switchover end.
+    /// When this controller saw the switchover end.
     ended: Option<Moment>,
     /// Whether this leader has proposed the count.
-    told: bool,
+    #[serde(rename = "told")]
+    is_proposed: bool,
 }
 
 /// A gateway's latest loss counters.
@@ -40,7 +41,8 @@ struct GatewayLossCounters {
 /// The gateways' loss counters, and the switchovers for which they are being counted.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Losses {
-    said: BTreeMap<GatewayName, GatewayLossCounters>,
+    #[serde(rename = "said")]
+    counters: BTreeMap<GatewayName, GatewayLossCounters>,
     counts: BTreeMap<GroupName, LossSamples>,
     open: BTreeMap<SwitchoverId, UnloggedLosses>,
     /// The time of the next expiry check.
@@ -60,14 +62,14 @@ impl Losses {
 
     /// Adds the increase since the gateway's previous report. Its first report only sets the
     /// baseline.
-    fn heard(&mut self, now: Moment, gateway: GatewayName, said: GatewayLossCounters) {
-        if self.said.len() >= limits::GATEWAYS && !self.said.contains_key(&gateway) {
+    fn add_report(&mut self, now: Moment, gateway: GatewayName, counters: GatewayLossCounters) {
+        if self.counters.len() >= limits::GATEWAYS && !self.counters.contains_key(&gateway) {
             return;
         }
-        let Some(before) = self.said.insert(gateway, said.clone()) else { return };
-        for (group, lost) in &said.lost {
+        let Some(before) = self.counters.insert(gateway, counters.clone()) else { return };
+        for (group, lost) in &counters.lost {
             let known = before.lost.get(group).copied();
-            let known = known.filter(|_| before.incarnation == said.incarnation);
+            let known = known.filter(|_| before.incarnation == counters.incarnation);
             let more = lost.saturating_sub(known.unwrap_or_default());
             if more > 0 {
                 self.add(now, group, more);
@@ -101,27 +103,31 @@ impl Losses {
 
     /// Forgets a gateway that was removed.
     pub(crate) fn forget(&mut self, gateway: &GatewayName) {
-        self.said.remove(gateway);
+        self.counters.remove(gateway);
     }
 
     /// Forgets the groups that were removed.
     pub(crate) fn keep(&mut self, ledger: &Ledger) {
         let there = |group: &GroupName| ledger.routes().contains_key(group);
         self.counts.retain(|group, _| there(group));
-        self.said.values_mut().for_each(|said| said.lost.retain(|group, _| there(group)));
+        self.counters
+            .values_mut()
+            .for_each(|counters| counters.lost.retain(|group, _| there(group)));
     }
 
     /// Forgets this leader's proposals when it steps down, so that counts missing from the ledger
     /// are proposed again.
-    pub(crate) fn forget_told(&mut self) {
-        self.open.values_mut().for_each(|open| open.told = false);
+    pub(crate) fn forget_proposals(&mut self) {
+        self.open.values_mut().for_each(|open| open.is_proposed = false);
     }
 
-    /// Records a gateway's counters and relays them to the other members, if they have changed.
+    /// Records a gateway's counters and relays them to the other controllers, if they have changed.
     pub(crate) fn pass_on(&mut self, cx: &Context, out: &mut Sink, report: &GatewayReport) {
         let GatewayReport { gateway, incarnation, lost, .. } = report;
-        let said = self.said.get(gateway);
-        if said.is_some_and(|said| said.incarnation == *incarnation && said.lost == *lost) {
+        let counters = self.counters.get(gateway);
+        if counters
+            .is_some_and(|counters| counters.incarnation == *incarnation && counters.lost == *lost)
+        {
             return;
         }
         if cx.ledger.ruleset() >= DRILLS_SINCE {
@@ -140,7 +146,7 @@ impl Losses {
         mut lost: BTreeMap<GroupName, u64>,
     ) {
         lost.retain(|group, _| cx.ledger.routes().contains_key(group));
-        self.heard(cx.now, gateway, GatewayLossCounters { incarnation, lost });
+        self.add_report(cx.now, gateway, GatewayLossCounters { incarnation, lost });
     }
 
     /// Starts counting for a new switchover, and notes when it ends.
@@ -155,7 +161,8 @@ impl Losses {
             open.ended = open.ended.or_else(|| ended.then_some(now));
         } else if !ended {
             let before = self.before(now, group);
-            let open = UnloggedLosses { group: group.clone(), before, ended: None, told: false };
+            let open =
+                UnloggedLosses { group: group.clone(), before, ended: None, is_proposed: false };
             self.open.insert(id, open);
         }
     }
@@ -163,31 +170,31 @@ impl Losses {
     /// Proposes the losses of recently ended switchovers. Scans all of them, so it should not be
     /// called after every input.
     pub(crate) fn propose(&mut self, cx: &Context, out: &mut Sink, gateways: &Gateways) {
-        if self.open.is_empty() || gateways.heard().is_empty() {
+        if self.open.is_empty() || gateways.last_reports().is_empty() {
             return;
         }
         let known = cx.ledger.ruleset() >= DRILLS_SINCE;
         let now = cx.now;
-        let gateways = gateways.heard();
+        let gateways = gateways.last_reports();
         let carried = |group| gateways.values().any(|it| it.report.groups.contains_key(group));
         let kept = cx.ledger.switchovers();
         let logged = |id| kept.get(id).is_none_or(|s| s.impact.connections_lost.is_some());
         let due = self.open.iter().filter(|(id, open)| {
             let late = open.ended.is_some_and(|ended| now.since(ended) >= limits::LOSSES_AFTER);
-            late && !open.told && known && !logged(*id) && carried(&open.group)
+            late && !open.is_proposed && known && !logged(*id) && carried(&open.group)
         });
         let due: Vec<(SwitchoverId, u64)> = due
             .map(|(id, open)| (*id, self.so_far(&open.group).saturating_sub(open.before)))
             .collect();
         for (switchover, connections) in due {
             if let Some(open) = self.open.get_mut(&switchover) {
-                open.told = true;
+                open.is_proposed = true;
             }
             out.propose(Command::Lost { switchover, connections });
         }
     }
 
-    /// Drops the entries that are too old to be logged. Runs on every member.
+    /// Drops the entries that are too old to be logged. Runs on every controller.
     pub(crate) fn expire(&mut self, cx: &Context) {
         if self.open.is_empty() || cx.now < self.look_at {
             return;
@@ -216,11 +223,11 @@ mod tests {
     impl Losses {
         fn says(&mut self, second: u64, incarnation: u64, lost: u64) {
             let gateway = GatewayName::new("edge-1").expect("a name");
-            let said = GatewayLossCounters {
+            let output = GatewayLossCounters {
                 incarnation: Incarnation(incarnation),
                 lost: [(shop(), lost)].into(),
             };
-            self.heard(at(second), gateway, said);
+            self.add_report(at(second), gateway, output);
         }
     }
 

@@ -1,13 +1,11 @@
 //! Prechecks: fresh health votes (ballots) must confirm the target before a switchover moves users.
-//!
-//! A *turn* is one pass through the controller's stages, which follows each input.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_model::{GroupName, Moment, QuestionId, Reason, SwitchoverId, reasons};
 use serde::{Deserialize, Serialize};
 
-use crate::controller::question::ask::Questions;
+use crate::controller::round::ask::Questions;
 use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
 use crate::ledger::{Evidence, Ledger};
@@ -55,17 +53,17 @@ impl Prechecks {
     }
 
     /// Proposes one confirmation round for all groups queued in this turn.
-    pub(crate) fn ask(&mut self, ledger: &Ledger, out: &mut Sink, questions: &mut Questions) {
+    pub(crate) fn ask(&mut self, ledger: &Ledger, out: &mut Sink, rounds: &mut Questions) {
         if !self.to_ask.is_empty() {
             let groups = std::mem::take(&mut self.to_ask);
-            questions.ask_about(ledger, out, groups, &reasons::prechecks());
+            rounds.ask_about(ledger, out, groups, &reasons::prechecks());
         }
     }
 
     pub(crate) fn judge(
         &mut self,
         ledger: &Ledger,
-        questions: &Questions,
+        rounds: &Questions,
         switchover: &Switchover,
     ) -> Precheck {
         let Switchover { id, group, kind, base, .. } = switchover;
@@ -73,8 +71,8 @@ impl Prechecks {
         if current != Some(*base) {
             return Precheck::Failed(reasons::precheck_route_changed(&base));
         }
-        let Some(question) = ledger.groups().get(group).and_then(|state| state.question) else {
-            return if questions.is_asking(group) {
+        let Some(round) = ledger.groups().get(group).and_then(|state| state.question) else {
+            return if rounds.is_asking(group) {
                 Precheck::Waiting
             } else if self.asked.contains(id) {
                 Precheck::Failed(reasons::precheck_timed_out())
@@ -84,7 +82,7 @@ impl Prechecks {
                 Precheck::Waiting
             };
         };
-        let Some(facts) = ledger.facts(group, Evidence::Ballots(question)) else {
+        let Some(facts) = ledger.facts(group, Evidence::Ballots(round)) else {
             return Precheck::Waiting;
         };
         let out = facts.source.out(facts.out_when, facts.policy.degraded_is_out);
@@ -94,7 +92,7 @@ impl Prechecks {
             Kind::Automatic => out && facts.two_sites_voted,
         };
         if facts.target.good() && enough {
-            return Precheck::Passed(question);
+            return Precheck::Passed(round);
         }
         // If a majority calls the target down or degraded, waiting will not help.
         match &facts.target.first_not_up {
@@ -117,14 +115,14 @@ mod tests {
     fn precheck_opens_one_round_and_fails_if_it_closes_undecided() {
         let mut f = Fixture::new(shared());
         let mut checks = Prechecks::default();
-        let mut questions = Questions::default();
+        let mut rounds = Questions::default();
         let it = f.switch(Kind::Planned, State::Prechecking);
         for _ in 0..2 {
-            assert!(matches!(checks.judge(&f.cx.ledger, &questions, &it), Precheck::Waiting));
-            checks.ask(&f.cx.ledger, &mut f.out, &mut questions);
+            assert!(matches!(checks.judge(&f.cx.ledger, &rounds, &it), Precheck::Waiting));
+            checks.ask(&f.cx.ledger, &mut f.out, &mut rounds);
         }
         assert!(matches!(f.out.commands(), [Command::Question { .. }]));
-        questions.on_closed(&f.cx, &shop());
-        assert!(matches!(checks.judge(&f.cx.ledger, &questions, &it), Precheck::Failed(_)));
+        rounds.on_closed(&f.cx, &shop());
+        assert!(matches!(checks.judge(&f.cx.ledger, &rounds, &it), Precheck::Failed(_)));
     }
 }

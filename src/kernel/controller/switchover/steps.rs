@@ -1,6 +1,4 @@
 //! The work queue of switchovers. Each step is proposed once, until it is applied or refused.
-//!
-//! A *turn* is one pass through the controller's stages, which follows each input.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

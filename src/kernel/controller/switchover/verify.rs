@@ -30,7 +30,7 @@ use super::witnesses::RouteEvidence;
 use crate::controller::member::peers::Peers;
 use crate::controller::paths::survey::Survey;
 use crate::controller::paths::verdict::{NewRoute, VerificationProgress};
-use crate::controller::question::standby::is_up_by_reports;
+use crate::controller::round::standby::is_up_by_reports;
 use crate::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
 use crate::health::limits::TRAVEL;
 use crate::ledger::{Cluster, Ledger};
@@ -47,8 +47,8 @@ enum Vantage {
 /// The state of one switchover's verification.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct RunningVerification {
-    /// The leader's applied index when verification began. A member that has reached it has applied
-    /// the route.
+    /// The leader's applied index when verification began. A controller that has reached it has
+    /// applied the route.
     since: u64,
     /// When the first vantage was queried. Time spent queued behind other verifications does not
     /// count.
@@ -63,7 +63,7 @@ struct RunningVerification {
     /// The serials of the group's zones, which secondaries must reach.
     #[serde(default)]
     serials: BTreeMap<String, u32>,
-    /// The members at whose DNS address nothing listens. They send no user anywhere.
+    /// The controllers at whose DNS address nothing listens. They send no user anywhere.
     #[serde(default)]
     absent: BTreeSet<MemberId>,
     /// The last error of each public endpoint.
@@ -93,7 +93,7 @@ pub(crate) struct Verifying {
 
 /// The progress of a route's propagation.
 struct Propagation<'a> {
-    /// Whether enough members serve the new epoch and all public endpoints pass.
+    /// Whether enough controllers serve the new epoch and all public endpoints pass.
     shown: bool,
     followers: Followers<'a>,
     /// Descriptions of the parties that do not follow the new epoch.
@@ -101,7 +101,7 @@ struct Propagation<'a> {
     /// Whether any DNS server is missing. Verification then lingers, so that a server that follows
     /// a moment later is not reported as late.
     dns_missing: bool,
-    /// The members whose DNS servers may still answer with the old route.
+    /// The controllers whose DNS servers may still answer with the old route.
     late_dns_servers: Vec<&'a MemberName>,
 }
 
@@ -194,11 +194,11 @@ impl Verifying {
         if let (Vantage::FrontDoor(endpoint), Err(why)) = (&vantage, &receipt.outcome) {
             running.shut.insert(endpoint.to_string(), why.clone());
         }
-        if let Vantage::Dns(member, _) = vantage {
+        if let Vantage::Dns(controller, _) = vantage {
             if receipt.outcome == Ok(ReceiptOutcome::Absent) {
-                running.absent.insert(member);
+                running.absent.insert(controller);
             } else {
-                running.absent.remove(&member);
+                running.absent.remove(&controller);
             }
         }
         let shows = match receipt.outcome {
@@ -219,8 +219,8 @@ impl Verifying {
             )
             | Err(_) => false,
         };
-        let door = matches!(vantage, Vantage::FrontDoor(_));
-        if shows || (door && mutants::active(Mutant::M78AnyWordOfDoor)) {
+        let public_endpoint = matches!(vantage, Vantage::FrontDoor(_));
+        if shows || (public_endpoint && mutants::active(Mutant::M78AnyWordOfDoor)) {
             running.good.insert(vantage);
         }
     }
@@ -311,11 +311,11 @@ impl Verifying {
             running.not_before.insert(vantage.clone(), now + limits::RECEIPT_LOST);
             let mut timeout = config.timing.verify_timeout.min(Duration::from_secs(1));
             let effect = match &vantage {
-                Vantage::Dns(member, name) => {
-                    let settings = cx.roster().get(*member);
+                Vantage::Dns(controller, name) => {
+                    let settings = cx.roster().get(*controller);
                     let server = settings.and_then(|of| of.dns_address.clone());
                     let Some(server) = server else { continue };
-                    Effect::AskDns { member: *member, server, name: name.clone() }
+                    Effect::AskDns { member: *controller, server, name: name.clone() }
                 }
                 Vantage::FrontDoor(endpoint) => {
                     let checks = door_checks(config, switchover, endpoint);
@@ -448,7 +448,7 @@ fn after_failure(ledger: &Ledger, switchover: &Switchover, missing: &[Reason]) -
     (Event::Strand, reasons::unverified_source_down(&missing, from))
 }
 
-/// Determines which members, gateways and public endpoints follow the new epoch.
+/// Determines which controllers, gateways and public endpoints follow the new epoch.
 fn standing<'a>(
     cx: &Context,
     witnesses: &RouteEvidence<'a>,
@@ -465,17 +465,17 @@ fn standing<'a>(
     let mut serving = 0;
     for settings in config.serving() {
         serving += 1;
-        let member = &settings.id;
+        let controller = &settings.id;
         let shows = vantages
             .iter()
-            .filter(|vantage| matches!(vantage, Vantage::Dns(of, _) if of == member))
+            .filter(|vantage| matches!(vantage, Vantage::Dns(of, _) if of == controller))
             .all(|vantage| running.good.contains(vantage));
-        if shows && (named || has_applied(cx, peers, *member, running.since)) {
+        if shows && (named || has_applied(cx, peers, *controller, running.since)) {
             showing += 1;
         } else {
             missing.push(reasons::member(&settings.name));
             late_dns_servers
-                .extend((named && !running.absent.contains(member)).then_some(&settings.name));
+                .extend((named && !running.absent.contains(controller)).then_some(&settings.name));
         }
     }
     let mut shown = showing >= dns_servers_needed(serving);
@@ -502,28 +502,33 @@ fn standing<'a>(
     Propagation { shown, followers, missing, dns_missing, late_dns_servers }
 }
 
-/// Returns whether a member has applied the log up to `since`. This replaces the DNS query for a
-/// group without DNS names.
-fn has_applied(cx: &Context, peers: &Peers, member: MemberId, since: u64) -> bool {
-    member == cx.me || peers.applied().get(&member).is_some_and(|at| *at >= since)
+/// Returns whether a controller has applied the log up to `since`. This replaces the DNS query for
+/// a group without DNS names.
+fn has_applied(cx: &Context, peers: &Peers, controller: MemberId, since: u64) -> bool {
+    controller == cx.me || peers.applied().get(&controller).is_some_and(|at| *at >= since)
 }
 
 /// Returns the checks for a public endpoint of the switchover's group, as it should respond from
 /// the target plane.
-fn door_checks(config: &Cluster, switchover: &Switchover, door: &Endpoint) -> Vec<ProbeTarget> {
+fn door_checks(
+    config: &Cluster,
+    switchover: &Switchover,
+    public_endpoint: &Endpoint,
+) -> Vec<ProbeTarget> {
     let mut routes = config.routes.values();
-    let route = routes
-        .find(|route| route.group == switchover.group && route.front_door.as_ref() == Some(door));
+    let route = routes.find(|route| {
+        route.group == switchover.group && route.front_door.as_ref() == Some(public_endpoint)
+    });
     route.map(|route| config.door_checks(route, &switchover.to)).unwrap_or_default()
 }
 
-/// Returns how many of the `serving` DNS members must serve a new epoch: at least half.
+/// Returns how many of the `serving` DNS controllers must serve a new epoch: at least half.
 fn dns_servers_needed(serving: usize) -> usize {
     let majority = Quorum::of(serving).majority();
     if serving.is_multiple_of(2) { majority - 1 } else { majority }
 }
 
-/// Returns the vantages of each group: its names at each member that serves DNS, and the public
+/// Returns the vantages of each group: its names at each controller that serves DNS, and the public
 /// endpoints of its routes.
 fn all_vantages(config: &Cluster) -> BTreeMap<GroupName, Arc<[Vantage]>> {
     let mut names: BTreeMap<&GroupName, Vec<&String>> = BTreeMap::new();
@@ -536,14 +541,14 @@ fn all_vantages(config: &Cluster) -> BTreeMap<GroupName, Arc<[Vantage]>> {
     let mut vantages: BTreeMap<GroupName, Vec<Vantage>> = BTreeMap::new();
     for (group, names) in names {
         let of = |name: &String| {
-            config.serving().map(|member| Vantage::Dns(member.id, name.clone())).collect()
+            config.serving().map(|controller| Vantage::Dns(controller.id, name.clone())).collect()
         };
         let of_group = names.into_iter().flat_map(|name| -> Vec<Vantage> { of(name) });
         vantages.entry(group.clone()).or_default().extend(of_group);
     }
     for route in config.routes.values() {
-        let door = route.front_door.clone().map(Vantage::FrontDoor);
-        vantages.entry(route.group.clone()).or_default().extend(door);
+        let public_endpoint = route.front_door.clone().map(Vantage::FrontDoor);
+        vantages.entry(route.group.clone()).or_default().extend(public_endpoint);
     }
     vantages.into_iter().map(|(group, vantages)| (group, vantages.into())).collect()
 }

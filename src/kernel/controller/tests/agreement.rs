@@ -34,14 +34,14 @@ fn member_with_diverging_state_leaves_consensus() {
     let left: Vec<u64> =
         (1..=3).filter(|id| trio.view(*id).warnings.join("").contains("left consensus")).collect();
     assert_eq!(left, [odd.0]);
-    let told = format!("member {odd} holds another state");
+    let reported = format!("member {odd} holds another state");
     assert_eq!(
-        trio.trace.iter().filter(|line| line.contains(&told)).count(),
+        trio.trace.iter().filter(|line| line.contains(&reported)).count(),
         2,
         "{:#?}",
         trio.trace
     );
-    // The other two members still fail over.
+    // The other two controllers still fail over.
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(10));
     for id in (1..=3).filter(|id| *id != odd.0) {
@@ -93,7 +93,7 @@ fn ruleset_is_raised_only_when_every_member_supports_it() {
     trio.run_until("raised", |t| {
         t.nodes.values().all(|node| node.controller.ledger().ruleset() == RULESET + 1)
     });
-    // A member on a version without the new ruleset cannot rejoin.
+    // A controller on a version without the new ruleset cannot rejoin.
     trio.kill(MemberId(3));
     trio.restart(MemberId(3));
     trio.run_until("it left", |t| t.view(3).warnings.join("").contains("left consensus"));

@@ -226,7 +226,7 @@ fn lost_member_raises_alarm_until_it_returns() {
     assert_eq!(notified_phases(&trio, "member-lost"), ["raised", "cleared"]);
 }
 
-/// Sets this member's wall clock `by` milliseconds ahead of the others'.
+/// Sets this controller's wall clock `by` milliseconds ahead of the others'.
 pub(super) fn skew_clock(trio: &mut Trio, id: MemberId, by: u64) {
     // Align to a whole millisecond, so that nothing is rounded.
     trio.run(Duration::from_micros(1_000 - trio.now.as_micros() % 1_000));
@@ -243,7 +243,7 @@ fn clock_offset_above_one_second_raises_alarm() {
     trio.run(Duration::from_secs(30));
     assert_eq!(alarm_of(&trio, AlarmKind::Clock), None);
     let status = trio.view(leader.0).status(trio.now);
-    let shown = status.members.iter().find(|member| member.id == other).expect("a member");
+    let shown = status.members.iter().find(|controller| controller.id == other).expect("a member");
     assert_eq!(shown.clock_ms, Some(1_000));
     skew_clock(&mut trio, other, 1_001);
     trio.run_until("an alarm", |t| alarm_of(t, AlarmKind::Clock).is_some());
@@ -253,8 +253,8 @@ fn clock_offset_above_one_second_raises_alarm() {
 }
 
 /// Advances time by `after` and delivers a card (a periodic status message) from a fictitious
-/// member whose clock is `ahead` milliseconds ahead. Returns the controller's smallest offset for
-/// that member, and whether it is sure of it.
+/// controller whose clock is `ahead` milliseconds ahead. Returns the controller's smallest offset
+/// for that member, and whether it is sure of it.
 fn card_arrives(controller: &mut Controller, after: Duration, ahead: i64) -> (i64, bool) {
     controller.cx.now = controller.cx.now + after;
     let wall = controller.cx.wall_now().0.checked_add_signed(ahead).expect("a late year");

@@ -1,7 +1,6 @@
 //! Tests of each limit, at the limit and one beyond it.
 //!
-//! A *trio* is the test harness: three controllers on a virtual clock. An *effect* is external work
-//! for the runtime, such as a DNS query. A command's *weight* is its approximate size.
+//! A command's *weight* is its approximate size.
 
 use biplane_model::{ServiceName, StatePair};
 
@@ -174,8 +173,8 @@ fn observer_sends_samples_for_bounded_number_of_services() {
         let explained = view.explain(trio.now, &group("shop")).expect("a known group");
         for (name, observer) in &explained.observers {
             assert_eq!(observer.reports.len(), services, "{name}");
-            let told = observer.checks.as_ref().expect("it answered").len();
-            assert_eq!(told, limits::EXPLAINED_SERVICES, "{name}");
+            let reported = observer.checks.as_ref().expect("it answered").len();
+            assert_eq!(reported, limits::EXPLAINED_SERVICES, "{name}");
         }
     }
 }

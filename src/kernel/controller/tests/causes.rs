@@ -14,8 +14,8 @@ fn outages_at(trio: &Trio, node: u64) -> Vec<Outage> {
 
 /// Returns the messages of one kind that the receiver has accepted.
 fn messages(trio: &Trio, kind: &str) -> Vec<serde_json::Value> {
-    let told = trio.pager.told.borrow();
-    let all = told.iter().map(|body| serde_json::from_str::<serde_json::Value>(body).unwrap());
+    let reported = trio.pager.told.borrow();
+    let all = reported.iter().map(|body| serde_json::from_str::<serde_json::Value>(body).unwrap());
     all.filter(|message| message["kind"] == kind).collect()
 }
 

@@ -18,9 +18,9 @@ fn true_time(trio: &Trio) -> WallTime {
     WallTime(1_700_000_000_000 + (trio.now.as_micros() - 1_000_000) / 1_000)
 }
 
-fn set_clocks(trio: &mut Trio, members: &[MemberId], ahead_ms: i64) {
+fn set_clocks(trio: &mut Trio, controllers: &[MemberId], ahead_ms: i64) {
     let wall = WallTime(true_time(trio).0.saturating_add_signed(ahead_ms));
-    trio.inputs.extend(members.iter().map(|id| (*id, Input::WallClock(wall))));
+    trio.inputs.extend(controllers.iter().map(|id| (*id, Input::WallClock(wall))));
     trio.run(secs(1));
 }
 

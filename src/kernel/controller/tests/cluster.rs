@@ -1,8 +1,5 @@
 //! The test harness `Trio`: three controllers, their disks, a network and two planes, on one
 //! virtual clock.
-//!
-//! An *effect* is external work that the controller asks the runtime to do, such as a DNS query.
-//! Its *receipt* is the input that reports the result.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -39,17 +36,17 @@ impl Node {
     }
 }
 
-/// Faults of the network between the members.
+/// Faults of the network between the controllers.
 #[derive(Default)]
 pub(super) struct Network {
-    /// A member that receives nothing. Its own frames still arrive.
+    /// A controller that receives nothing. Its own frames still arrive.
     pub(super) receives_nothing: Option<MemberId>,
-    /// A member whose outgoing frames are held back.
+    /// A controller whose outgoing frames are held back.
     pub(super) muffled: Option<MemberId>,
     muffled_frames: Vec<(MemberId, Input)>,
-    /// Members whose commands for the leader are lost.
+    /// Controllers whose commands for the leader are lost.
     pub(super) mute: BTreeSet<MemberId>,
-    /// A member to which Raft messages of more than 100 bytes are lost.
+    /// A controller to which Raft messages of more than 100 bytes are lost.
     pub(super) narrow: Option<MemberId>,
 }
 
@@ -74,7 +71,7 @@ pub(super) struct Trio {
     pub(super) blind: BTreeSet<MemberId>,
     /// Observers that cannot run their checks of plane east.
     pub(super) unable: BTreeSet<MemberId>,
-    /// A member whose disk is stalled. Its write receipts wait in `stalled_receipts`.
+    /// A controller whose disk is stalled. Its write receipts wait in `stalled_receipts`.
     pub(super) stalled: Option<MemberId>,
     stalled_receipts: Vec<(MemberId, Input)>,
     /// The number of upcoming effect receipts to drop.
@@ -91,7 +88,7 @@ pub(super) struct Trio {
     pub(super) hook_results: BTreeMap<Hook, Result<String, String>>,
     /// The result of the check in a group's `abort` table.
     pub(super) checked: Result<(), String>,
-    /// Unanswered requests to fencing devices, as (member, fences, effect, host).
+    /// Unanswered requests to fencing devices, as (controller, fences, effect, host).
     pub(super) devices_asked: Vec<(MemberId, Vec<FenceOrder>, EffectId, HostName)>,
     pub(super) network: Network,
     pub(super) pager: Pager,
@@ -341,10 +338,10 @@ impl Trio {
     pub(super) fn probe(&self, id: MemberId, order: &ProbeOrder) -> ProbeResult {
         let host = &order.target.endpoint.host;
         let hidden = host == "10.0.0.1" && self.blind.contains(&id);
-        let member = host.strip_prefix("10.1.0.").and_then(|n| n.parse().ok()).map(MemberId);
-        let up = member.map_or_else(
+        let controller = host.strip_prefix("10.1.0.").and_then(|n| n.parse().ok()).map(MemberId);
+        let up = controller.map_or_else(
             || self.up.get(host).copied().unwrap_or(false),
-            |member| self.nodes.contains_key(&member),
+            |controller| self.nodes.contains_key(&controller),
         );
         let outcome = if host == "10.0.0.1" && self.unable.contains(&id) {
             Err(ProbeFault::NotProbed("no name server answers".to_owned()))
@@ -382,8 +379,8 @@ impl Trio {
                 if order.switchover.is_some() {
                     self.ran.borrow_mut().push(order.hook);
                 }
-                let says = self.hook_results.get(&order.hook).cloned();
-                says.unwrap_or_else(|| Ok(String::new())).map(ReceiptOutcome::Hook)
+                let expected = self.hook_results.get(&order.hook).cloned();
+                expected.unwrap_or_else(|| Ok(String::new())).map(ReceiptOutcome::Hook)
             }
             Effect::CutOff { .. } => Err("the test answers".to_owned()),
             Effect::Check(_) => self.checked.clone().map(|()| ReceiptOutcome::Passed),

@@ -46,10 +46,10 @@ fn compared(trio: &Trio, node: u64) -> GroupComparison {
 
 /// Waits until every controller has published this result.
 fn until(trio: &mut Trio, result: ComparisonResult) {
-    let says = |view: &Arc<View>| {
+    let expected = |view: &Arc<View>| {
         view.comparison_summary(&group("shop")).is_some_and(|it| it.result == result)
     };
-    trio.run_until(&format!("{result:?}"), |trio| trio.views().all(says));
+    trio.run_until(&format!("{result:?}"), |trio| trio.views().all(expected));
 }
 
 fn alarms(trio: &Trio, kind: AlarmKind) -> Vec<String> {
@@ -188,8 +188,8 @@ fn dry_runs_drills_and_approval_requests_warn_of_unproven_capacity() {
         (ask.advice.unwrap().helps, ask.capacity_warning.as_deref()),
         (Some(true), Some(warning))
     );
-    let told = alarms(&trio, AlarmKind::Ask).remove(0);
-    assert!(told.contains("to west would help") && told.ends_with(warning), "{told}");
+    let reported = alarms(&trio, AlarmKind::Ask).remove(0);
+    assert!(reported.contains("to west would help") && reported.ends_with(warning), "{reported}");
     trio.run(20 * SECOND);
     assert_eq!(alarms(&trio, AlarmKind::Comparison), [""; 0], "an outage has its own alarms");
 }

@@ -61,8 +61,8 @@ fn failover_completes_despite_concurrent_configuration_change() {
 fn plan_notes_only_a_changed_address() {
     let mut trio = Trio::steady(Mode::Ask);
     let mut moved = slower();
-    let member = moved.members.values_mut().next().unwrap();
-    member.member_address = biplane_model::Address::Socket(([192, 0, 2, 9], 7410).into());
+    let controller = moved.members.values_mut().next().unwrap();
+    controller.member_address = biplane_model::Address::Socket(([192, 0, 2, 9], 7410).into());
     for (cluster, notes) in [(slower(), 0), (moved, 1)] {
         let plan = trio.ask_action(3, configure_action(cluster, "new", true));
         let Response::ConfigPlan(plan) = plan else { panic!("{plan:?}") };
@@ -89,11 +89,11 @@ fn plan_recognises_active_configuration_and_stale_base() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.ask_action(2, configure_action(slower(), "slower", false));
     let mut plan = |base: u64, text: &str| {
-        let Action::Configure(wish) = configure_action(slower(), text, true) else {
+        let Action::Configure(operation) = configure_action(slower(), text, true) else {
             unreachable!()
         };
-        let wish = ConfigRequest { base: Some(base), ..wish.as_ref().clone() };
-        let reply = trio.ask_action(3, Action::Configure(Arc::new(wish)));
+        let operation = ConfigRequest { base: Some(base), ..operation.as_ref().clone() };
+        let reply = trio.ask_action(3, Action::Configure(Arc::new(operation)));
         let Response::ConfigPlan(plan) = reply else { panic!("{reply:?}") };
         assert_eq!((plan.version, plan.all), (2, 0));
         (plan.in_force, plan.obstacle)

@@ -1,5 +1,5 @@
-//! Tests that the cluster detects its own faults: checks that cannot run, and members that receive
-//! nothing.
+//! Tests that the cluster detects its own faults: checks that cannot run, and controllers that
+//! receive nothing.
 
 use biplane_model::CheckName;
 
@@ -73,7 +73,8 @@ fn standalone_observer_reports_unrunnable_checks() {
     trio.run_until("no alarm", |t| alarm(t, AlarmKind::Check).is_none());
 }
 
-/// Returns a cluster whose only service has `count` checks, none of which member 2 can run on east.
+/// Returns a cluster whose only service has `count` checks, none of which controller 2 can run on
+/// east.
 fn with_checks(count: usize) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
     for service in cluster.services.values_mut() {
@@ -120,18 +121,18 @@ fn member_that_sends_but_receives_nothing_raises_alarm() {
     let leader = trio.leader().expect("a leader");
     let shut = ALL.into_iter().find(|id| *id != leader).expect("three");
     let watcher = ALL.into_iter().find(|id| *id != leader && *id != shut).expect("three");
-    // Nothing is logged meanwhile, so the member cannot be detected by lagging behind.
+    // Nothing is logged meanwhile, so the controller cannot be detected by lagging behind.
     trio.run(Duration::from_secs(20));
     assert!(alarm(&trio, AlarmKind::MemberApart).is_none());
     trio.network.receives_nothing = Some(shut);
     let began = trio.now;
-    let told = |t: &Trio| {
+    let reported = |t: &Trio| {
         let alarms = t.view(leader.0).alarms();
         alarms.into_iter().find(|alarm| alarm.kind == AlarmKind::MemberApart)
     };
-    trio.run_until("an alarm", |t| told(t).is_some());
+    trio.run_until("an alarm", |t| reported(t).is_some());
     assert!(trio.now.since(began) < Duration::from_secs(30));
-    let text = told(&trio).expect("an alarm").text;
+    let text = reported(&trio).expect("an alarm").text;
     let name = &trio.cluster.members[&shut].name;
     let me = &trio.cluster.members[&leader].name;
     assert!(
@@ -142,12 +143,13 @@ fn member_that_sends_but_receives_nothing_raises_alarm() {
     );
     for node in [leader, watcher] {
         let status = trio.view(node.0).status(trio.now);
-        let shown = status.members.iter().find(|member| member.name == *name).expect("a member");
+        let shown =
+            status.members.iter().find(|controller| controller.name == *name).expect("a member");
         assert_eq!(shown.role, "apart");
         assert!(status.warnings.contains(&text), "{:?}", status.warnings);
     }
     trio.network.receives_nothing = None;
-    trio.run_until("no alarm", |t| told(t).is_none());
+    trio.run_until("no alarm", |t| reported(t).is_none());
 }
 
 #[test]
@@ -164,13 +166,13 @@ fn member_that_responds_but_gets_no_entries_raises_alarm() {
         abort: false,
     };
     assert!(matches!(trio.ask_action(leader.0, freeze), Response::Done));
-    let told = |t: &Trio| {
+    let reported = |t: &Trio| {
         let alarms = t.view(leader.0).alarms();
         alarms.into_iter().find(|alarm| alarm.kind == AlarmKind::MemberApart)
     };
-    trio.run_until("an alarm", |t| told(t).is_some());
-    let text = told(&trio).expect("an alarm").text;
+    trio.run_until("an alarm", |t| reported(t).is_some());
+    let text = reported(&trio).expect("an alarm").text;
     assert!(text.contains("entries behind the log"), "{text}");
     trio.network.narrow = None;
-    trio.run_until("no alarm", |t| told(t).is_none());
+    trio.run_until("no alarm", |t| reported(t).is_none());
 }

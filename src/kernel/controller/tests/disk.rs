@@ -1,4 +1,4 @@
-//! Tests of slow and stuck disks, and of members that fall behind.
+//! Tests of slow and stuck disks, and of controllers that fall behind.
 
 use super::*;
 
@@ -25,7 +25,11 @@ fn node_with_stuck_disk_leaves_consensus_until_write_completes() {
     let other = (1..=3).find(|id| *id != old.0).expect("two others");
     let shown = trio.view(other).status(trio.now);
     let shown_role = |id: MemberId| {
-        shown.members.iter().find(|member| member.id == id).map(|member| member.role.clone())
+        shown
+            .members
+            .iter()
+            .find(|controller| controller.id == id)
+            .map(|controller| controller.role.clone())
     };
     assert_eq!(shown_role(old).as_deref(), Some("apart"), "{shown:?}");
     assert!(shown.warnings.iter().any(|w| w.contains("takes no part in consensus")), "{shown:?}");
@@ -54,9 +58,9 @@ fn node_with_slow_disk_reports_it_may_be_stale() {
     let view = trio.view(slow.0);
     assert!(view.apart.is_empty(), "it serves consensus: {view:?}");
     assert!(view.warnings.iter().any(|w| w.contains("longer than an election")), "{view:?}");
-    let said = view.status(trio.now).warnings;
-    assert!(said.iter().any(|w| w.contains("ask another controller")), "{said:?}");
-    assert!(!said.iter().any(|w| w.contains("no quorum")), "there is one: {said:?}");
+    let output = view.status(trio.now).warnings;
+    assert!(output.iter().any(|w| w.contains("ask another controller")), "{output:?}");
+    assert!(!output.iter().any(|w| w.contains("no quorum")), "there is one: {output:?}");
     assert_eq!(view.routes[&group("shop")].plane, plane("east"), "nobody is to follow it");
     trio.run_until("the route on west at the leader", |t| {
         t.view(leader.0).routes[&group("shop")].plane == plane("west")
@@ -77,9 +81,9 @@ fn node_with_heartbeats_but_no_entries_reports_being_behind() {
     trio.run_until("it says that it is out of touch", |t| !t.view(narrow.0).in_quorum);
     let view = trio.view(narrow.0);
     assert!(view.warnings.iter().any(|w| w.contains("but no log entries")), "{view:?}");
-    let said = view.status(trio.now).warnings;
-    assert!(said.iter().any(|w| w.contains("large packets")), "{said:?}");
-    assert!(!said.iter().any(|w| w.contains("no quorum")), "there is one: {said:?}");
+    let output = view.status(trio.now).warnings;
+    assert!(output.iter().any(|w| w.contains("large packets")), "{output:?}");
+    assert!(!output.iter().any(|w| w.contains("no quorum")), "there is one: {output:?}");
     trio.network.narrow = None;
     trio.run_until("it caught up", |t| t.all_on("west") && t.view(narrow.0).in_quorum);
     assert!(trio.view(narrow.0).warnings.iter().all(|w| !w.contains("no log entries")));
@@ -99,13 +103,17 @@ fn cooldown_expires_in_idle_cluster_which_then_logs_nothing() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.set_plane("east", false);
     trio.run_until("done", |t| t.last_state() == "done");
-    let dwell = |trio: &Trio| {
+    let cooldown = |trio: &Trio| {
         let explained = trio.view(1).explain(trio.now, &group("shop")).expect("a group");
-        explained.guards.into_iter().find(|guard| guard.guard == "dwell").expect("it is listed")
+        explained
+            .guards
+            .into_iter()
+            .find(|condition| condition.guard == "dwell")
+            .expect("it is listed")
     };
-    assert!(!dwell(&trio).open, "{:?}", dwell(&trio));
+    assert!(!cooldown(&trio).open, "{:?}", cooldown(&trio));
     trio.run(limits::DWELL_TICK + Duration::from_secs(1));
-    assert!(dwell(&trio).open, "{:?}", dwell(&trio));
+    assert!(cooldown(&trio).open, "{:?}", cooldown(&trio));
     // Wait for longer than a confirmation round can stay open.
     trio.run(Duration::from_secs(20));
     let quiet = trio.view(1).applied;
@@ -113,8 +121,8 @@ fn cooldown_expires_in_idle_cluster_which_then_logs_nothing() {
     assert_eq!(trio.view(1).applied, quiet, "a quiet cluster writes nothing");
 }
 
-/// If all members pause together, the leader continues in its old term. Ledger timers must then see
-/// the time that has passed.
+/// If all controllers pause together, the leader continues in its old term. Ledger timers must then
+/// see the time that has passed.
 #[test]
 fn ledger_time_advances_when_leader_resumes_in_same_term() {
     let mut trio = Trio::steady(Mode::Auto);
@@ -122,7 +130,7 @@ fn ledger_time_advances_when_leader_resumes_in_same_term() {
     let term = trio.view(leader.0).term;
     trio.stalled = Some(leader);
     trio.set_plane("east", false);
-    // Pause all three members while a write is in flight.
+    // Pause all three controllers while a write is in flight.
     let writes = |trio: &Trio| trio.nodes[&leader].size("writes under way") > 0;
     trio.run_until("a write", writes);
     let before = trio.view(leader.0).ledger.time();

@@ -1,6 +1,4 @@
 //! Tests of `explain`: the observers' samples, and one test for each reason to hold a failover.
-//!
-//! A *trio* is the test harness: three controllers on a virtual clock.
 
 use biplane_model::{Endpoint, ServiceName};
 
@@ -17,10 +15,10 @@ fn explain(trio: &mut Trio, at: u64) -> Explanation {
 /// Asserts that the condition (guard) is not met and shows `value`, and that `would_switch_if`
 /// names `remedy`.
 #[track_caller]
-fn assert_held_by(trio: &mut Trio, guard: &str, value: &str, remedy: &str) {
+fn assert_held_by(trio: &mut Trio, condition: &str, value: &str, remedy: &str) {
     let explained = explain(trio, 2);
-    let found = explained.guards.iter().find(|status| status.guard == guard);
-    let found = found.unwrap_or_else(|| panic!("no guard {guard}: {:?}", explained.guards));
+    let found = explained.guards.iter().find(|status| status.guard == condition);
+    let found = found.unwrap_or_else(|| panic!("no guard {condition}: {:?}", explained.guards));
     assert!(!found.open && found.value.contains(value), "{found:?}");
     let conditions = explained.would_switch_if.join("\n");
     assert!(conditions.contains(remedy), "{conditions}");
@@ -57,8 +55,8 @@ fn explanation_has_each_observers_samples_thresholds_and_vote() {
         assert!(observer.counts, "{name}");
         let web = ServiceName::new("web").expect("a good name");
         assert_eq!(observer.reports[&web][&plane("east")], HealthState::Down, "{name}");
-        let ballot = observer.ballot.as_ref().expect("it has voted");
-        assert_eq!(ballot[&web][&plane("west")], HealthState::Up, "{name}");
+        let vote = observer.ballot.as_ref().expect("it has voted");
+        assert_eq!(vote[&web][&plane("west")], HealthState::Up, "{name}");
         let checks = &observer.checks.as_ref().expect("it answered")[&web][&plane("east")];
         let seen = checks.values().next().expect("one check");
         assert_eq!((seen.state.as_str(), seen.fall, seen.rise), ("down", 2, 2), "{name}");
@@ -96,26 +94,32 @@ fn record_shows_past_conditions_and_explanation_current_ones() {
     trio.run_until("on west", |t| t.all_on("west"));
     let explained = explain(&mut trio, 2);
     let record = explained.last.expect("it was moved");
-    let said = |guards: &[GuardStatus], name: &str| {
-        let guard = guards.iter().find(|guard| guard.guard == name);
-        guard.map(|guard| (guard.open, guard.value.clone())).expect("every guard is told")
+    let output = |conditions: &[GuardStatus], name: &str| {
+        let condition = conditions.iter().find(|condition| condition.guard == name);
+        condition
+            .map(|condition| (condition.open, condition.value.clone()))
+            .expect("every guard is told")
     };
-    let named = |guards: &[GuardStatus]| -> Vec<String> {
-        guards.iter().map(|guard| guard.guard.clone()).collect()
+    let named = |conditions: &[GuardStatus]| -> Vec<String> {
+        conditions.iter().map(|condition| condition.guard.clone()).collect()
     };
     assert_eq!(named(&record.decided.guards), named(&explained.guards));
-    assert!(record.decided.guards.iter().all(|guard| guard.open), "{:?}", record.decided.guards);
-    assert_eq!(
-        said(&record.decided.guards, "dwell"),
-        (true, "not within the cooldown of 10m".to_owned())
-    );
     assert!(
-        said(&record.decided.guards, "budget").1.starts_with("0 of 3 used in 1h"),
+        record.decided.guards.iter().all(|condition| condition.open),
         "{:?}",
         record.decided.guards
     );
-    assert!(!said(&explained.guards, "dwell").0, "{:?}", explained.guards);
-    assert!(said(&explained.guards, "budget").1.starts_with("1 of 3 "), "{:?}", explained.guards);
+    assert_eq!(
+        output(&record.decided.guards, "dwell"),
+        (true, "not within the cooldown of 10m".to_owned())
+    );
+    assert!(
+        output(&record.decided.guards, "budget").1.starts_with("0 of 3 used in 1h"),
+        "{:?}",
+        record.decided.guards
+    );
+    assert!(!output(&explained.guards, "dwell").0, "{:?}", explained.guards);
+    assert!(output(&explained.guards, "budget").1.starts_with("1 of 3 "), "{:?}", explained.guards);
     assert_eq!((record.decided.ruleset, record.decided.config_version), (Some(RULESET), Some(1)));
 }
 
@@ -138,7 +142,7 @@ fn explains_hold_for_too_few_votes() {
     let leader = trio.leader().expect("a leader").0;
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(2));
-    // The muted members' reports are unchanged, and too few votes arrive.
+    // The muted controllers' reports are unchanged, and too few votes arrive.
     let explained = explain(&mut trio, leader);
     assert_eq!(explained.group.decision, "hold", "{}", explained.group.because);
     assert!(explained.group.because.contains("too few observers"), "{}", explained.group.because);
@@ -310,18 +314,18 @@ fn explains_hold_for_too_few_sites() {
 
 #[test]
 fn explains_hold_for_votes_from_one_site() {
-    // Five members, three of them at the target's site. The other two are dead, so all votes come
-    // from one site.
+    // Five controllers, three of them at the target's site. The other two are dead, so all votes
+    // come from one site.
     let mut trio = trio_with(|cluster| {
         let east = cluster.planes[0].site.clone();
         let west = cluster.planes[1].site.clone();
         let third = cluster.members[&MemberId(3)].site.clone();
         for (id, site) in [(4, east.clone()), (5, third)] {
-            let member = cluster.members[&MemberId(3)].clone();
+            let controller = cluster.members[&MemberId(3)].clone();
             let name = biplane_model::MemberName::new(&format!("m{id}"));
             let name = name.expect("a good name");
-            let member = crate::ledger::Member { id: MemberId(id), name, site, ..member };
-            cluster.members.insert(MemberId(id), member);
+            let controller = crate::ledger::Member { id: MemberId(id), name, site, ..controller };
+            cluster.members.insert(MemberId(id), controller);
         }
         for id in 1..=3 {
             cluster.members.get_mut(&MemberId(id)).expect("it is there").site = west.clone();

@@ -1,5 +1,5 @@
 //! A context and a sink for unit tests of one component, without consensus, network or other
-//! members.
+//! controllers.
 //!
 //! The context holds the ledger and the time that a component reads. The sink collects the commands
 //! that it proposes, and the work (effects) that it asks of the runtime.
@@ -13,7 +13,7 @@ pub(crate) use super::scheduling::with_scheduled_drill;
 use super::*;
 use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::waits::LeaseWaits;
-use crate::controller::question::ask::Questions;
+use crate::controller::round::ask::Questions;
 use crate::controller::soft_state::SoftState;
 use crate::controller::switchover::drive::Driver;
 use crate::controller::switchover::hooks::RunningHooks;
@@ -60,7 +60,7 @@ pub(crate) struct Fixture {
 }
 
 impl Fixture {
-    /// Returns member 1 with an empty ledger.
+    /// Returns controller 1 with an empty ledger.
     pub(crate) fn unconfigured(cluster: Cluster) -> Self {
         let now = Moment::from_micros(1_000_000);
         let mut cx = Context {
@@ -77,7 +77,7 @@ impl Fixture {
         Self { cx, out: Sink::default(), soft: SoftState::new("".into(), None, 1) }
     }
 
-    /// Returns member 1 of a cluster whose observers report both planes as up.
+    /// Returns controller 1 of a cluster whose observers report both planes as up.
     pub(crate) fn new(cluster: Cluster) -> Self {
         let mut f = Self::unconfigured(cluster.clone());
         f.log(Command::Raise { ruleset: RULESET });

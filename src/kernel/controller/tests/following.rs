@@ -1,15 +1,14 @@
 //! Tests of DNS responses while a node may be behind, and of the alarm for a server that has not
 //! followed a switchover.
 //!
-//! A *trio* is the test harness: three controllers on a virtual clock. `Following` is the state
-//! machine that decides what a DNS server serves while its controller may be stale. A *name table*
-//! holds the routes behind all DNS names.
+//! `Following` is the state machine that decides what a DNS server serves while its controller may
+//! be stale. A *name table* holds the routes behind all DNS names.
 
 use super::*;
 use crate::ledger::{AlarmKind, WATCHED_SINCE};
 use crate::zone::{Zone, ZoneSettings};
 
-/// Returns a trio on a ruleset that watches DNS servers, with its leader and another member.
+/// Returns a trio on a ruleset that watches DNS servers, with its leader and another controller.
 fn trio() -> (Trio, MemberId, MemberId) {
     let mut trio = Trio::steady(Mode::Auto);
     trio.run_until("the newest rules", |t| t.view(1).ledger.ruleset() >= WATCHED_SINCE);
@@ -22,7 +21,7 @@ fn serials(view: &View) -> Vec<(String, u32)> {
     view.zones.iter().map(|(origin, zone)| (origin.clone(), zone.serial)).collect()
 }
 
-/// Returns the member's `Following` state after it has learned that no other server has newer
+/// Returns the controller's `Following` state after it has learned that no other server has newer
 /// zones.
 fn settled(trio: &Trio, of: MemberId) -> Following {
     let view = trio.view(of.0);
@@ -35,8 +34,8 @@ fn settled(trio: &Trio, of: MemberId) -> Following {
     following
 }
 
-/// Returns a trio whose users have moved to west while the other member's disk is stuck, with that
-/// member's `Following` state.
+/// Returns a trio whose users have moved to west while the other controller's disk is stuck, with
+/// that controller's `Following` state.
 fn behind() -> (Trio, MemberId, MemberId, Following) {
     let (mut trio, leader, other) = trio();
     let mut following = settled(&trio, other);

@@ -1,13 +1,11 @@
 //! Helpers that deliver gateway reports to a trio, and a test of counting lost connections.
-//!
-//! A *trio* is the test harness: three controllers on a virtual clock.
 
 use biplane_model::{Epoch, GroupName};
 
 use super::*;
 
 impl Trio {
-    /// Reports to all members that this process of `edge-1` follows `epoch`.
+    /// Reports to all controllers that this process of `edge-1` follows `epoch`.
     pub(super) fn gateway_says(&mut self, process: u64, epoch: Epoch) {
         self.gateway_reports("edge-1", process, BTreeMap::from([(group("shop"), epoch)]), 0);
     }
@@ -46,7 +44,7 @@ impl Trio {
         self.all_hear(&report);
     }
 
-    /// Delivers a gateway's report to every member.
+    /// Delivers a gateway's report to every controller.
     pub(super) fn all_hear(&mut self, report: &GatewayReport) {
         for id in self.nodes.keys() {
             self.inputs.push_back((*id, Input::Gateway(report.clone())));

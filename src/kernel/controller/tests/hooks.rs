@@ -116,16 +116,16 @@ fn new_leader_reruns_hook_interrupted_by_leader_death() {
     assert!(trio.ran.borrow().contains(&Hook::Before), "the new leader has run it");
 }
 
-fn lag(trio: &mut Trio, says: &str) {
-    trio.hook_results.insert(Hook::Replication, Ok(says.to_owned()));
+fn lag(trio: &mut Trio, expected: &str) {
+    trio.hook_results.insert(Hook::Replication, Ok(expected.to_owned()));
 }
 
 #[test]
 fn target_opens_only_if_lag_is_within_max_lag() {
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
-    for (says, opens) in [("500ms", true), ("501ms", false), ("soon", false)] {
+    for (expected, opens) in [("500ms", true), ("501ms", false), ("soon", false)] {
         let (mut trio, mut east, mut west) = with_agents_of(cluster.clone(), terms());
-        lag(&mut trio, says);
+        lag(&mut trio, expected);
         start_switch(&mut trio, "west", SwitchKind::Planned);
         run_until_step(
             &mut trio,
@@ -134,8 +134,8 @@ fn target_opens_only_if_lag_is_within_max_lag() {
         );
         let record = newest(&trio);
         let note = hook(&record, Hook::Replication).expect("it was asked");
-        assert_eq!(note.passed, says != "soon", "{note:?}");
-        assert_eq!(west.acts(trio.now), opens, "{says}");
+        assert_eq!(note.passed, expected != "soon", "{note:?}");
+        assert_eq!(west.acts(trio.now), opens, "{expected}");
         if !opens {
             // No plane ran the group during the wait. The source then resumes at a new epoch.
             trio.run_until("the way back", |t| t.last_state() == "undone");
@@ -347,14 +347,14 @@ fn hook_added_later_does_not_run_for_finished_switch() {
     trio.run(secs(2));
     start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the end", |t| t.last_state() == "done");
-    let wish = ConfigRequest {
+    let operation = ConfigRequest {
         text: "# with hooks".to_owned(),
         cluster: Arc::new(hooked(settings::cluster(Mode::Ask), false)),
         base: Some(1),
         dry_run: false,
         reason: String::new(),
     };
-    let reply = trio.ask_action(1, Action::Configure(Arc::new(wish)));
+    let reply = trio.ask_action(1, Action::Configure(Arc::new(operation)));
     assert!(matches!(reply, Response::Configured { changed: true, .. }), "{reply:?}");
     let leader = trio.leader().expect("a leader");
     trio.kill(leader);

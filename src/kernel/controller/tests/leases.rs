@@ -1,7 +1,5 @@
 //! Tests of exclusive groups with three controllers: agents that hold leases, and which of them may
 //! run the service when.
-//!
-//! A *holder* is an agent or a gateway that is registered for a lease.
 
 mod devices;
 mod rounds;
@@ -75,14 +73,14 @@ impl Agent {
         self.register_at(trio, (1, host))
     }
 
-    pub(super) fn register(&self, trio: &mut Trio, member: u64) -> bool {
+    pub(super) fn register(&self, trio: &mut Trio, controller: u64) -> bool {
         let host = if self.plane == plane("east") { "host-1" } else { "host-2" };
-        self.register_at(trio, (member, HostName::new(host).expect("a good name")))
+        self.register_at(trio, (controller, HostName::new(host).expect("a good name")))
     }
 
-    fn register_at(&self, trio: &mut Trio, (member, host): (u64, HostName)) -> bool {
+    fn register_at(&self, trio: &mut Trio, (controller, host): (u64, HostName)) -> bool {
         let reply = trio.ask_action(
-            member,
+            controller,
             Action::Register {
                 holder: self.holder.clone(),
                 host,
@@ -96,16 +94,16 @@ impl Agent {
     }
 
     /// Runs one round: checks the lease state, renews, and carries out the resulting orders.
-    pub(super) fn turn(&mut self, trio: &mut Trio, member: u64) {
-        let view = trio.view(member);
-        let Some(tenure) = view.ledger.tenure(&group("shop")).cloned() else { return };
-        if let Some(fence) = tenure.fence_standing().filter(|fence| fence.plane == self.plane) {
+    pub(super) fn turn(&mut self, trio: &mut Trio, controller: u64) {
+        let view = trio.view(controller);
+        let Some(lease) = view.ledger.tenure(&group("shop")).cloned() else { return };
+        if let Some(fence) = lease.fence_standing().filter(|fence| fence.plane == self.plane) {
             self.hold.fence(fence.epoch, fence.index);
         }
-        let mine = tenure.active().filter(|(at, _)| **at == self.plane).map(|(_, epoch)| epoch);
+        let mine = lease.active().filter(|(at, _)| **at == self.plane).map(|(_, epoch)| epoch);
         let now = trio.now;
         if let Some(renewal) = mine.and_then(|epoch| self.hold.renew(epoch, now)) {
-            let reply = trio.ask_action(member, Action::Renew([renewal].into()));
+            let reply = trio.ask_action(controller, Action::Renew([renewal].into()));
             if let Response::Renewed(answers) = reply {
                 for answer in answers {
                     if let RenewalReply::Granted(echo) = answer {
@@ -121,7 +119,7 @@ impl Agent {
                     let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
                     let holder = self.holder.clone();
                     let unwell = BTreeMap::new();
-                    trio.ask_action(member, Action::Started { holder, acts, unwell });
+                    trio.ask_action(controller, Action::Started { holder, acts, unwell });
                 }
                 HolderAction::Start { .. } => break,
                 HolderAction::Stop { .. } => self.hold.stopped(),
@@ -130,7 +128,7 @@ impl Agent {
                     let holder = self.holder.clone();
                     let after = BTreeSet::new();
                     let resigns = BTreeSet::new();
-                    trio.ask_action(member, Action::Return { holder, fences, after, resigns });
+                    trio.ask_action(controller, Action::Return { holder, fences, after, resigns });
                     self.hold.told(fence);
                 }
             }
@@ -142,8 +140,8 @@ impl Agent {
         self.able = true;
         self.hold.started();
         let view = trio.view(2);
-        let tenure = view.ledger.tenure(&group("shop")).expect("it is exclusive");
-        let (_, epoch) = tenure.active().expect("its plane may act");
+        let lease = view.ledger.tenure(&group("shop")).expect("it is exclusive");
+        let (_, epoch) = lease.active().expect("its plane may act");
         let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
         let holder = self.holder.clone();
         let unwell = BTreeMap::new();
@@ -185,7 +183,7 @@ pub(super) fn start_switch(trio: &mut Trio, to: &str, kind: SwitchKind) {
     assert!(matches!(reply, Response::Accepted { .. }), "{reply:?}");
 }
 
-/// Returns whether the last switchover has taken this step on any member.
+/// Returns whether the last switchover has taken this step on any controller.
 pub(super) fn has_taken_step(trio: &Trio, step: &str) -> bool {
     trio.nodes.values().any(|node| {
         let last = node.controller.ledger().switchovers().values().next_back();
@@ -219,18 +217,21 @@ fn status_reports_healthy_plane_without_active_agent() {
         assert_eq!(status.groups[0].decision, "stay");
         status.groups[0].because.clone()
     };
-    let said = because(&trio);
+    let output = because(&trio);
     assert!(
-        said.starts_with("shop may run on east, but no agent is registered there; start"),
-        "{said}"
+        output.starts_with("shop may run on east, but no agent is registered there; start"),
+        "{output}"
     );
     let mut east = Agent::new("agent-e", 1, "east");
     east.hold.set_terms(terms());
     east.able = false;
     assert!(east.register(&mut trio, 1));
     east.turn(&mut trio, 2);
-    let said = because(&trio);
-    assert!(said.starts_with("shop may run on east, but no agent there has reported"), "{said}");
+    let output = because(&trio);
+    assert!(
+        output.starts_with("shop may run on east, but no agent there has reported"),
+        "{output}"
+    );
     east.acts_at_last(&mut trio);
     assert_eq!(because(&trio), "the active plane is healthy");
 }
@@ -282,11 +283,11 @@ fn lease_wait_survives_leader_death_but_restarts_after_full_restart() {
         trio.run(secs(3));
         let leader = trio.leader().expect("a leader");
         let dead: Vec<MemberId> = if all { [1, 2, 3].map(MemberId).to_vec() } else { vec![leader] };
-        for member in &dead {
-            trio.kill(*member);
+        for controller in &dead {
+            trio.kill(*controller);
         }
         if all {
-            dead.iter().for_each(|member| trio.restart(*member));
+            dead.iter().for_each(|controller| trio.restart(*controller));
         }
         let from = if all { trio.now } else { fenced };
         trio.run_until("a leader", |t| t.leader().is_some());
@@ -387,14 +388,14 @@ fn removed_holder_is_waited_out_and_then_forgotten() {
     let name = east.holder.name.clone();
     let reply = trio.ask_action(3, Action::RemoveHolder { name, reason: String::new() });
     assert!(matches!(reply, Response::Done), "{reply:?}");
-    let seats = |trio: &Trio| {
+    let holders = |trio: &Trio| {
         trio.view(1).ledger.tenure(&group("shop")).expect("it is exclusive").seats().len()
     };
     trio.run(secs(4));
-    assert_eq!(seats(&trio), 2);
+    assert_eq!(holders(&trio), 2);
     east.turn(&mut trio, 2);
     trio.run(secs(3));
-    assert_eq!(seats(&trio), 1, "{}", trio.trace.join("\n"));
+    assert_eq!(holders(&trio), 1, "{}", trio.trace.join("\n"));
     assert!(east.hold.right(trio.now).is_none());
     // With no registered holder to confirm a stop, only the lease time proves it.
     start_switch(&mut trio, "west", SwitchKind::Forced);

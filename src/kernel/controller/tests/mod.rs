@@ -19,6 +19,7 @@ mod gateways;
 mod hooks;
 mod leases;
 mod lost_gateways;
+mod notifications;
 mod overview;
 mod proposers;
 mod repaired;
@@ -27,7 +28,6 @@ mod settings;
 mod shifting;
 mod shown;
 mod sites;
-mod telling;
 mod upgrades;
 mod verify;
 mod visitors;
@@ -276,8 +276,8 @@ fn report_outdated_on_arrival_is_corrected() {
     let mut trio = Trio::steady(Mode::Observe);
     let leader = trio.leader().expect("a leader");
     let late = trio.nodes.keys().copied().find(|id| *id != leader).expect("a follower");
-    let says = |trio: &Trio, member: MemberId| {
-        let name = trio.nodes[&member].controller.cx.file.members[&member].name.clone();
+    let expected = |trio: &Trio, controller: MemberId| {
+        let name = trio.nodes[&controller].controller.cx.file.members[&controller].name.clone();
         let status = trio.view(leader.0).status(trio.now);
         status.groups[0].services[0].planes[&plane("east")].reports[&name]
     };
@@ -291,10 +291,10 @@ fn report_outdated_on_arrival_is_corrected() {
     trio.run_until("it sees the plane down", |t| sees(t) == HealthState::Down);
     trio.set_plane("east", true);
     trio.run_until("it sees the plane up", |t| sees(t) == HealthState::Up);
-    assert_eq!(says(&trio, late), HealthState::Up, "nobody has heard of it");
+    assert_eq!(expected(&trio, late), HealthState::Up, "nobody has heard of it");
     trio.unmuffle();
     trio.run(Duration::from_secs(3));
-    assert_eq!(says(&trio, late), HealthState::Up);
+    assert_eq!(expected(&trio, late), HealthState::Up);
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn overview_of_idle_cluster_does_not_change() {
     trio.run(Duration::from_millis(7_350));
     assert_eq!(overview(&trio, 2, &GroupPage::default()), before);
     assert_eq!(before.counts, Counts { groups: 1, matching: 1, ..Counts::default() });
-    assert!(before.members.iter().all(|member| member.api.is_some()));
+    assert!(before.members.iter().all(|controller| controller.api.is_some()));
 }
 
 #[test]

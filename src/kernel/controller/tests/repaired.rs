@@ -1,7 +1,4 @@
 //! Tests of recovery from lost, late and reordered messages, and of queue limits.
-//!
-//! The *outbox* holds the commands that the leader has yet to log, and a command's *weight* is its
-//! approximate size.
 
 use biplane_model::{
     Epoch, LedgerTime, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings, QuestionId, ServiceName,
@@ -100,9 +97,8 @@ impl LoneController {
     }
 
     /// Like `say`, but returns only the vote in round `id`.
-    fn next_ballot(&mut self, id: QuestionId) -> Option<Command> {
-        let of =
-            |said: &Command| matches!(said, Command::Ballot { question, .. } if *question == id);
+    fn next_vote(&mut self, id: QuestionId) -> Option<Command> {
+        let of = |output: &Command| matches!(output, Command::Ballot { question, .. } if *question == id);
         self.say().into_iter().find(of)
     }
 }
@@ -139,22 +135,22 @@ fn vote_outdated_in_flight_is_resent() {
     let groups = [group("shop")].into();
     alone.log(vec![Command::Question { groups, config: 1, why: "test".into() }]);
     let id = *alone.controller.ledger().questions().keys().next().expect("a question");
-    let ballot = |alone: &mut LoneController| {
+    let vote = |alone: &mut LoneController| {
         alone.now = alone.now + limits::RESEND;
         alone.controller.cx.now = alone.now;
-        alone.next_ballot(id)
+        alone.next_vote(id)
     };
     alone.turns(5, true);
-    let up = ballot(&mut alone).expect("a first ballot");
+    let up = vote(&mut alone).expect("a first ballot");
     alone.log(vec![up]);
     alone.turns(5, false);
-    let down = ballot(&mut alone).expect("east is down");
+    let down = vote(&mut alone).expect("east is down");
     alone.turns(5, true);
-    assert_eq!(ballot(&mut alone), None, "the ledger still holds up");
+    assert_eq!(vote(&mut alone), None, "the ledger still holds up");
     alone.log(vec![down]);
     let held = alone.controller.ledger().voice(MemberId(3), &web(), 0, Evidence::Ballots(id));
     assert_eq!(held, HealthState::Down);
-    assert!(alone.next_ballot(id).is_some(), "the ledger holds down, and it is up");
+    assert!(alone.next_vote(id).is_some(), "the ledger holds down, and it is up");
 }
 
 #[test]
@@ -174,7 +170,7 @@ fn round_closed_within_snapshot_gets_no_more_votes() {
     alone.controller.restore(&SnapshotRecord { index, term: 1, membership, data });
     alone.turns(5, false);
     alone.controller.cx.now = alone.now + limits::RESEND;
-    assert_eq!(alone.next_ballot(id), None);
+    assert_eq!(alone.next_vote(id), None);
 }
 
 #[test]
@@ -288,7 +284,7 @@ fn gateway_beyond_table_limit_is_not_stored() {
     let now = trio.now;
     let controller = &mut trio.nodes.get_mut(&MemberId(1)).expect("a member").controller;
     for number in 0..=limits::GATEWAYS {
-        assert_eq!(controller.soft.gateways.heard().len(), number, "all up to the limit");
+        assert_eq!(controller.soft.gateways.last_reports().len(), number, "all up to the limit");
         let report = GatewayReport {
             gateway: GatewayName::new(&format!("edge-{number}")).expect("a good name"),
             incarnation: Incarnation(1),
@@ -302,8 +298,13 @@ fn gateway_beyond_table_limit_is_not_stored() {
         };
         controller.handle(now, Input::Gateway(report));
     }
-    assert_eq!(controller.soft.gateways.heard().len(), limits::GATEWAYS, "and no more");
-    let kept =
-        controller.soft.gateways.heard().values().map(|heard| heard.report.groups.len()).max();
+    assert_eq!(controller.soft.gateways.last_reports().len(), limits::GATEWAYS, "and no more");
+    let kept = controller
+        .soft
+        .gateways
+        .last_reports()
+        .values()
+        .map(|received| received.report.groups.len())
+        .max();
     assert_eq!(kept, Some(1), "what it says of groups that there are not is not kept");
 }

@@ -84,10 +84,10 @@ fn drill_due_without_leader_starts_late_or_is_skipped() {
             (usize::from(!skips), usize::from(skips))
         );
         if skips {
-            let said = &skipped(&trio)[0];
+            let output = &skipped(&trio)[0];
             assert!(
-                said.contains("due on Tue 2023-11-14 22:15 UTC") && said.contains("within 1m"),
-                "{said}"
+                output.contains("due on Tue 2023-11-14 22:15 UTC") && output.contains("within 1m"),
+                "{output}"
             );
         }
     }
@@ -157,8 +157,8 @@ fn no_drill_starts_in_excluded_window_or_with_disagreeing_clocks() {
     trio.run(secs(50));
     trio.run_until("the first", |t| !begun(t).is_empty());
     assert_eq!(begun(&trio)[0].0, "22:15:00");
-    let said = skipped(&trio);
-    assert!(said.len() == 1 && said[0].contains("`except` has 2023-11-14 to"), "{said:?}");
+    let output = skipped(&trio);
+    assert!(output.len() == 1 && output[0].contains("`except` has 2023-11-14 to"), "{output:?}");
 
     let mut trio = Trio::of(with_scheduled_drill("14 22 * * *", Vec::new()));
     trio.run_until("the configuration", Trio::configured);
@@ -212,14 +212,14 @@ fn group_without_recent_drill_raises_alarm() {
     let mut cluster = settings::cluster(Mode::Ask);
     cluster.goals.drill = Some(secs(30 * 24 * 3_600));
     let mut trio = Trio::steady_of(cluster);
-    let told = |trio: &Trio| {
+    let reported = |trio: &Trio| {
         let view = trio.views().max_by_key(|view| view.applied).expect("somebody lives");
         let mut open = view.ledger.alarms_kept().open.values();
         open.any(|alarm| {
             alarm.condition.text.legacy().contains("no drill of shop has succeeded within")
         })
     };
-    trio.run_until("people are told", told);
+    trio.run_until("people are told", reported);
     assert!(trio.view(1).status(trio.now).groups[0].drill_overdue);
     let kind = DrillKind::Switch;
     let overrides = BTreeSet::new();
@@ -236,7 +236,7 @@ fn group_without_recent_drill_raises_alarm() {
         reason,
     };
     trio.ask_action(1, Action::Drill(drill));
-    trio.run_until("it is over", |t| !told(t));
+    trio.run_until("it is over", |t| !reported(t));
     assert!(!trio.view(1).status(trio.now).groups[0].drill_overdue);
 }
 

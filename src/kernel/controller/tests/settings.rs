@@ -23,7 +23,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
     let address = |id: u64, port: u16| {
         std::net::SocketAddr::from(([10, 1, 0, u8::try_from(id).expect("small")], port))
     };
-    let member = |id: u64, name: &str, at: &str| Member {
+    let controller = |id: u64, name: &str, at: &str| Member {
         id: MemberId(id),
         name: MemberName::new(name).expect("a good name"),
         site: site(at),
@@ -32,7 +32,8 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
         api_address: Some(address(id, 7400).into()),
         dns_address: Some(address(id, 53).into()),
     };
-    let members = [member(1, "a", "east"), member(2, "b", "west"), member(3, "c", "third")];
+    let controllers =
+        [controller(1, "a", "east"), controller(2, "b", "west"), controller(3, "c", "third")];
     let target = |host: &str| {
         Arc::new(ProbeTarget {
             endpoint: Endpoint { host: host.to_owned(), port: 80 },
@@ -64,7 +65,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
             Plane { name: plane("east"), site: site("east") },
             Plane { name: plane("west"), site: site("west") },
         ],
-        members: members.into_iter().map(|m| (m.id, m)).collect(),
+        members: controllers.into_iter().map(|m| (m.id, m)).collect(),
         observers: BTreeMap::new(),
         services: BTreeMap::from([(web.clone(), service)]),
         groups: BTreeMap::from([(group("shop"), shop(mode, web))]),

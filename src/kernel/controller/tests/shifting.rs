@@ -1,6 +1,4 @@
 //! Tests of the leader's comparison of the planes in a gradual shift, based on gateway counters.
-//!
-//! A *trio* is the test harness: three controllers on a virtual clock.
 
 use biplane_model::{Epoch, Verdict};
 

@@ -1,5 +1,5 @@
-//! Tests of what `status` and `explain` show in an incident: missing members, stuck switchovers and
-//! stale state.
+//! Tests of what `status` and `explain` show in an incident: missing controllers, stuck switchovers
+//! and stale state.
 
 use biplane_model::Epoch;
 
@@ -10,8 +10,8 @@ fn status(trio: &Trio, id: u64) -> Status {
 }
 
 fn role(status: &Status, id: u64) -> &str {
-    let member = status.members.iter().find(|member| member.id == MemberId(id));
-    member.expect("a member").role.as_str()
+    let controller = status.members.iter().find(|controller| controller.id == MemberId(id));
+    controller.expect("a member").role.as_str()
 }
 
 #[test]
@@ -99,18 +99,21 @@ fn explanation_of_healthy_group_lists_every_unmet_condition() {
         Action::Drain { plane: plane("west"), on: true, reason: "works".to_owned(), for_ms: None };
     assert!(matches!(trio.ask_action(1, drain), Response::Done));
     let conditions = |trio: &Trio| {
-        let told = trio.view(1).explain(trio.now, &group("shop")).expect("a group");
-        told.would_switch_if.join("; ")
+        let reported = trio.view(1).explain(trio.now, &group("shop")).expect("a group");
+        reported.would_switch_if.join("; ")
     };
-    let told = conditions(&trio);
+    let reported = conditions(&trio);
     for part in [
         "a critical service is down",
         "the plane is allowed as a target again (`biplane include`)",
         "mode is auto",
     ] {
-        assert!(told.contains(part), "{told}");
+        assert!(reported.contains(part), "{reported}");
     }
-    assert!(!told.contains("observers agree") && !told.contains("second site"), "{told}");
+    assert!(
+        !reported.contains("observers agree") && !reported.contains("second site"),
+        "{reported}"
+    );
 }
 
 #[test]
@@ -138,17 +141,17 @@ fn restart_does_not_repeat_old_events() {
     trio.ask(1, switch("shop", Some("west"), SwitchKind::Planned));
     trio.run_until("done", |t| t.last_state() == "done");
     trio.run(Duration::from_secs(2));
-    let told = |trio: &Trio, from: usize| {
+    let reported = |trio: &Trio, from: usize| {
         let lines = trio.trace[from..].iter();
         lines.filter(|line| line.contains("switchover") && line.contains("done")).count()
     };
-    assert!(told(&trio, 0) >= 3, "each told it when it happened: {:?}", trio.trace);
+    assert!(reported(&trio, 0) >= 3, "each told it when it happened: {:?}", trio.trace);
     trio.kill(MemberId(2));
     let from = trio.trace.len();
     trio.restart(MemberId(2));
     trio.run(Duration::from_secs(3));
     assert_eq!(trio.view(2).switchovers().next().expect("there is one").state, "done");
-    assert_eq!(told(&trio, from), 0, "{:?}", &trio.trace[from..]);
+    assert_eq!(reported(&trio, from), 0, "{:?}", &trio.trace[from..]);
 }
 
 #[test]

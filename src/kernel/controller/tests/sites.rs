@@ -1,6 +1,4 @@
 //! Tests that the loss of a site causes one notification, and so does its return.
-//!
-//! A *trio* is the test harness: three controllers on a virtual clock.
 
 use biplane_model::{NotifyName, ServiceName};
 use serde_json::Value;
@@ -53,8 +51,8 @@ fn lose_east(trio: &mut Trio) {
 /// Returns the messages since the last call, except failover notices and clock alarms. A restart in
 /// these tests sets the clock back.
 fn pages(trio: &Trio) -> Vec<Value> {
-    let told = trio.pager.told.take();
-    let all = told.iter().map(|body| serde_json::from_str::<Value>(body).unwrap());
+    let reported = trio.pager.told.take();
+    let all = reported.iter().map(|body| serde_json::from_str::<Value>(body).unwrap());
     all.filter(|message| message["kind"] != "failover" && message["kind"] != "clock").collect()
 }
 

@@ -1,8 +1,7 @@
 //! Tests of verification and prechecks when DNS servers, gateways or observers are silent, outdated
 //! or disagree.
 //!
-//! A *trio* is the test harness: three controllers on a virtual clock. A *receipt* is the runtime's
-//! report of a query's result. Each query in flight takes one of a limited number of *slots*.
+//! Each query in flight takes one of a limited number of *slots*.
 
 use biplane_model::{Epoch, GatewayName};
 
@@ -188,7 +187,7 @@ fn older_gateway_process_counts_only_when_newer_is_silent() {
 fn new_leader_undoes_switchover_if_fresh_votes_reject_target() {
     let mut trio = with_long_verify_timeout(Mode::Ask);
     let leader = trio.leader().expect("a leader");
-    // Keep the other members' votes from reaching the first leader.
+    // Keep the other controllers' votes from reaching the first leader.
     trio.network.mute.extend((1..=3).map(MemberId).filter(|id| *id != leader));
     let reply = trio.ask(leader.0, switch("shop", Some("west"), SwitchKind::Planned));
     assert!(matches!(reply, Response::Accepted { .. }), "{reply:?}");

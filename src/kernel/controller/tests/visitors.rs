@@ -1,7 +1,5 @@
 //! Tests of standalone observers. With three controllers and two observers, a majority is three of
 //! five.
-//!
-//! A *trio* is the test harness: three controllers on a virtual clock.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -46,8 +44,8 @@ impl StandaloneObservers {
         }
         for _ in 0..self.copies() {
             let place = self.draw(self.told.len() + 1);
-            let told = ObserverInput::Told { from, frame: frame.clone() };
-            self.told.insert(place, (to, told));
+            let reported = ObserverInput::Told { from, frame: frame.clone() };
+            self.told.insert(place, (to, reported));
         }
         true
     }
@@ -158,7 +156,7 @@ impl Trio {
 
     fn role(&self, id: MemberId) -> String {
         let status = self.view(self.nodes.keys().next().expect("a node").0).status(self.now);
-        let of = status.members.into_iter().find(|member| member.id == id);
+        let of = status.members.into_iter().find(|controller| controller.id == id);
         let of = of.expect("it is listed");
         assert_eq!(of.kind, if id.0 > 100 { "observer" } else { "controller" });
         of.role
@@ -206,7 +204,7 @@ fn lost_observers_do_not_lower_majority_and_count_on_return() {
     assert!(trio.all_on("east"), "two of five are no majority");
     trio.visitors.asleep.clear();
     trio.run_until("both back", |t| t.role(ONE) == "observer" && t.says(ONE, 0) == HealthState::Up);
-    // With one member dead, the observers complete the majority.
+    // With one controller dead, the observers complete the majority.
     trio.blind.clear();
     trio.kill(MemberId(3));
     trio.set_plane("east", false);
@@ -272,11 +270,11 @@ fn observer_impersonating_member_is_rejected() {
         // Start a new process each time, because the warning is emitted once per process.
         trio.start_observer(ONE, 2 + turn as u64);
         trio.run(Duration::from_secs(2));
-        let told = |t: &Trio| t.trace.iter().filter(|l| l.contains("was rejected")).count();
-        let before = told(&trio);
+        let reported = |t: &Trio| t.trace.iter().filter(|l| l.contains("was rejected")).count();
+        let before = reported(&trio);
         trio.inputs.push_back((leader, Input::Peer { from: ONE, frame: message.encode() }));
         trio.run(Duration::from_secs(1));
-        assert_eq!(told(&trio), before + 1, "{}", trio.trace.join("\n"));
+        assert_eq!(reported(&trio), before + 1, "{}", trio.trace.join("\n"));
     }
     assert!(trio.all_on("east") && trio.view(1).switchovers().next().is_none());
     assert_ne!(trio.says(MemberId(2), 0), HealthState::Unknown, "nobody spoke for member 2");

@@ -16,29 +16,31 @@ pub(crate) type Observations = BTreeMap<GroupName, Vec<Observation>>;
 
 /// A gateway's last observations, and when they arrived.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Heard {
+struct ReceivedObservations {
     at: Moment,
     observations: Observations,
 }
 
-/// The observations of all gateways. Every member keeps them, because any may lead next.
+/// The observations of all gateways. Every controller keeps them, because any may lead next.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct UserReports {
-    heard: BTreeMap<GatewayName, Heard>,
+    #[serde(rename = "heard")]
+    received: BTreeMap<GatewayName, ReceivedObservations>,
     /// The groups with failing users in a report that the leader has not judged yet.
     to_judge: BTreeSet<GroupName>,
-    /// When this member last proposed the evidence of each group.
+    /// When this controller last proposed the evidence of each group.
     proposed: BTreeMap<GroupName, Moment>,
 }
 
 impl UserReports {
-    /// Records a gateway's observations, and relays them to the other members.
+    /// Records a gateway's observations, and relays them to the other controllers.
     pub(crate) fn pass_on(&mut self, cx: &Context, out: &mut Sink, report: &GatewayReport) {
         let gateway = &report.gateway;
-        let known = self.heard.contains_key(gateway);
+        let known = self.received.contains_key(gateway);
         self.on_observations(cx, gateway.clone(), report.users.clone());
-        // Only groups with `max_errors` are kept, so members that lack this message never get it.
-        let kept = self.heard.get(gateway).map(|heard| heard.observations.clone());
+        // Only groups with `max_errors` are kept, so controllers that lack this message never get
+        // it.
+        let kept = self.received.get(gateway).map(|received| received.observations.clone());
         if known || kept.is_some() {
             out.broadcast(cx, &PeerMessage::Users(gateway.clone(), kept.unwrap_or_default()));
         }
@@ -56,16 +58,16 @@ impl UserReports {
             config.groups.get(group).is_some_and(|it| it.policy.max_errors.is_some())
         };
         observations.retain(|group, planes| watched(group) && planes.len() <= config.planes.len());
-        self.heard.retain(|name, heard| *name != gateway && is_fresh(cx, heard));
+        self.received.retain(|name, received| *name != gateway && is_fresh(cx, received));
         self.to_judge.retain(watched);
-        if observations.is_empty() || self.heard.len() >= limits::GATEWAYS {
+        if observations.is_empty() || self.received.len() >= limits::GATEWAYS {
             return;
         }
         let failing = observations.iter().filter(|(group, it)| {
             it.iter().any(|it| it.failing_ms > 0) || cx.ledger.user_errors(group).is_some()
         });
         self.to_judge.extend(failing.map(|(group, _)| group.clone()));
-        self.heard.insert(gateway, Heard { at: cx.now, observations });
+        self.received.insert(gateway, ReceivedObservations { at: cx.now, observations });
     }
 
     /// Proposes the observations that prove a failure or refute it, and renews a proof before it
@@ -81,9 +83,9 @@ impl UserReports {
             let Some(route) = cx.ledger.routes().get(&group) else { continue };
             let news = config.planes.iter().find_map(|plane| {
                 let applies = |it: &&Observation| it.plane == plane.name && it.epoch == route.epoch;
-                let fresh = self.heard.iter().filter(|(_, heard)| is_fresh(cx, heard));
-                let gateways = fresh.filter_map(|(name, heard)| {
-                    let observation = heard.observations.get(&group)?.iter().find(applies)?;
+                let fresh = self.received.iter().filter(|(_, received)| is_fresh(cx, received));
+                let gateways = fresh.filter_map(|(name, received)| {
+                    let observation = received.observations.get(&group)?.iter().find(applies)?;
                     Some((name.clone(), observation.clone()))
                 });
                 let gateways = gateways.collect();
@@ -100,6 +102,6 @@ impl UserReports {
     }
 }
 
-fn is_fresh(cx: &Context, heard: &Heard) -> bool {
-    cx.now.since(heard.at) < limits::OBSERVATIONS_LAST
+fn is_fresh(cx: &Context, received: &ReceivedObservations) -> bool {
+    cx.now.since(received.at) < limits::OBSERVATIONS_LAST
 }

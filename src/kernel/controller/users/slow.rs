@@ -1,5 +1,5 @@
-//! Members tell each other in which groups their plane comparison finds the active plane worse. If
-//! a majority does, the leader proposes a shift away from that plane (a relief).
+//! Controllers tell each other in which groups their plane comparison finds the active plane worse.
+//! If a majority does, the leader proposes a shift away from that plane (a relief).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, Sink, limits};
 use crate::ledger::{Command, ReliefCommand};
 
-/// One member's finding against a group's active plane.
+/// One controller's finding against a group's active plane.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Finding {
     /// The epoch of the route at that time.
@@ -24,25 +24,26 @@ pub(crate) struct Finding {
     text: Reason,
 }
 
-/// A member's findings from its last window, and when they arrived.
+/// A controller's findings from its last window, and when they arrived.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Heard {
+struct ReceivedFindings {
     at: Moment,
     findings: BTreeMap<GroupName, Finding>,
 }
 
-/// The findings of all members. Every member keeps them, because any may lead next.
+/// The findings of all controllers. Every controller keeps them, because any may lead next.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SlowPlanes {
-    /// The revision of this member's comparison that it has shared.
+    /// The revision of this controller's comparison that it has shared.
     shared: u64,
-    heard: BTreeMap<MemberId, Heard>,
+    #[serde(rename = "heard")]
+    received: BTreeMap<MemberId, ReceivedFindings>,
     /// Whether findings have arrived that the leader has not counted yet.
     changed: bool,
 }
 
 impl SlowPlanes {
-    /// Shares this member's findings once in each window, if any group has `when_slow`.
+    /// Shares this controller's findings once in each window, if any group has `when_slow`.
     pub(crate) fn share(&mut self, cx: &Context, out: &mut Sink, peers: &Peers, learned: &Learned) {
         if std::mem::replace(&mut self.shared, learned.revision()) == learned.revision() {
             return;
@@ -66,14 +67,14 @@ impl SlowPlanes {
     pub(crate) fn on_findings(
         &mut self,
         cx: &Context,
-        member: MemberId,
+        controller: MemberId,
         findings: BTreeMap<GroupName, Finding>,
     ) {
         let Some(config) = cx.ledger.config() else { return };
-        self.heard.insert(member, Heard { at: cx.now, findings });
-        self.heard.retain(|id, heard| {
-            config.members.values().any(|member| member.id == *id)
-                && cx.now.since(heard.at) < config.comparison.window * 2
+        self.received.insert(controller, ReceivedFindings { at: cx.now, findings });
+        self.received.retain(|id, received| {
+            config.members.values().any(|controller| controller.id == *id)
+                && cx.now.since(received.at) < config.comparison.window * 2
         });
         self.changed = true;
     }
@@ -84,7 +85,7 @@ impl SlowPlanes {
         if !std::mem::take(&mut self.changed) {
             return;
         }
-        let found = self.heard.values().flat_map(|heard| heard.findings.keys());
+        let found = self.received.values().flat_map(|received| received.findings.keys());
         for group in found.collect::<BTreeSet<_>>() {
             let command = self.relief(cx, group, learned);
             if let Some(command) = command.filter(|it| cx.ledger.relief_start(it).is_some()) {
@@ -94,7 +95,7 @@ impl SlowPlanes {
         let controllers = cx.ledger.config().map_or(0, |config| config.members.len());
         for ask in cx.ledger.asks().values().filter(|ask| ask.state.live() && ask.shifts.is_some())
         {
-            let content = self.heard.values().filter(|it| !it.findings.contains_key(&ask.group));
+            let content = self.received.values().filter(|it| !it.findings.contains_key(&ask.group));
             if content.count() * 2 > controllers {
                 out.propose(Command::AskOver { ask: ask.id, why: reasons::relief_needless() });
             }
@@ -104,10 +105,10 @@ impl SlowPlanes {
     fn relief(&self, cx: &Context, group: &GroupName, learned: &Learned) -> Option<ReliefCommand> {
         let base = cx.ledger.routes().get(group)?.epoch;
         let drill = cx.ledger.injecting(group);
-        let findings = self.heard.iter().filter_map(|(member, heard)| {
+        let findings = self.received.iter().filter_map(|(controller, received)| {
             Some((
-                *member,
-                heard.findings.get(group).filter(|it| (it.epoch, it.drill) == (base, drill))?,
+                *controller,
+                received.findings.get(group).filter(|it| (it.epoch, it.drill) == (base, drill))?,
             ))
         });
         Some(ReliefCommand {
@@ -115,7 +116,7 @@ impl SlowPlanes {
             base,
             drill,
             finding: findings.clone().next()?.1.text.clone(),
-            members: findings.map(|(member, _)| member).collect(),
+            members: findings.map(|(controller, _)| controller).collect(),
             capacity_proven: learned.standby_has_capacity(&cx.ledger, group),
         })
     }

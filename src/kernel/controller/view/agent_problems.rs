@@ -7,7 +7,7 @@ use biplane_model::{GroupName, PlaneName, Reason, reasons};
 
 use super::leases::{AgentProblem, LeaseStatus, UnreturnedStatus};
 use super::states::OnLoss;
-use crate::controller::lease::heard::HolderLiveness;
+use crate::controller::lease::contacts::HolderLiveness;
 use crate::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
 use crate::ledger::{Cluster, Ledger};
 
@@ -16,21 +16,21 @@ impl HolderLiveness<'_> {
     /// sends no renewals, so it is not reported as silent.
     pub(crate) fn trouble(
         &self,
-        tenure: &GroupLease,
-        seat: &RegisteredHolder,
+        lease: &GroupLease,
+        holder: &RegisteredHolder,
         known: &Registration,
     ) -> Option<AgentProblem> {
         if known.gateway || known.standing != (RegistrationState::Live {}) {
             return None;
         }
-        let fenced = tenure.fence_standing().filter(|fence| fence.plane == seat.plane);
-        let now = |epoch| tenure.active() == Some((&seat.plane, epoch));
+        let fenced = lease.fence_standing().filter(|fence| fence.plane == holder.plane);
+        let now = |epoch| lease.active() == Some((&holder.plane, epoch));
         let unwell = known.unwell.as_ref().filter(|unwell| now(unwell.epoch));
         match unwell {
             Some(unwell) if unwell.stopped => Some(AgentProblem::Stopped),
             // A fenced agent sends no renewals either.
             _ if fenced.is_some() => None,
-            _ => match self.silence(tenure, seat) {
+            _ => match self.silence(lease, holder) {
                 Some(silent) => Some(AgentProblem::Silent(silent)),
                 None => unwell.map(|_| AgentProblem::Failing),
             },
@@ -45,10 +45,10 @@ impl HolderLiveness<'_> {
         group: &GroupName,
     ) -> Option<LeaseStatus> {
         let exclusive = config.groups.get(group)?.exclusive.as_ref()?;
-        let tenure = ledger.tenure(group)?;
+        let lease = ledger.tenure(group)?;
         let trouble =
-            |seat: &RegisteredHolder, known: &Registration| self.trouble(tenure, seat, known);
-        let mut status = LeaseStatus::new(config, group, exclusive, tenure, trouble);
+            |holder: &RegisteredHolder, known: &Registration| self.trouble(lease, holder, known);
+        let mut status = LeaseStatus::new(config, group, exclusive, lease, trouble);
         if status.on_loss == OnLoss::Stop && ledger.database(group).is_some_and(|(it, _)| it.peer) {
             status.on_loss = OnLoss::Peer.to_string();
         }
@@ -70,13 +70,13 @@ impl HolderLiveness<'_> {
         ledger: &Ledger,
         group: &GroupName,
     ) -> Option<String> {
-        let tenure = ledger.tenure(group)?;
-        let (plane, _) = tenure.active()?;
-        let seats = tenure.seats().iter().filter(|(seat, _)| seat.plane == *plane);
-        seats
-            .filter_map(|(seat, known)| {
-                let trouble = self.trouble(tenure, seat, known)?;
-                Some(describe(ledger, &trouble, group, (seat, known)).to_string())
+        let lease = ledger.tenure(group)?;
+        let (plane, _) = lease.active()?;
+        let holders = lease.seats().iter().filter(|(holder, _)| holder.plane == *plane);
+        holders
+            .filter_map(|(holder, known)| {
+                let trouble = self.trouble(lease, holder, known)?;
+                Some(describe(ledger, &trouble, group, (holder, known)).to_string())
             })
             .next()
     }
@@ -89,14 +89,14 @@ impl HolderLiveness<'_> {
         group: &GroupName,
         to: &PlaneName,
     ) -> Vec<String> {
-        let Some(tenure) = ledger.tenure(group) else { return Vec::new() };
+        let Some(lease) = ledger.tenure(group) else { return Vec::new() };
         let mut warnings = Vec::new();
-        for (seat, known) in tenure.seats().iter().filter(|(seat, _)| seat.plane != *to) {
-            if let Some(trouble @ AgentProblem::Silent(_)) = self.trouble(tenure, seat, known) {
-                warnings.push(describe(ledger, &trouble, group, (seat, known)));
+        for (holder, known) in lease.seats().iter().filter(|(holder, _)| holder.plane != *to) {
+            if let Some(trouble @ AgentProblem::Silent(_)) = self.trouble(lease, holder, known) {
+                warnings.push(describe(ledger, &trouble, group, (holder, known)));
             }
         }
-        warnings.extend(missing_standby_agent(tenure, group, to));
+        warnings.extend(missing_standby_agent(lease, group, to));
         warnings.iter().map(ToString::to_string).collect()
     }
 
@@ -107,20 +107,20 @@ impl HolderLiveness<'_> {
         ledger: &Ledger,
     ) -> BTreeMap<String, (GroupName, Reason)> {
         let mut all = BTreeMap::new();
-        for (group, tenure) in ledger.tenures() {
-            for (seat, known) in tenure.seats() {
-                let Some(trouble) = self.trouble(tenure, seat, known) else { continue };
-                let words = describe(ledger, &trouble, group, (seat, known));
-                all.entry(seat.holder.name.to_string()).or_insert_with(|| (group.clone(), words));
+        for (group, lease) in ledger.tenures() {
+            for (holder, known) in lease.seats() {
+                let Some(trouble) = self.trouble(lease, holder, known) else { continue };
+                let words = describe(ledger, &trouble, group, (holder, known));
+                all.entry(holder.holder.name.to_string()).or_insert_with(|| (group.clone(), words));
             }
         }
-        for (group, tenure) in ledger.tenures() {
+        for (group, lease) in ledger.tenures() {
             let Some(config) = ledger.config().filter(|config| config.groups.contains_key(group))
             else {
                 continue;
             };
-            if let Some(to) = tenure.active().and_then(|(plane, _)| config.other_plane(plane))
-                && let Some(text) = missing_standby_agent(tenure, group, to)
+            if let Some(to) = lease.active().and_then(|(plane, _)| config.other_plane(plane))
+                && let Some(text) = missing_standby_agent(lease, group, to)
             {
                 all.insert(format!("{group} on {to}"), (group.clone(), text));
             }
@@ -144,23 +144,23 @@ fn describe(
     ledger: &Ledger,
     trouble: &AgentProblem,
     group: &GroupName,
-    (seat, known): (&RegisteredHolder, &Registration),
+    (holder, known): (&RegisteredHolder, &Registration),
 ) -> Reason {
-    let (name, host) = (&seat.holder.name, &known.host);
-    let expires = ledger.tenure(group).is_some_and(|tenure| !tenure.keeps());
+    let (name, host) = (&holder.holder.name, &known.host);
+    let expires = ledger.tenure(group).is_some_and(|lease| !lease.keeps());
     match ledger.database(group) {
         Some((database, _)) if expires && matches!(trouble, AgentProblem::Silent(_)) => {
             reasons::data_agent_unreachable(name, host, &database.name)
         }
-        _ => trouble.words(group, &seat.plane, (name, host)),
+        _ => trouble.words(group, &holder.plane, (name, host)),
     }
 }
 
 /// Returns a warning if the group is run by agents but has none on plane `to`.
-fn missing_standby_agent(tenure: &GroupLease, group: &GroupName, to: &PlaneName) -> Option<Reason> {
+fn missing_standby_agent(lease: &GroupLease, group: &GroupName, to: &PlaneName) -> Option<Reason> {
     let is_agent =
         |known: &Registration| !known.gateway && known.standing == (RegistrationState::Live {});
-    let mut agents = tenure.seats().iter().filter(|(_, known)| is_agent(known)).peekable();
+    let mut agents = lease.seats().iter().filter(|(_, known)| is_agent(known)).peekable();
     agents.peek()?;
-    agents.all(|(seat, _)| seat.plane != *to).then(|| reasons::no_standby_agent(&group, &to))
+    agents.all(|(holder, _)| holder.plane != *to).then(|| reasons::no_standby_agent(&group, &to))
 }

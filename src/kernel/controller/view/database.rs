@@ -1,7 +1,5 @@
 //! Describes a group's database to operators: the role of each server, the lag, and why a failover
 //! could lose more than `max_loss`. `status`, `ready` and the alarms share this description.
-//!
-//! A *guarantee* is the limit on lost writes that the primary's agent has logged.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

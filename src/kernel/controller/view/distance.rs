@@ -85,7 +85,8 @@ fn between_controllers<'a>(
     config: &Cluster,
     pairs: &'a [SiteRoundTrip],
 ) -> Option<&'a SiteRoundTrip> {
-    let votes = |site: &SiteName| config.members.values().any(|member| member.site == *site);
+    let votes =
+        |site: &SiteName| config.members.values().any(|controller| controller.site == *site);
     farthest(pairs.iter().filter(|pair| votes(&pair.from) && votes(&pair.to)))
 }
 

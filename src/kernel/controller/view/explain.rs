@@ -8,8 +8,8 @@ use biplane_model::{
     Reasons, RuleName, ServiceName, SiteName, StatePair,
 };
 
+use super::conditions::condition_statuses;
 use super::database::DatabaseView;
-use super::guards::guard_statuses;
 use super::published::View;
 use super::states::ConditionName;
 use crate::controller::drill::next::next_freeze;
@@ -30,14 +30,14 @@ impl View {
         let config = self.cluster.as_ref()?;
         let status = self.group_status(config, group, self.inspector(now).as_ref(), now)?;
         let facts = self.ledger.facts(group, self.evidence(group))?;
-        let guards = self.ledger.guards(group, self.evidence(group))?;
+        let conditions = self.ledger.guards(group, self.evidence(group))?;
         let last = self.ledger.groups().get(group)?.switchover;
         let last = last.and_then(|id| self.ledger.switchovers().get(&id));
         Some(Explanation {
-            guards: self.all_guards(&guards, group),
+            guards: self.all_conditions(&conditions, group),
             would_switch_if: self.would_switch_if(&facts, group),
             last: last.map(|switchover| self.record(switchover)),
-            question: self.question_status(group),
+            question: self.round_status(group),
             sums: self.sums(config, group),
             observers: self.observers_explained(config, group, now),
             probes: self.probe_words(config, group),
@@ -48,11 +48,11 @@ impl View {
 
     /// Returns the conditions (guards), with additions that an operator should know before moving
     /// the group.
-    fn all_guards(&self, guards: &Guards, group: &GroupName) -> Vec<GuardStatus> {
-        let mut all = guard_statuses(guards);
+    fn all_conditions(&self, conditions: &Guards, group: &GroupName) -> Vec<GuardStatus> {
+        let mut all = condition_statuses(conditions);
         let coming = next_freeze(&self.ledger, group);
         if let (Some(freeze), Some((name, next))) =
-            (all.iter_mut().find(|guard| guard.guard == ConditionName::Freeze), coming)
+            (all.iter_mut().find(|condition| condition.guard == ConditionName::Freeze), coming)
         {
             let when = next.local;
             freeze.value = format!("{}; freeze window {name} begins on {when}", freeze.value);
@@ -60,7 +60,8 @@ impl View {
         let moving = self.ledger.groups().get(group).and_then(|state| state.switchover);
         let moving = moving.and_then(|id| self.ledger.switchovers().get(&id));
         if let (Some(in_flight), Some(switchover)) = (
-            all.iter_mut().find(|guard| guard.guard == ConditionName::InFlight && guard.open),
+            all.iter_mut()
+                .find(|condition| condition.guard == ConditionName::InFlight && condition.open),
             moving
                 .filter(|switchover| !switchover.state.ended() || switchover.state == State::Stuck),
         ) {
@@ -68,20 +69,21 @@ impl View {
             let state = switchover.state;
             in_flight.value = format!("{id} is {state}, which does not prevent another one");
         }
-        if let Some(target) = all.iter_mut().find(|guard| guard.guard == ConditionName::Target)
+        if let Some(target) =
+            all.iter_mut().find(|condition| condition.guard == ConditionName::Target)
             && let Some(facts) = self.ledger.facts(group, self.evidence(group))
             && let Some(why) = facts.target_asleep.filter(|_| !target.open)
         {
             target.open = facts.source.good() && self.ledger.is_asleep(group, &facts.target_name);
             (target.value, target.reasons) = (why.to_string(), Reasons::of("value", &why));
         }
-        all.extend(self.data_guard(group));
+        all.extend(self.data_condition(group));
         all.extend(self.trial_words(group));
         all
     }
 
     /// Returns the data check of a group with a database as a condition.
-    fn data_guard(&self, group: &GroupName) -> Option<GuardStatus> {
+    fn data_condition(&self, group: &GroupName) -> Option<GuardStatus> {
         let to = DatabaseView::of(&self.ledger, group, self.wall).filter(|it| it.leased)?.standby;
         let against = self.ledger.against_fence(group, to, None);
         let open = against.is_none();
@@ -124,16 +126,16 @@ impl View {
         words
     }
 
-    fn question_status(&self, group: &GroupName) -> Option<QuestionStatus> {
+    fn round_status(&self, group: &GroupName) -> Option<QuestionStatus> {
         let id = self.ledger.groups().get(group)?.question?;
-        let question = self.ledger.questions().get(&id)?;
-        let why = question.why.to_string();
-        let asked = question.asked_wall;
+        let round = self.ledger.questions().get(&id)?;
+        let why = round.why.to_string();
+        let asked = round.asked_wall;
         Some(QuestionStatus {
             id: id.to_string(),
             why,
             asked,
-            reasons: Reasons::of("why", &question.why),
+            reasons: Reasons::of("why", &round.why),
         })
     }
 
@@ -183,15 +185,15 @@ impl View {
             let state = |service| states.get(service).copied().unwrap_or_default();
             services.iter().map(|service| (service.clone(), by_plane(state(service)))).collect()
         };
-        let question = self.ledger.groups().get(group).and_then(|state| state.question);
-        let question = question.and_then(|id| self.ledger.questions().get(&id));
-        let ballot = question.and_then(|question| question.ballots.get(&id));
+        let round = self.ledger.groups().get(group).and_then(|state| state.question);
+        let round = round.and_then(|id| self.ledger.questions().get(&id));
+        let vote = round.and_then(|round| round.ballots.get(&id));
         ObserverExplained {
             site: site.clone(),
             counts: why.is_none(),
             why: why.map(str::to_owned),
             reports: of(state.map_or(&BTreeMap::new(), |state| &state.states)),
-            ballot: ballot.map(|ballot| of(&ballot.states)),
+            ballot: vote.map(|vote| of(&vote.states)),
             checks: self.seen.get(&id).map(|seen| seen.as_ref().clone()),
         }
     }

@@ -1,8 +1,5 @@
 //! API types for the leases of exclusive groups: which plane may run the group, and which holders
 //! are being waited for.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
-//! gateway that is registered for a lease.
 
 use std::time::Duration;
 
@@ -26,7 +23,7 @@ pub(crate) enum AgentProblem {
     Stopped,
     /// The agent's check fails, but the service keeps running.
     Failing,
-    /// No member has had contact with the agent for this long.
+    /// No controller has had contact with the agent for this long.
     Silent(Duration),
 }
 
@@ -172,25 +169,25 @@ pub struct FencingRecord {
 
 impl From<&Fencing> for FencingRecord {
     fn from(fencing: &Fencing) -> Self {
-        let Fencing { host, by, well, said, wall } = fencing;
+        let Fencing { host, by, well, said: output, wall } = fencing;
         let (device, certified_by, approved_by) = match by.clone() {
             FencedBy::Device { device } => (Some(device), None, None),
             FencedBy::People { certified, approved } => (None, Some(certified), Some(approved)),
         };
-        let reasons = Reasons::of("said", said);
+        let reasons = Reasons::of("said", output);
         let host = host.clone();
-        let said = said.to_string();
+        let output = output.to_string();
         let at = *wall;
-        Self { host, done: *well, device, certified_by, approved_by, said, at, reasons }
+        Self { host, done: *well, device, certified_by, approved_by, said: output, at, reasons }
     }
 }
 
 /// Returns an explanation with advice if no agent runs the group, and `None` if one does. Health
 /// checks also pass on a standby, so a healthy plane does not imply a running service.
-pub(crate) fn no_running_agent_reason(group: &GroupName, tenure: &GroupLease) -> Option<String> {
-    let Some((plane, epoch)) = tenure.active() else {
-        let plane = &tenure.fence_standing()?.plane;
-        if tenure.awaits_certificate() {
+pub(crate) fn no_running_agent_reason(group: &GroupName, lease: &GroupLease) -> Option<String> {
+    let Some((plane, epoch)) = lease.active() else {
+        let plane = &lease.fence_standing()?.plane;
+        if lease.awaits_certificate() {
             return Some(reasons::closed_by_restore(&group, &plane).to_string());
         }
         return Some(format!(
@@ -199,11 +196,11 @@ pub(crate) fn no_running_agent_reason(group: &GroupName, tenure: &GroupLease) ->
         ));
     };
     let start = format!("start `biplane agent` on its hosts, with [groups.{group}] in agent.toml");
-    let is_agent = |(seat, known): (&RegisteredHolder, &Registration)| {
-        seat.plane == *plane && !known.gateway && known.standing == RegistrationState::Live {}
+    let is_agent = |(holder, known): (&RegisteredHolder, &Registration)| {
+        holder.plane == *plane && !known.gateway && known.standing == RegistrationState::Live {}
     };
-    let agents = tenure.seats().iter().any(is_agent);
-    match tenure.acting(plane, epoch) {
+    let agents = lease.seats().iter().any(is_agent);
+    match lease.acting(plane, epoch) {
         (0, _) => {
             Some(format!("{group} may run on {plane}, but no agent is registered there; {start}"))
         }
@@ -226,32 +223,32 @@ impl LeaseStatus {
         config: &Cluster,
         group: &GroupName,
         settings: &Exclusive,
-        tenure: &GroupLease,
+        lease: &GroupLease,
         trouble: impl Fn(&RegisteredHolder, &Registration) -> Option<AgentProblem>,
     ) -> Self {
-        let active = tenure.active();
-        let millis = whole_ms(tenure.wait());
-        let fence = tenure.fence_standing().map(|fence| FenceStatus {
+        let active = lease.active();
+        let millis = whole_ms(lease.wait());
+        let fence = lease.fence_standing().map(|fence| FenceStatus {
             plane: fence.plane.clone(),
             index: fence.index,
-            left: tenure.wait_set(&fence.plane).count(),
-            wait_ms: (!tenure.keeps()).then_some(millis),
+            left: lease.wait_set(&fence.plane).count(),
+            wait_ms: (!lease.keeps()).then_some(millis),
         });
-        let holder = |(seat, known): (&RegisteredHolder, &Registration)| {
+        let holder = |(registered, known): (&RegisteredHolder, &Registration)| {
             let live = known.standing == RegistrationState::Live {};
-            let trouble = trouble(seat, known);
+            let trouble = trouble(registered, known);
             HolderStatus {
-                name: seat.holder.name.clone(),
-                plane: seat.plane.clone(),
+                name: registered.holder.name.clone(),
+                plane: registered.plane.clone(),
                 host: known.host.clone(),
                 standing: if live { "live" } else { "removed" }.to_owned(),
                 device: config.device_for(group, &known.host).map(|(device, _)| device.clone()),
-                device_asked: tenure.asked(&known.host).is_some()
-                    && tenure.fence_standing().is_some_and(|fence| fence.plane == seat.plane),
+                device_asked: lease.asked(&known.host).is_some()
+                    && lease.fence_standing().is_some_and(|fence| fence.plane == registered.plane),
                 silent_ms: trouble.as_ref().and_then(AgentProblem::silent_ms),
                 trouble: trouble.map(|trouble| trouble.word().to_owned()),
                 acts: active.is_some_and(|(plane, epoch)| {
-                    *plane == seat.plane && known.acts == Some(epoch)
+                    *plane == registered.plane && known.acts == Some(epoch)
                 }),
             }
         };
@@ -259,16 +256,12 @@ impl LeaseStatus {
             enforcement: settings.enforcement.as_str().to_owned(),
             // A lease that was granted without an end lasts until the next fence, even if the
             // settings have changed since.
-            on_loss: if settings.terms.keep || tenure.keeps() {
-                OnLoss::Keep
-            } else {
-                OnLoss::Stop
-            }
-            .to_string(),
+            on_loss: if settings.terms.keep || lease.keeps() { OnLoss::Keep } else { OnLoss::Stop }
+                .to_string(),
             plane: active.map(|(plane, _)| plane.clone()),
-            epoch: tenure.last(),
+            epoch: lease.last(),
             fence,
-            holders: tenure.seats().iter().map(holder).collect(),
+            holders: lease.seats().iter().map(holder).collect(),
             unreturned: Vec::new(),
         }
     }

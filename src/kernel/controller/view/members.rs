@@ -65,20 +65,20 @@ impl View {
     /// Returns the state of controller replacements, or `None` before the first configuration.
     pub fn member_changes(&self, now: Moment, lineage: Lineage) -> Option<MemberChanges> {
         let config = self.cluster.as_ref()?;
-        let members = self.ledger.members();
+        let controllers = self.ledger.members();
         let addresses = config.members.values().map(|it| (it.id, it.member_address.clone()));
         Some(MemberChanges {
-            next_id: members.next_id(config),
+            next_id: controllers.next_id(config),
             lineage,
             addresses: addresses.collect(),
             replacement: self.replacement(now),
-            retired: members.retired.clone(),
+            retired: controllers.retired.clone(),
         })
     }
 
     pub(super) fn replacement(&self, now: Moment) -> Option<ReplacementStatus> {
         let change = self.ledger.members().change.as_ref()?;
-        let heard = PeerStatus {
+        let peer_status = PeerStatus {
             me: self.member,
             now,
             wall: self.wall,
@@ -98,9 +98,9 @@ impl View {
             step: change.step,
             hold: change.hold,
             has_log: change.step != ReplacementStep::Planned
-                && heard.has_applied(&self.ledger, change.new.id, change.since),
+                && peer_status.has_applied(&self.ledger, change.new.id, change.since),
             lag,
-            waits_for: heard.waits_for(&self.ledger, change).to_string(),
+            waits_for: peer_status.waits_for(&self.ledger, change).to_string(),
             by: change.by.clone(),
             reason: change.reason.clone(),
             at: change.at,

@@ -1,11 +1,11 @@
 //! The read model: pure renderings of the published state for operators and programs.
 
 pub(super) mod agent_problems;
+pub(super) mod conditions;
 pub(super) mod database;
 pub(super) mod distance;
 pub(super) mod explain;
 pub(super) mod gauges;
-pub(super) mod guards;
 pub(super) mod leases;
 pub(super) mod members;
 pub(super) mod names;

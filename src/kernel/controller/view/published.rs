@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::distance::SiteRoundTrip;
 use crate::controller::compare::learned::Learned;
 use crate::controller::gateway::shown::GatewaysShown;
-use crate::controller::lease::heard::HolderContacts;
+use crate::controller::lease::contacts::HolderContacts;
 use crate::controller::paths::received::PathReports;
 use crate::controller::paths::wiring::Wiring;
 use crate::controller::shift::shown::SoFar;
@@ -37,7 +37,7 @@ pub struct View {
     pub in_quorum: bool,
     /// The time since which the node has been without a quorum, if `in_quorum` is false.
     pub cut_off_since: Moment,
-    /// When this process last received a message from each other member.
+    /// When this process last received a message from each other controller.
     pub heard: BTreeMap<MemberId, Moment>,
     /// When this process started.
     pub started: Moment,
@@ -45,7 +45,7 @@ pub struct View {
     pub made: Moment,
     /// The cluster time when the view was made.
     pub wall: WallTime,
-    /// Each member's clock offset and certificate expiry.
+    /// Each controller's clock offset and certificate expiry.
     pub cards: Arc<BTreeMap<MemberId, MemberHealth>>,
     /// The round trips between sites.
     pub round_trips: Vec<SiteRoundTrip>,
@@ -64,20 +64,20 @@ pub struct View {
     pub paths: Arc<PathReports>,
     /// The routes and addresses of each group.
     pub wiring: Arc<Wiring>,
-    /// The last contact of any member with each agent or gateway that holds a lease.
+    /// The last contact of any controller with each agent or gateway that holds a lease.
     pub holders: Arc<HolderContacts>,
     /// Frequently changing details. Only present in the response to a read.
     pub details: Option<Arc<ReadDetails>>,
     /// Each observer's recent check results for one group. Only filled in the response to an
     /// explain request.
     pub seen: BTreeMap<MemberId, Arc<ObservedChecks>>,
-    /// The running members known to take no part in consensus, possibly including this node.
+    /// The running controllers known to take no part in consensus, possibly including this node.
     pub apart: BTreeSet<MemberId>,
-    /// The applied index that each other member last reported.
+    /// The applied index that each other controller last reported.
     pub applied_by: BTreeMap<MemberId, u64>,
     /// Warnings about this node, for operators.
     pub warnings: Vec<String>,
-    /// This node's view of the members' versions.
+    /// This node's view of the controllers' versions.
     pub upgrade: UpgradeShown,
     /// The leader's latest report of what each verification is waiting for.
     pub awaited: Arc<BTreeMap<SwitchoverId, Vec<String>>>,
@@ -94,17 +94,17 @@ pub struct ReadDetails {
     pub so_far: BTreeMap<ShiftId, SoFar>,
 }
 
-/// A member's clock offset and certificate expiry, derived from its periodic status messages.
+/// A controller's clock offset and certificate expiry, derived from its periodic status messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberHealth {
-    /// How far the member's wall clock is ahead of the cluster time, according to its last status
-    /// message, which may have been delayed.
+    /// How far the controller's wall clock is ahead of the cluster time, according to its last
+    /// status message, which may have been delayed.
     pub clock_ms: i64,
     /// The smallest of the recent offsets. Alarms are based on this value.
     pub clock_least_ms: i64,
     /// Whether there were enough status messages to rule out a delayed one.
     pub clock_sure: bool,
-    /// The expiry of the member's certificate.
+    /// The expiry of the controller's certificate.
     pub certificate_until: Option<WallTime>,
 }
 

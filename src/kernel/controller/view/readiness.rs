@@ -3,7 +3,7 @@
 use biplane_model::{Endpoint, GatewayName, GroupName, Moment, PlaneName};
 
 use super::published::View;
-use crate::controller::lease::heard::HolderLiveness;
+use crate::controller::lease::contacts::HolderLiveness;
 use crate::controller::limits;
 use crate::controller::paths::readiness::{Inspector, Readiness};
 use crate::controller::paths::report::{CarrierChecks, CarrierReport};
@@ -16,7 +16,7 @@ impl View {
     }
 
     pub(super) fn inspector(&self, now: Moment) -> Option<Inspector<'_>> {
-        let agents = HolderLiveness { heard: &self.holders, since: self.started, now };
+        let agents = HolderLiveness { contacts: &self.holders, since: self.started, now };
         Some(Inspector::new(self.survey(now)?, agents, self.wall, self.in_quorum))
     }
 

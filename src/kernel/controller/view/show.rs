@@ -1,8 +1,4 @@
 //! Renders the published state of a controller (`View`) as `status` and as the route table.
-//!
-//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
-//! move. A *shared dependency* is a service that both planes use, so that a failover does not help
-//! while it is down.
 
 mod overview;
 mod records;
@@ -24,7 +20,7 @@ use super::status::{
     ServiceStatus, Status,
 };
 use crate::controller::drill::next::next_drill;
-use crate::controller::lease::heard::HolderLiveness;
+use crate::controller::lease::contacts::HolderLiveness;
 use crate::controller::member::expiries::Expiries;
 use crate::controller::member::health::{CardWarnings, card_warnings, days_left};
 use crate::controller::member::participation::{BEHIND, SLOW_DISK};
@@ -63,7 +59,7 @@ impl View {
     /// controllers, certificates and alarm receivers.
     pub(super) fn summary(&self, now: Moment) -> Status {
         let ledger = &self.ledger;
-        let name = |id: MemberId| self.member_name(id);
+        let name = |id: MemberId| self.controller_name(id);
         let mut status = Status {
             cluster: String::new(),
             node: name(self.member),
@@ -109,7 +105,7 @@ impl View {
                 .push("automation is off: observers are at fewer than three sites".to_owned());
         }
         status.planes = config.planes.iter().map(|plane| plane_status(ledger, plane)).collect();
-        status.members = self.member_statuses(config, now, &mut status.warnings);
+        status.members = self.controller_statuses(config, now, &mut status.warnings);
         for receiver in self.receivers(now) {
             status.warnings.extend(receiver.warnings());
         }
@@ -146,7 +142,7 @@ impl View {
         shared.chain(broken.map(|(rule, why)| format!("rule `{rule}` is broken: {why}"))).collect()
     }
 
-    fn member_name(&self, id: MemberId) -> MemberName {
+    fn controller_name(&self, id: MemberId) -> MemberName {
         let known = self.cluster.as_ref().and_then(|config| config.name_of(id));
         let former = || self.ledger.restores().iter().find_map(|it| it.members.get(&id));
         known.or_else(former).cloned().unwrap_or_else(|| {
@@ -162,13 +158,13 @@ impl View {
             .map(|s| format!("switchover {} of {} is stuck: {}", s.id, s.group, s.outcome))
     }
 
-    /// Returns whether this node has received nothing from a member for too long.
+    /// Returns whether this node has received nothing from a controller for too long.
     pub(crate) fn silent(&self, config: &Cluster, id: MemberId, now: Moment) -> bool {
-        let heard = self.heard.get(&id).copied().unwrap_or(self.started);
-        id != self.member && now.since(heard) > config.timing.observer_silence
+        let last_contact = self.heard.get(&id).copied().unwrap_or(self.started);
+        id != self.member && now.since(last_contact) > config.timing.observer_silence
     }
 
-    fn member_statuses(
+    fn controller_statuses(
         &self,
         config: &Cluster,
         now: Moment,
@@ -177,19 +173,19 @@ impl View {
         let expiries =
             Expiries { config, reports: &self.paths, me: self.member, now, wall: self.wall };
         warnings.extend(expiries.others().into_values().map(|it| it.to_string()));
-        let mut members = Vec::new();
+        let mut controllers = Vec::new();
         for (id, name, site) in config.all_observers() {
-            let member = config.members.get(&id);
-            let kind = match member.map(|member| member.role) {
+            let controller = config.members.get(&id);
+            let kind = match controller.map(|controller| controller.role) {
                 Some(Role::Controller) => ObserverKind::Controller,
                 Some(Role::Witness) => ObserverKind::Witness,
                 None => ObserverKind::Standalone,
             };
-            warnings.extend(self.member_warning(config, id, now));
+            warnings.extend(self.controller_warning(config, id, now));
             let card = self.cards.get(&id);
             let days = card.and_then(|card| days_left(self.wall, card.certificate_until?));
             let CardWarnings { clock, certificate } = card_warnings(name, card, self.wall);
-            let certificate = expiries.of_member(id, name, certificate);
+            let certificate = expiries.of_controller(id, name, certificate);
             warnings.extend(clock.into_iter().chain(certificate).map(|it| it.to_string()));
             let state = self.ledger.observers().get(&id);
             let lost = self.silent(config, id, now) || state.is_some_and(|state| state.lost);
@@ -205,7 +201,7 @@ impl View {
             } else {
                 ControllerState::Follower
             };
-            members.push(MemberStatus {
+            controllers.push(MemberStatus {
                 id,
                 name: name.clone(),
                 site: site.clone(),
@@ -215,33 +211,33 @@ impl View {
                 clock_ms: card.map(|card| card.clock_ms),
                 lag: self.applied_by.get(&id).map(|applied| self.applied.saturating_sub(*applied)),
                 certificate_days: days,
-                api: member.and_then(|it| it.api_address.as_ref()).map(ToString::to_string),
-                dns: member.and_then(|it| it.dns_address.as_ref()).map(ToString::to_string),
+                api: controller.and_then(|it| it.api_address.as_ref()).map(ToString::to_string),
+                dns: controller.and_then(|it| it.dns_address.as_ref()).map(ToString::to_string),
             });
         }
-        members
+        controllers
     }
 
-    /// Returns the text of the member's `member-apart` alarm. Only the leader can detect that a
-    /// member sends heartbeats but takes no part in consensus.
+    /// Returns the text of the controller's `member-apart` alarm. Only the leader can detect that a
+    /// controller sends heartbeats but takes no part in consensus.
     fn apart_alarm_text(&self, name: &MemberName) -> Option<String> {
         let alarm = self.ledger.alarms_kept().about(AlarmKind::MemberApart, name.as_str())?;
         Some(alarm.condition.shown_text())
     }
 
-    /// Returns a warning about a member or standalone observer, if it has a problem.
-    fn member_warning(&self, config: &Cluster, id: MemberId, now: Moment) -> Option<String> {
+    /// Returns a warning about a controller or standalone observer, if it has a problem.
+    fn controller_warning(&self, config: &Cluster, id: MemberId, now: Moment) -> Option<String> {
         let state = self.ledger.observers().get(&id);
         let voter = config.members.contains_key(&id);
         let what = if voter { "controller" } else { "standalone observer" };
-        let name = self.member_name(id);
+        let name = self.controller_name(id);
         let silent = self.silent(config, id, now);
         if self.apart.contains(&id) && id != self.member {
             Some(format!(
                 "{what} {name} runs, but takes no part in consensus, and its answers are outdated: its log says why"
             ))
         } else if silent && !self.heard.contains_key(&id) {
-            let me = self.member_name(self.member);
+            let me = self.controller_name(self.member);
             Some(format!(
                 "{what} {name} is unreachable: {me} has received nothing from it since starting"
             ))
@@ -270,9 +266,9 @@ impl View {
     /// Returns the evidence that counts for a group: the votes of its open confirmation round if
     /// there are any, or else the live reports.
     pub(crate) fn evidence(&self, group: &GroupName) -> Evidence {
-        let question: Option<QuestionId> =
+        let round: Option<QuestionId> =
             self.ledger.groups().get(group).and_then(|state: &GroupState| state.question);
-        let voted = question
+        let voted = round
             .filter(|id| self.ledger.questions().get(id).is_some_and(|q| !q.ballots.is_empty()));
         voted.map_or(Evidence::Reports, Evidence::Ballots)
     }
@@ -284,7 +280,7 @@ impl View {
         inspector: Option<&Inspector<'_>>,
         now: Moment,
     ) -> Option<GroupStatus> {
-        let listener = HolderLiveness { heard: &self.holders, since: self.started, now };
+        let listener = HolderLiveness { contacts: &self.holders, since: self.started, now };
         let settings = config.groups.get(name)?;
         let route = self.ledger.routes().get(name)?;
         let state = self.ledger.groups().get(name)?;
@@ -333,10 +329,10 @@ impl View {
     }
 
     /// Describes a fenced group whose switchover waits for the target's data, and not for hosts.
-    fn waits_for_data(&self, group: &GroupName, tenure: &GroupLease) -> Option<String> {
-        let fence = tenure.fence_standing().filter(|_| !tenure.awaits_certificate())?;
+    fn waits_for_data(&self, group: &GroupName, lease: &GroupLease) -> Option<String> {
+        let fence = lease.fence_standing().filter(|_| !lease.awaits_certificate())?;
         let last = self.ledger.switchovers().get(&self.ledger.groups().get(group)?.switchover?)?;
-        let stopped = tenure.wait_set(&fence.plane).next().is_none();
+        let stopped = lease.wait_set(&fence.plane).next().is_none();
         let why = self.ledger.caught_up(last).err().filter(|_| last.state == State::Fencing)?;
         let hosts = if stopped { "" } else { ", and not every host has confirmed its stop" };
         Some(format!(
@@ -350,11 +346,11 @@ impl View {
 
     /// Returns advice if a switchover got stuck because the service did not start on its target,
     /// and it has started since.
-    fn users_are_elsewhere(&self, group: &GroupName, tenure: &GroupLease) -> Option<String> {
+    fn users_are_elsewhere(&self, group: &GroupName, lease: &GroupLease) -> Option<String> {
         let last = self.ledger.groups().get(group)?.switchover?;
         let Switchover { id, state, to, from, .. } = &**self.ledger.switchovers().get(&last)?;
-        let (active, epoch) = tenure.active()?;
-        let acts = *state == State::Stuck && active == to && tenure.acting(to, epoch).1 > 0;
+        let (active, epoch) = lease.active()?;
+        let acts = *state == State::Stuck && active == to && lease.acting(to, epoch).1 > 0;
         let users = &self.ledger.routes().get(group)?.plane;
         (acts && users != to).then(|| {
             format!(
@@ -390,11 +386,11 @@ impl View {
         listener: &HolderLiveness<'_>,
     ) -> String {
         let asks = *decision == Decision::Ask;
-        let tenure = self.ledger.tenure(group).filter(|_| *decision == Decision::Stay);
-        let trouble = tenure.and_then(|_| listener.trouble_on_active_plane(&self.ledger, group));
-        let missing = || no_running_agent_reason(group, tenure?);
-        let unrouted = || self.users_are_elsewhere(group, tenure?);
-        let behind = || self.waits_for_data(group, tenure?);
+        let lease = self.ledger.tenure(group).filter(|_| *decision == Decision::Stay);
+        let trouble = lease.and_then(|_| listener.trouble_on_active_plane(&self.ledger, group));
+        let missing = || no_running_agent_reason(group, lease?);
+        let unrouted = || self.users_are_elsewhere(group, lease?);
+        let behind = || self.waits_for_data(group, lease?);
         if let Some(missing) = trouble.or_else(unrouted).or_else(behind).or_else(missing) {
             return missing;
         }
@@ -527,7 +523,9 @@ fn unchecked_groups_warning(groups: &[GroupStatus]) -> Option<String> {
     let unseen = |group: &&GroupStatus| {
         group.services.iter().filter(|service| service.critical).any(|service| {
             let here = service.planes.get(&group.plane);
-            here.is_some_and(|here| here.reports.values().all(|said| *said == HealthState::Unknown))
+            here.is_some_and(|here| {
+                here.reports.values().all(|reported| *reported == HealthState::Unknown)
+            })
         })
     };
     let all: Vec<&GroupStatus> = groups.iter().filter(unseen).collect();

@@ -43,7 +43,7 @@ pub struct Status {
     pub applied: u64,
     /// The ledger time of the last applied entry.
     pub ledger_time: LedgerTime,
-    /// The active ruleset. A newer one can be activated once every member has reported that it
+    /// The active ruleset. A newer one can be activated once every controller has reported that it
     /// supports it.
     #[serde(default)]
     pub ruleset: u32,
@@ -98,9 +98,9 @@ pub struct PlaneStatus {
 pub struct MemberStatus {
     /// Raft id.
     pub id: MemberId,
-    /// The member's name.
+    /// The controller's name.
     pub name: MemberName,
-    /// The member's site.
+    /// The controller's site.
     pub site: SiteName,
     /// `leader`, `follower`, `observer` (standalone), `apart` (running, but taking no part in
     /// consensus), or `lost` (silent, or never seen by the responding node).
@@ -109,23 +109,23 @@ pub struct MemberStatus {
     /// (votes and checks) or `observer` (checks).
     #[serde(default)]
     pub kind: String,
-    /// Whether the member considers itself isolated.
+    /// Whether the controller considers itself isolated.
     pub isolated: bool,
-    /// How many milliseconds the member's wall clock is ahead of the cluster time, corrected
+    /// How many milliseconds the controller's wall clock is ahead of the cluster time, corrected
     /// for travel time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ms: Option<i64>,
-    /// How many log entries the member was behind the responding node at its last heartbeat.
+    /// How many log entries the controller was behind the responding node at its last heartbeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<u64>,
-    /// The whole days until the member's certificate expires. Negative if it has expired.
+    /// The whole days until the controller's certificate expires. Negative if it has expired.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_days: Option<i64>,
-    /// The address of the member's API and console, as `HOST:PORT`. Witnesses and observers have
-    /// none.
+    /// The address of the controller's API and console, as `HOST:PORT`. Witnesses and observers
+    /// have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<String>,
-    /// The address of the member's DNS server.
+    /// The address of the controller's DNS server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dns: Option<String>,
 }

@@ -38,10 +38,10 @@ impl View {
             Raise::After(wait) => Some(wait.saturating_sub(now.since(since))),
             Raise::ByHand => None,
         });
-        let members = self.cluster.iter().flat_map(|cluster| cluster.members.values());
+        let controllers = self.cluster.iter().flat_map(|cluster| cluster.members.values());
         UpgradeStatus {
             ruleset,
-            known: members.map(|it| (it.name.clone(), known.get(&it.id).copied())).collect(),
+            known: controllers.map(|it| (it.name.clone(), known.get(&it.id).copied())).collect(),
             ready: ready.map(|(ready, _)| ready),
             raise_in_ms: left.map(whole_ms),
         }

@@ -1,7 +1,4 @@
 //! Renders the items that wait for an operator: approval requests and alarms.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry. A *safety rule* (`[rules.NAME]`)
-//! restricts where several groups may be, or in which order they move.
 
 use std::collections::BTreeMap;
 
@@ -120,7 +117,7 @@ pub struct AlarmStatus {
     pub id: AlarmId,
     /// The kind of alarm.
     pub kind: AlarmKind,
-    /// The subject of the alarm, such as a group, a member or a gateway.
+    /// The subject of the alarm, such as a group, a controller or a gateway.
     pub subject: String,
     /// The group that the alarm concerns, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -3,10 +3,10 @@
 //! To *hasten* a target is to probe it early, on a sign that it has failed. A service is *suspect*
 //! if its latest probe failed, or it is reported as down or degraded.
 
-mod ballots;
 mod beside;
 mod rate;
-mod unmade;
+mod unrunnable;
+mod votes;
 
 use std::time::Duration;
 
@@ -264,13 +264,13 @@ fn lost_result_neither_stops_probing_nor_counts_as_failure() {
 fn probe_that_cannot_run_is_no_evidence_for_a_vote() {
     let mut world = shop();
     world.run(ms(3000));
-    let ballot = world.ballot("shop", ms(1500));
+    let vote = world.ballot("shop", ms(1500));
     world.changes = Changes::default();
     world.fail("east.shop", ProbeFault::NotProbed("out of sockets".to_owned()));
     world.run(ms(2000) + limits::UNMADE_FOR);
     assert_eq!(world.changes, Changes::default());
     assert_eq!(world.report("shop"), "uu");
-    assert_eq!(ballot, "uu");
+    assert_eq!(vote, "uu");
     assert_eq!(world.ballot("shop", ms(8_000)), "?u", "it stays unknown to a later question");
 }
 
@@ -481,8 +481,8 @@ proptest! {
             if let Some((seen, from)) = asked {
                 for (plane, side) in ["east", "west"].iter().enumerate() {
                     let since = world.log[from..].iter().any(|(_, host)| host.starts_with(side));
-                    let ballot = world.ballot("all", seen).chars().nth(plane);
-                    prop_assert!(since || ballot == Some('?'));
+                    let vote = world.ballot("all", seen).chars().nth(plane);
+                    prop_assert!(since || vote == Some('?'));
                 }
             }
         }

@@ -1,8 +1,7 @@
 //! Tests of the comparison of failure rates.
 //!
-//! The plane comparison measures in fixed periods, called *windows*. A *finding* is a problem that
-//! it has confirmed. It *blames* the plane that is worse, and calls a problem of both planes
-//! *shared*.
+//! The plane comparison measures in fixed periods, called *windows*. It *blames* the plane that is
+//! worse, and calls a problem of both planes *shared*.
 
 use super::*;
 

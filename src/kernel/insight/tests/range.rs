@@ -1,5 +1,4 @@
-//! Tests of the detection of unusual values: those well outside the range of the last 28 days. An
-//! *episode* is a run of them that is not separated by enough usual values.
+//! Tests of the detection of unusual values: those well outside the range of the last 28 days.
 
 use super::*;
 

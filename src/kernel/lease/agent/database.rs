@@ -11,7 +11,7 @@ use super::exchange::{AgentOutput, HookKind};
 use super::held::AgentGroup;
 use super::reports::Reporter;
 use crate::lease::database::Guarantor;
-use crate::lease::hold::Phase;
+use crate::lease::held_lease::Phase;
 
 /// Time between two readings of the server's state, and between two requests to the other agent.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);

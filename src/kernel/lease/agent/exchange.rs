@@ -1,6 +1,4 @@
 //! The inputs and outputs of the agent's state machine.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

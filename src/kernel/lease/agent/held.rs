@@ -1,8 +1,6 @@
 //! An agent's state for one group: its lease, its hooks and the fenced epoch on disk.
 //!
-//! A *fence* is the revocation of a plane's lease by a log entry. The `fence` hook is the program
-//! that force-stops the service. The *lease table* is the controllers' list of the leases of all
-//! exclusive groups.
+//! The *lease table* is the controllers' list of the leases of all exclusive groups.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -12,7 +10,6 @@ use biplane_model::{Epoch, GroupName, Moment, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
-use super::super::hold::{HeldLease, HolderAction, Phase};
 use super::super::limits::STANDBY_RENEW_FACTOR;
 use super::super::renewal::{Holder, Renewal};
 use super::super::terms::Terms;
@@ -20,6 +17,7 @@ use super::database::Server;
 use super::exchange::{AgentOutput, CheckRule, HookKind, RETRY_INTERVAL};
 use super::watch::WatchdogState;
 use crate::lease::AGENT_STARTS;
+use crate::lease::held_lease::{HeldLease, HolderAction, Phase};
 use crate::lease::renewal::Unwell;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -85,12 +83,12 @@ impl AgentGroup {
     /// Creates the state for a new process. `fenced` is the fenced epoch stored on disk.
     pub(super) fn new(
         own: (Holder, GroupName, PlaneName),
-        patience: Duration,
+        time_limit: Duration,
         fenced: Option<Epoch>,
     ) -> Self {
         // A lease length of zero ensures that nothing is held before the real terms are known.
         let lease = Duration::ZERO;
-        let stop = patience;
+        let stop = time_limit;
         let margin = Duration::ZERO;
         let renew = RETRY_INTERVAL;
         let terms = Terms { lease, stop, margin, renew, drift_ppm: 0, keep: false };
@@ -189,7 +187,7 @@ impl AgentGroup {
         &mut self,
         group: &GroupName,
         now: Moment,
-        (patience, watch): (Duration, Option<&WatchdogState>),
+        (time_limit, watch): (Duration, Option<&WatchdogState>),
         out: &mut VecDeque<AgentOutput>,
     ) {
         if let (Some(watch), Some(entry)) = (watch, &self.entry) {
@@ -209,7 +207,7 @@ impl AgentGroup {
                     () if self.anew => "its lease begins",
                     () => AGENT_STARTS,
                 };
-                self.run(group, (HookKind::Fence, None), why, now + patience, out);
+                self.run(group, (HookKind::Fence, None), why, now + time_limit, out);
             }
             return;
         }
@@ -244,7 +242,7 @@ impl AgentGroup {
             && self.hook.is_none()
             && self.not_before <= now
         {
-            self.stop(group, epoch, now, patience, out);
+            self.stop(group, epoch, now, time_limit, out);
         }
         self.run_check_if_due(group, now, out);
     }
@@ -274,10 +272,10 @@ impl AgentGroup {
         group: &GroupName,
         epoch: Epoch,
         now: Moment,
-        patience: Duration,
+        time_limit: Duration,
         out: &mut VecDeque<AgentOutput>,
     ) {
-        let stop = self.entry.as_ref().map_or(patience, |entry| entry.stop);
+        let stop = self.entry.as_ref().map_or(time_limit, |entry| entry.stop);
         let (hook, by) = if self.in_good_order && now + stop < self.stop_by {
             (HookKind::Deactivate, now + self.stop_by.since(now + stop))
         } else {

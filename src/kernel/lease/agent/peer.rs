@@ -7,7 +7,7 @@ use super::Agent;
 use super::database::POLL_INTERVAL;
 use super::held::AgentGroup;
 use crate::lease::database::{PeerReply, PeerRequest};
-use crate::lease::hold::Phase;
+use crate::lease::held_lease::Phase;
 use crate::lease::renewal::{Holder, Renewal};
 
 /// Number of renewal intervals without a controller's grant after which the other agent is asked.

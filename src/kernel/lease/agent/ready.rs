@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use biplane_model::{GroupName, Moment, PlaneName};
 
-use super::super::hold::Phase;
 use super::super::limits::STANDBY_RENEW_FACTOR;
 use super::Agent;
 use super::held::AgentGroup;
+use crate::lease::held_lease::Phase;
 
 impl Agent {
     /// Returns `Ok` if the group's service is running here and healthy, or could be started here,
@@ -30,7 +30,7 @@ impl AgentGroup {
         let fenced = entry.fence.as_ref().is_some_and(|fence| fence.plane == *plane);
         // The controllers count as unreachable after no reply for the lease length plus two standby
         // renewal intervals.
-        let patience = entry.length + entry.renew * (2 * STANDBY_RENEW_FACTOR);
+        let time_limit = entry.length + entry.renew * (2 * STANDBY_RENEW_FACTOR);
         let lapsed = |since: Moment, for_long: Duration| now.since(since) > for_long;
         if let Some(problem) = self.database_problem(now) {
             return Some(problem);
@@ -48,7 +48,9 @@ impl AgentGroup {
                 Some("its plane is active, but it has no lease")
             }
             Phase::Stopping { .. } if here => Some("it is being stopped"),
-            _ if !fenced && lapsed(self.answered_at, patience) => Some("no controller answers it"),
+            _ if !fenced && lapsed(self.answered_at, time_limit) => {
+                Some("no controller answers it")
+            }
             _ => None,
         }
     }

@@ -14,7 +14,7 @@ use super::database::Server;
 use super::held::AgentGroup;
 use crate::lease::database::Guarantor;
 use crate::lease::entry::LeaseEntry;
-use crate::lease::hold::Phase;
+use crate::lease::held_lease::Phase;
 
 /// The lease of a database that may be accepting writes. The runtime stores it for the guard and
 /// for the agent's next process. Its times are valid only until the host reboots.

@@ -1,8 +1,4 @@
 //! Tests of an agent's life cycle, with scripted hooks and disk, against a real `GroupLease`.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry. The `fence` hook is the program
-//! that force-stops the service. The *lease table* is the controllers' list of the leases of all
-//! exclusive groups.
 
 use biplane_model::{HolderName, HostName};
 
@@ -212,14 +208,14 @@ impl Bench {
                         }
                     }
                 }
-                let told = acts.into_iter().map(|(group, (_, epoch))| (group, epoch)).collect();
-                self.put(AgentInput::StartedTold { told, unseated });
+                let reported = acts.into_iter().map(|(group, (_, epoch))| (group, epoch)).collect();
+                self.put(AgentInput::StartedTold { told: reported, unseated });
             }
-            AgentOutput::Unwell(said) => {
-                for unwell in said.values() {
+            AgentOutput::Unwell(text) => {
+                for unwell in text.values() {
                     assert_eq!(self.tenure.unwell(&seat(), unwell), Ok(()));
                 }
-                self.put(AgentInput::UnwellTold { told: said, unseated: BTreeSet::new() });
+                self.put(AgentInput::UnwellTold { told: text, unseated: BTreeSet::new() });
             }
             AgentOutput::Return(fences) => {
                 assert!(self.persisted_epoch.is_some(), "its disk does not have it");

@@ -12,8 +12,8 @@ use biplane_model::Moment;
 use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
-use super::super::hold::{HeldLease, Phase};
 use super::exchange::AgentOutput;
+use crate::lease::held_lease::{HeldLease, Phase};
 
 /// The agent's view of the watchdog device.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -18,7 +18,7 @@ use crate::lease::limits::POSITIONS;
 
 /// The shortest time without a covered sample after which a guarantee is withdrawn. With a healthy
 /// standby, the newest covered sample is up to three polls and a round trip old.
-const PATIENCE_MIN: Duration = Duration::from_millis(1_500);
+const TIMEOUT_MIN: Duration = Duration::from_millis(1_500);
 
 /// A position of the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -140,7 +140,7 @@ impl Guarantor {
     /// Returns the age of the newest covered sample at which the guarantee is withdrawn. If
     /// `max_loss` allows, the controllers then have a whole `lease` to record the withdrawal.
     fn patience(max_loss: MaxLoss, lease: Duration) -> Duration {
-        max_loss.span().saturating_sub(lease).max(PATIENCE_MIN)
+        max_loss.span().saturating_sub(lease).max(TIMEOUT_MIN)
     }
 
     /// Returns whether the standby is close enough for a new guarantee. The limit is below

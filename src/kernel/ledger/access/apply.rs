@@ -102,8 +102,8 @@ fn drop_expired(
 impl Ledger {
     /// Returns the incarnation and sequence number of a controller's last logged report of failed
     /// logins.
-    pub fn logins_told(&self, member: MemberId) -> Option<(Incarnation, u64)> {
-        self.access.logins().get(&member).copied()
+    pub fn logins_told(&self, controller: MemberId) -> Option<(Incarnation, u64)> {
+        self.access.logins().get(&controller).copied()
     }
 }
 
@@ -112,20 +112,20 @@ impl Ledger {
 pub(crate) fn logins_failed(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    member: MemberId,
+    controller: MemberId,
     word: (Incarnation, u64),
     count: u64,
     from: &str,
 ) {
     let Some(config) = ledger.config().cloned() else { return };
-    let Some(known) = config.members.get(&member) else { return };
-    let heard = ledger.access.logins().get(&member).copied();
-    if heard.is_some_and(|heard| heard >= word) {
+    let Some(known) = config.members.get(&controller) else { return };
+    let last_report = ledger.access.logins().get(&controller).copied();
+    if last_report.is_some_and(|last_report| last_report >= word) {
         return;
     }
-    ledger.access.logins.insert(member, word);
+    ledger.access.logins.insert(controller, word);
     let from: String = from.chars().take(limits::ADDRESS_CHARS).collect();
     let text = reasons::logins_failed(&count, &known.name, &from);
     ledger.emit(entry, EventKind::Login, None, text);
-    entry.applied.push(Applied::Logins(member, count));
+    entry.applied.push(Applied::Logins(controller, count));
 }

@@ -9,7 +9,7 @@ use super::kind::AlarmKind;
 use super::site::covering;
 use super::state::{Alarm, Condition, Notice, Phase};
 use crate::ledger::author::{Attribution, shortened};
-use crate::ledger::question::reports::forget_flaps;
+use crate::ledger::round::reports::forget_flaps;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::budget::reset_budget;
 use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
@@ -109,7 +109,7 @@ fn announce_alarm(
 ) {
     let Condition { kind, subject, text, group, .. } = &alarm.condition;
     let id = alarm.id;
-    let said = match phase {
+    let announcement = match phase {
         Phase::Raised => reasons::alarm_raised(&id, &kind.as_str(), &text),
         // The alarm's text describes how the failover ended.
         Phase::Cleared if *kind == AlarmKind::Failover => reasons::alarm_resolved(&id, &text),
@@ -120,7 +120,9 @@ fn announce_alarm(
         }
     };
     entry.applied.push(Applied::Alarm(id, phase));
-    let Some(event) = ledger.emit(entry, EventKind::Alarm, group.clone(), said) else { return };
+    let Some(event) = ledger.emit(entry, EventKind::Alarm, group.clone(), announcement) else {
+        return;
+    };
     let covered = ledger.alarms_kept().covered.contains_key(&id);
     if covered || ledger.config().is_none_or(|config| config.notify.is_empty()) {
         return;
@@ -141,8 +143,8 @@ pub(crate) fn notified(ledger: &mut Ledger, target: NotifyName, notice: EventId)
         return;
     }
     let alarms = Arc::make_mut(&mut ledger.alarms.alarms);
-    let told = alarms.told.entry(target).or_default();
-    *told = notice.max(*told);
+    let delivered = alarms.told.entry(target).or_default();
+    *delivered = notice.max(*delivered);
     let all = config.notify.keys().map(|name| alarms.told.get(name).copied());
     let all = all.min().flatten().unwrap_or_default();
     while alarms.notices.front().is_some_and(|notice| notice.id <= all) {

@@ -47,7 +47,7 @@ fn first_few<T: Field>(all: &[T]) -> Reason {
 }
 
 /// Raises and clears `failover` alarms after an entry is applied.
-pub(crate) fn tell_failovers(ledger: &mut Ledger, entry: &mut Entry) {
+pub(crate) fn update_failover_alarms(ledger: &mut Ledger, entry: &mut Entry) {
     let concerns = |applied: &Applied| {
         matches!(applied, Applied::Switchover(_) | Applied::Configured | Applied::Routed(_))
     };
@@ -144,11 +144,11 @@ fn end_failovers(ledger: &mut Ledger, entry: &mut Entry) {
     let open: Vec<Arc<Alarm>> =
         ledger.alarms_kept().of_kind(AlarmKind::Failover).cloned().collect();
     for alarm in open {
-        let said = match &alarm.condition.group {
+        let ending = match &alarm.condition.group {
             Some(group) => end_text(ledger, &alarm, group),
             None => shared_end_text(ledger, &alarm),
         };
-        if let Some(text) = said {
+        if let Some(text) = ending {
             ledger.alarms.reword(alarm.id, ledger.bounded(text));
             clear_alarm(ledger, entry, alarm.id);
         }

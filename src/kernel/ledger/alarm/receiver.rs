@@ -67,10 +67,10 @@ impl Notify {
 
     /// Returns the URL of a controller's console for this receiver's messages, without a trailing
     /// slash. A witness has no console.
-    pub fn console_at(&self, member: &Member) -> Option<String> {
-        let api = member.api_address.as_ref()?;
+    pub fn console_at(&self, controller: &Member) -> Option<String> {
+        let api = controller.api_address.as_ref()?;
         let Some(url) = &self.console else { return Some(format!("https://{api}")) };
-        Some(url.trim_end_matches('/').replace(Self::CONTROLLER, member.name.as_str()))
+        Some(url.trim_end_matches('/').replace(Self::CONTROLLER, controller.name.as_str()))
     }
 
     /// Returns the interval between heartbeats to this receiver, or `None` if it gets none.
@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn configured_format_overrides_detection() {
-        let said = wording("slack", "https://hooks.slack.com/services/x", Some(Format::Biplane));
-        assert_eq!(said, Wording { format: Format::Biplane, chat: None });
+        let output = wording("slack", "https://hooks.slack.com/services/x", Some(Format::Biplane));
+        assert_eq!(output, Wording { format: Format::Biplane, chat: None });
     }
 }

@@ -116,13 +116,13 @@ impl Alarms {
 
     /// Returns the next notification that `target` lacks.
     pub fn next_for(&self, target: &NotifyName) -> Option<&Arc<Notice>> {
-        let told = self.told.get(target).copied().unwrap_or_default();
-        self.notices.iter().find(|notice| notice.id > told)
+        let delivered = self.told.get(target).copied().unwrap_or_default();
+        self.notices.iter().find(|notice| notice.id > delivered)
     }
 
     pub(super) fn newest(&self) -> EventId {
-        let told = self.told.values().max().copied().unwrap_or_default();
-        self.notices.back().map_or(told, |notice| notice.id.max(told))
+        let delivered = self.told.values().max().copied().unwrap_or_default();
+        self.notices.back().map_or(delivered, |notice| notice.id.max(delivered))
     }
 
     /// Drops the oldest notification of the most frequent kind, so that no kind can displace

@@ -9,7 +9,7 @@ use super::apply::end_ask;
 use super::ask::AskState;
 use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::lease::device::approve_certificate;
-use crate::ledger::question::apply::close_questions;
+use crate::ledger::round::apply::close_rounds;
 use crate::ledger::shift::relief::approve_relief;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::{Authorization, admit_switch};
@@ -79,8 +79,8 @@ fn take_answer(
     }
     if approve {
         // Health votes from before the approval must not decide the move.
-        let question = ledger.groups().get(&ask.group).and_then(|state| state.question);
-        close_questions(ledger, entry, |open, _| Some(open) == question);
+        let round = ledger.groups().get(&ask.group).and_then(|state| state.question);
+        close_rounds(ledger, entry, |open, _| Some(open) == round);
     }
     entry.applied.push(Applied::Ask(id));
     ledger.emit(entry, EventKind::Ask, Some(ask.group.clone()), text);

@@ -2,11 +2,9 @@
 //! operator has approved and later health votes still call for it. A request closes when it expires
 //! or its cause is gone.
 //!
-//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
-//! move. A *shared dependency* is a service that both planes use, so that a failover does not help
-//! while it is down. A *proposal* is a request to approve a switchover that a caller of the API
-//! wants. A *certification* is an operator's statement that a fenced plane has stopped, which a
-//! second one must approve.
+//! A *proposal* is a request to approve a switchover that a caller of the API wants. A
+//! *certification* is an operator's statement that a fenced plane has stopped, which a second one
+//! must approve.
 
 use std::sync::Arc;
 
@@ -16,7 +14,7 @@ use super::ask::{ApprovalKey, ApprovalRequest, AskState};
 use crate::ledger::author::Attribution;
 use crate::ledger::since::DENIALS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::checks::{check_base, check_question};
+use crate::ledger::switchover::checks::{check_base, check_round};
 use crate::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move};
 use crate::policy::Decision;
 use crate::switchover::FailedCheck;
@@ -41,17 +39,17 @@ impl Ledger {
 pub(crate) fn request_approval(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    question: QuestionId,
+    round: QuestionId,
     moves: Vec<Move>,
 ) {
     for moved in moves {
         let asked = ledger.groups().get(&moved.group).is_none_or(|state| state.ask.is_some());
-        let decision = ledger.decision(&moved.group, Evidence::Ballots(question));
+        let decision = ledger.decision(&moved.group, Evidence::Ballots(round));
         if asked || decision != Some(Decision::Ask) || check_base(ledger, &moved).is_err() {
             continue;
         }
-        if check_question(ledger, question, &moved.group).is_ok() {
-            open_ask(ledger, entry, question, moved);
+        if check_round(ledger, round, &moved.group).is_ok() {
+            open_ask(ledger, entry, round, moved);
         }
     }
     forget_old_asks(ledger);
@@ -68,16 +66,15 @@ pub(crate) fn forget_old_asks(ledger: &mut Ledger) {
     });
 }
 
-fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved: Move) {
-    let Some(facts) = ledger.facts(&moved.group, Evidence::Ballots(question)) else { return };
+fn open_ask(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, moved: Move) {
+    let Some(facts) = ledger.facts(&moved.group, Evidence::Ballots(round)) else { return };
     if facts.target_name != moved.to {
         return;
     }
     let from = ledger.settings.other_plane(&moved.to).cloned();
     let expires = facts.policy.ask_expires;
     let plane = from.as_ref().and_then(|from| ledger.settings.plane_index(from));
-    let checks =
-        plane.map(|at| ledger.failed_checks(&moved.group, at, Evidence::Ballots(question)));
+    let checks = plane.map(|at| ledger.failed_checks(&moved.group, at, Evidence::Ballots(round)));
     let cause = from.map_or_else(|| facts.source.reason(), |from| facts.source.cause(&from));
     let cause = cause.with_detail(FailedCheck::brief(&checks.unwrap_or_default()));
     let id = AskId { index: entry.index, nth: entry.approvals_opened };

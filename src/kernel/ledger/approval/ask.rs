@@ -1,6 +1,4 @@
-//! Approval requests (asks) and their states. A *proposer* is a caller of the API whose role only
-//! lets it read and request approval of a planned switchover. A *fence* is the revocation of a
-//! plane's lease by a log entry.
+//! Approval requests (asks) and their states.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -53,14 +53,14 @@ pub(crate) fn configure_databases(ledger: &mut Ledger, new: &Cluster) {
 pub(crate) fn check_only_agent(
     ledger: &Ledger,
     group: &GroupName,
-    seat: &RegisteredHolder,
+    holder: &RegisteredHolder,
     after: &BTreeSet<Run>,
 ) -> Result<(), RefusalReason> {
-    let tenure = ledger.database(group).and_then(|_| ledger.tenure(group));
-    let Some(tenure) = tenure else { return Ok(()) };
-    let rival = tenure.seats().iter().find(|(other, known)| {
-        other.plane == seat.plane
-            && other.holder != seat.holder
+    let lease = ledger.database(group).and_then(|_| ledger.tenure(group));
+    let Some(lease) = lease else { return Ok(()) };
+    let rival = lease.seats().iter().find(|(other, known)| {
+        other.plane == holder.plane
+            && other.holder != holder.holder
             && !known.gateway
             && known.standing == (RegistrationState::Live {})
             && !after.contains(&other.holder.run)
@@ -76,12 +76,12 @@ pub(crate) fn agent_registered(
     ledger: &mut Ledger,
     entry: &mut Entry,
     group: &GroupName,
-    seat: &RegisteredHolder,
+    holder: &RegisteredHolder,
 ) {
     let active = ledger.tenure(group).and_then(GroupLease::active);
-    if active.is_some_and(|(plane, _)| *plane == seat.plane) && ledger.database(group).is_some() {
+    if active.is_some_and(|(plane, _)| *plane == holder.plane) && ledger.database(group).is_some() {
         change(ledger, entry, group, |status| {
-            if let Some(it) = status.replication.as_mut().filter(|it| it.holder != seat.holder) {
+            if let Some(it) = status.replication.as_mut().filter(|it| it.holder != holder.holder) {
                 it.report.guarantee = None;
             }
         });
@@ -158,7 +158,7 @@ fn check_report(
     group: &GroupName,
     report: &DatabaseReport,
 ) -> Result<(), RefusalReason> {
-    let (Some((_, status)), Some(tenure)) = (ledger.database(group), ledger.tenure(group)) else {
+    let (Some((_, status)), Some(lease)) = (ledger.database(group), ledger.tenure(group)) else {
         return Err(RefusalReason::Database(reasons::database_missing(&group)));
     };
     let plane = &report.plane;
@@ -166,8 +166,8 @@ fn check_report(
         return Err(RefusalReason::NoSuchPlane(plane.clone()));
     }
     let is_registered = |holder: &Holder| {
-        let seat = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
-        tenure.seats().get(&seat).is_some_and(|it| it.standing == RegistrationState::Live {})
+        let registered = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
+        lease.seats().get(&registered).is_some_and(|it| it.standing == RegistrationState::Live {})
     };
     // An agent that has confirmed its stop is no longer registered, but still reports.
     let superseded = status.servers.get(plane).is_some_and(|last| {
@@ -182,7 +182,7 @@ fn check_report(
     }
     match &report.replication {
         // A guarantee cannot be withdrawn once a failover may rely on it.
-        Some(it) if tenure.active() != Some((plane, it.epoch)) => {
+        Some(it) if lease.active() != Some((plane, it.epoch)) => {
             Err(RefusalReason::Lease(TenureError::NotActive { epoch: it.epoch }))
         }
         Some(_) if !is_registered(holder) => Err(RefusalReason::Lease(TenureError::Unknown {})),

@@ -1,7 +1,4 @@
 //! Works out from the log what moving a database would lose. This module only reads the ledger.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry. A *guarantee* is the limit on
-//! lost writes that the primary's agent has logged (see `lease::database`).
 
 use std::time::Duration;
 
@@ -22,12 +19,12 @@ impl Ledger {
     /// group has no database.
     pub fn data_loss(&self, group: &GroupName, to: &PlaneName) -> Option<DataLoss> {
         let (_, status) = self.database(group)?;
-        let tenure = self.tenure(group)?;
-        let proven = tenure.fence_standing().is_some_and(|fence| has_all(status, fence, to));
-        if proven || !status.adopted || had_last_lease(tenure, to) {
+        let lease = self.tenure(group)?;
+        let proven = lease.fence_standing().is_some_and(|fence| has_all(status, fence, to));
+        if proven || !status.adopted || had_last_lease(lease, to) {
             return Some(DataLoss { bound: Some(MaxLoss::None), ..DataLoss::default() });
         }
-        let restored = tenure.fence_standing().is_some_and(|fence| fence.restored.is_some());
+        let restored = lease.fence_standing().is_some_and(|fence| fence.restored.is_some());
         let Some(logged) = status.replication.as_ref().filter(|_| !restored) else {
             return Some(DataLoss::default());
         };
@@ -36,7 +33,7 @@ impl Ledger {
             server.role == DatabaseRole::Standby && server.history == replication.history
         });
         // While the primary runs, the standby's logged position is older than the primary's report.
-        let intact = tenure.fence_standing().is_none_or(|fence| {
+        let intact = lease.fence_standing().is_none_or(|fence| {
             status.servers.get(to).is_some_and(|it| {
                 it.report.fence == Some(fence.index)
                     && it.report.state.covers(&replication.history, replication.position)
@@ -52,7 +49,7 @@ impl Ledger {
         let since = self.time.since(logged.at).max(by_wall);
         let unguarded = replication
             .age_ms
-            .map(|age| MaxLoss::AtMost(Duration::from_millis(age) + since + tenure.wait()));
+            .map(|age| MaxLoss::AtMost(Duration::from_millis(age) + since + lease.wait()));
         let bound = replication.guarantee.or(unguarded);
         let estimate_ms = replication.lag_ms.filter(|_| bound != Some(MaxLoss::None));
         Some(DataLoss { bound, estimate_ms, ..DataLoss::default() })
@@ -66,8 +63,8 @@ impl Ledger {
         to: &PlaneName,
         accepted: Option<AcceptedLoss>,
     ) -> Option<Reason> {
-        let tenure = self.tenure(group).filter(|_| self.ruleset() >= DATABASES_SINCE)?;
-        let (from, epoch) = tenure.active().filter(|(active, _)| *active != to)?;
+        let lease = self.tenure(group).filter(|_| self.ruleset() >= DATABASES_SINCE)?;
+        let (from, epoch) = lease.active().filter(|(active, _)| *active != to)?;
         let Some((settings, status)) = self.database(group) else {
             return self.against_fence_by_hook(group, to, accepted);
         };
@@ -80,7 +77,7 @@ impl Ledger {
             return (!misplaced && !stays)
                 .then(|| reasons::database_not_adopted(&settings.name, &from));
         }
-        let (_, running) = tenure.acting(from, epoch);
+        let (_, running) = lease.acting(from, epoch);
         if running == 0 && was_never_promoted(status, from, to) {
             return None;
         }
@@ -139,11 +136,11 @@ impl Ledger {
 }
 
 /// Returns whether `plane` is the last that could write. It can always resume.
-fn had_last_lease(tenure: &GroupLease, plane: &PlaneName) -> bool {
-    match tenure.fence_standing() {
+fn had_last_lease(lease: &GroupLease, plane: &PlaneName) -> bool {
+    match lease.fence_standing() {
         // After a restore, the log does not know which plane was last.
         Some(fence) => fence.plane == *plane && fence.restored.is_none(),
-        None => tenure.active().is_some_and(|(active, _)| active == plane),
+        None => lease.active().is_some_and(|(active, _)| active == plane),
     }
 }
 

@@ -15,9 +15,9 @@ use super::status::rehearses;
 use crate::drill::{self, Drill, DrillKind, Event, State};
 use crate::ledger::approval::apply::{end_ask, let_go_of_ask};
 use crate::ledger::author::shortened;
-use crate::ledger::guard::rules::known_rules;
+use crate::ledger::conditions::rules::known_rules;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::admit::{admit_home, keep_rules};
+use crate::ledger::switchover::admit::{admit_return, keep_rules};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
 use crate::ledger::switchover::step::{Transition, abort_event};
 use crate::ledger::{
@@ -175,7 +175,7 @@ fn start_drill_switchover(
     if homeward && drill.cut_short.is_none() && ledger.unstable(&drill.group, to) {
         return Err(RefusalReason::Held(vec![Hold::TargetUnstable]));
     }
-    let mut switchover = admit_home(ledger, &moved, Kind::Planned, &drill.by, cause)?;
+    let mut switchover = admit_return(ledger, &moved, Kind::Planned, &drill.by, cause)?;
     if !homeward {
         switchover.skipped.extend(keep_rules(ledger, &moved, &drill.overrides)?);
     }

@@ -1,7 +1,4 @@
 //! The command that starts a drill.
-//!
-//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
-//! move.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,5 @@
 //! Determines the next step of a drill. This module only reads the ledger, so every node gets the
 //! same result.
-//!
-//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
-//! move.
 
 use std::sync::Arc;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use biplane_model::{Field, GroupName, Reason, RuleName, reasons};
 
 use crate::drill::DrillKind;
-use crate::ledger::guard::rules::known_rules;
+use crate::ledger::conditions::rules::known_rules;
 use crate::ledger::{Evidence, Ledger, RefusalReason, limits};
 use crate::policy::Hold;
 use crate::switchover::{self, Switchover};

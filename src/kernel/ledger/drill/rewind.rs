@@ -1,7 +1,4 @@
 //! Corrects the drill schedules and drill requirements after the wall time was set back.
-//!
-//! The ledger's *wall time* is the cluster time that its entries record. A *rewind* sets it back
-//! when it is ahead of the clocks of a majority, and is undone if it proves wrong.
 
 use std::collections::BTreeMap;
 

@@ -37,14 +37,14 @@ impl Ledger {
     /// Like `licensed`, but at the time `wall` instead of the time of the last entry.
     pub fn licensed_at(&self, group: &GroupName, wall: WallTime) -> bool {
         let settings = self.settings.group(group);
-        let Some(license) = settings.and_then(|settings| settings.policy.license) else {
+        let Some(requirement) = settings.and_then(|settings| settings.policy.license) else {
             return true;
         };
         let drilled = self.groups().get(group).and_then(|state| state.drilled);
         if mutants::active(Mutant::M69LicenceForEver) {
             return drilled.is_some();
         }
-        drilled.is_some_and(|at| u128::from(wall.0.saturating_sub(at.0)) <= license.as_millis())
+        drilled.is_some_and(|at| u128::from(wall.0.saturating_sub(at.0)) <= requirement.as_millis())
     }
 
     /// Returns whether a drill of the group has succeeded within the period that the cluster's

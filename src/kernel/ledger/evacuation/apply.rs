@@ -1,8 +1,5 @@
 //! Applies evacuations. All groups leave a plane, a limited number at a time and each by its own
 //! planned switchover. The progress does not depend on the leader.
-//!
-//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
-//! move.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,9 +10,9 @@ use biplane_model::{EvacuationId, Form, GroupName, LedgerTime, Reasons, Switchov
 use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
 use super::leaving::{EvacuationProgress, groups_of, has_guests, keeps_guests, leaves};
 use crate::ledger::author::{OperatorChange, shortened};
+use crate::ledger::conditions::rules::{gives_way, goes_before};
 use crate::ledger::facts::is_out;
-use crate::ledger::freeze::drain::place_drain;
-use crate::ledger::guard::rules::{gives_way, goes_before};
+use crate::ledger::freeze::exclusion::place_drain;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::fail_on_first;
 use crate::ledger::switchover::apply::begin_switchover;

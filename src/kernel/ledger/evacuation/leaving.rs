@@ -1,15 +1,12 @@
 //! Decides which groups leave a plane and which stay, by the same rules for an evacuation and its
 //! dry run. This module only reads the ledger.
-//!
-//! A *safety rule* (`[rules.NAME]`) restricts where several groups may be, or in which order they
-//! move.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_model::{Field, GroupName, PlaneName, Reason, SwitchoverId, reasons};
 
+use crate::ledger::conditions::rules::{gives_way, goes_before};
 use crate::ledger::facts::is_out;
-use crate::ledger::guard::rules::{gives_way, goes_before};
 use crate::ledger::switchover::admit::admit;
 use crate::ledger::{DRILLS_SINCE, Evidence, Ledger, MONTHS_SINCE, Move, RefusalReason};
 use crate::policy::Hold;
@@ -41,8 +38,8 @@ impl Ledger {
         }
         against.extend(self.evacuating().map(RefusalReason::Evacuating));
         let other = self.settings.other_plane(plane);
-        let drained = other.and_then(|other| self.drained().get(other));
-        if let Some(why) = drained.filter(|_| self.ruleset() >= MONTHS_SINCE) {
+        let excluded = other.and_then(|other| self.drained().get(other));
+        if let Some(why) = excluded.filter(|_| self.ruleset() >= MONTHS_SINCE) {
             against.push(RefusalReason::Held(vec![Hold::TargetDrained(why.clone())]));
         }
         against

@@ -8,9 +8,9 @@ use biplane_model::{
     FreezeName, GroupName, LedgerTime, Reason, SwitchoverId, WallTime, reasons, whole_ms,
 };
 
-use super::placed::{CALENDAR, CoveredFreeze, FreezeKey, Restriction};
+use super::restriction::{CALENDAR, CoveredFreeze, FreezeKey, Restriction};
 use crate::ledger::author::OperatorChange;
-use crate::ledger::question::apply::close_questions;
+use crate::ledger::round::apply::close_rounds;
 use crate::ledger::since::SAFE_CHANGES_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::apply::advance_switchover;
@@ -165,7 +165,7 @@ pub(crate) fn freeze(
     entry: &mut Entry,
     by: String,
     named: BTreeSet<GroupName>,
-    wish: OperatorChange,
+    change: OperatorChange,
     abort: bool,
 ) -> Outcome {
     if ledger.config().is_none() {
@@ -174,7 +174,7 @@ pub(crate) fn freeze(
     if let Some(unknown) = named.iter().find(|group| !ledger.groups().contains_key(*group)) {
         return Outcome::Refused(RefusalReason::NoSuchGroup(unknown.clone()));
     }
-    let OperatorChange { on, reason, for_ms } = wish;
+    let OperatorChange { on, reason, for_ms } = change;
     let reason = ledger.bounded(reason);
     emit_freeze_events(ledger, entry, &named, on, &by, &reason);
     let known = ledger.ruleset() >= ALARMS_SINCE;
@@ -197,7 +197,7 @@ pub(crate) fn freeze(
         abandon_switchovers(ledger, entry, &touched, &by, abort);
     }
     if !on {
-        forget_ballots_about(ledger, entry, &touched);
+        forget_votes_about(ledger, entry, &touched);
     }
     ledger.set_timers();
     entry.applied.push(Applied::Guards);
@@ -277,13 +277,13 @@ pub(crate) fn thaw_the_expired(ledger: &mut Ledger, entry: &mut Entry) {
         None => reasons::freezes_expired(&thawed.len()),
     };
     ledger.emit(entry, EventKind::Freeze, group, text);
-    forget_ballots_about(ledger, entry, &thawed);
+    forget_votes_about(ledger, entry, &thawed);
     entry.applied.push(Applied::Guards);
 }
 
 /// Closes the confirmation rounds of thawed groups, so that health votes from during the freeze
 /// decide nothing.
-pub(super) fn forget_ballots_about(
+pub(super) fn forget_votes_about(
     ledger: &mut Ledger,
     entry: &mut Entry,
     thawed: &BTreeSet<GroupName>,
@@ -295,7 +295,7 @@ pub(super) fn forget_ballots_about(
         .iter()
         .filter_map(|group| ledger.groups().get(group).and_then(|state| state.question))
         .collect();
-    close_questions(ledger, entry, |id, _| asked.contains(&id));
+    close_rounds(ledger, entry, |id, _| asked.contains(&id));
 }
 
 /// Returns a restriction that starts at the current time and lasts for `for_ms` milliseconds.

@@ -1,6 +1,6 @@
 //! Freezes of groups, and exclusions (drains) of planes.
 
 pub(super) mod apply;
-pub(super) mod drain;
-pub(super) mod placed;
+pub(super) mod exclusion;
+pub(super) mod restriction;
 pub(super) mod rewind;

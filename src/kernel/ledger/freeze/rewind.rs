@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use biplane_model::{FreezeName, Stamp, WallTime, whole_ms};
 
-use super::placed::{FreezeKey, Restriction};
+use super::restriction::{FreezeKey, Restriction};
 use crate::ledger::Ledger;
 
 /// Lets the freeze windows that began after the ledger's wall time begin again when they are really

@@ -1,8 +1,7 @@
 //! Applies the confirmations that hosts are cut off. They come from fencing devices, whose requests
 //! are logged before they are sent, or from the certification of two operators.
 //!
-//! A *fence* is the revocation of a plane's lease by a log entry. A *certification* is the
-//! operators' statement that the service has stopped on the fenced plane.
+//! A *certification* is the operators' statement that the service has stopped on the fenced plane.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,8 +45,8 @@ pub(crate) fn ask_device(
     for (group, fence) in fences {
         let known = ledger.config().and_then(|config| config.device_for(&group, &host));
         let done = if known.is_some_and(|(name, _)| *name == device) {
-            change_lease(&mut ledger.leases, entry, &group, |tenure| {
-                tenure.ask_device(&host, fence, asked)
+            change_lease(&mut ledger.leases, entry, &group, |lease| {
+                lease.ask_device(&host, fence, asked)
             })
         } else {
             Err(RefusalReason::NoSuchDevice(device.clone(), host.clone()))
@@ -69,12 +68,12 @@ pub(crate) fn ask_device(
 /// Records that a device has cut off a host. This counts only for the logged request, and only from
 /// the leader that made it.
 pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceReport) {
-    let DeviceReport { device, host, asked, fences, said } = word;
+    let DeviceReport { device, host, asked, fences, said: output } = word;
     let asked = DeviceRequestId { index: asked, term: entry.term };
-    let said = ledger.bounded(said);
+    let output = ledger.bounded(output);
     for (group, fence) in fences {
-        let done = change_lease(&mut ledger.leases, entry, &group, |tenure| {
-            tenure.confirmed(&host, fence, asked)
+        let done = change_lease(&mut ledger.leases, entry, &group, |lease| {
+            lease.confirmed(&host, fence, asked)
         });
         if let Err(why) = done {
             entry.refuse(Refused::Lease(group), why);
@@ -82,24 +81,24 @@ pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceReport
         }
         ledger.routing.revise(entry.index);
         let by = FencedBy::Device { device: device.clone() };
-        note_fencing(ledger, &group, host.clone(), by, true, &said);
-        let text = reasons::device_confirmed(&host, &device, &said);
+        note_fencing(ledger, &group, host.clone(), by, true, &output);
+        let text = reasons::device_confirmed(&host, &device, &output);
         ledger.emit(entry, EventKind::Lease, Some(group), text);
     }
 }
 
 /// Records that a device has failed to cut off a host, or that the result is unknown.
 pub(crate) fn device_failed(ledger: &mut Ledger, entry: &mut Entry, word: DeviceReport) {
-    let DeviceReport { device, host, asked, fences, said } = word;
-    let said = ledger.bounded(said);
+    let DeviceReport { device, host, asked, fences, said: output } = word;
+    let output = ledger.bounded(output);
     for group in fences.into_keys() {
-        let last = ledger.last_tenure(&group).and_then(|tenure| tenure.asked(&host));
+        let last = ledger.last_tenure(&group).and_then(|lease| lease.asked(&host));
         if last != Some(DeviceRequestId { index: asked, term: entry.term }) {
             continue;
         }
         let by = FencedBy::Device { device: device.clone() };
-        note_fencing(ledger, &group, host.clone(), by, false, &said);
-        let text = reasons::device_failed(&device, &host, &said);
+        note_fencing(ledger, &group, host.clone(), by, false, &output);
+        let text = reasons::device_failed(&device, &host, &output);
         ledger.emit(entry, EventKind::Lease, Some(group), text);
     }
 }
@@ -114,8 +113,8 @@ pub(crate) fn certify(
     reason: String,
 ) -> Result<AskId, RefusalReason> {
     let not_exclusive = || RefusalReason::NotExclusive(group.clone());
-    let tenure = ledger.last_tenure(group).ok_or_else(not_exclusive)?;
-    let (fence, hosts) = tenure.may_be_certified(plane, fence).map_err(RefusalReason::Lease)?;
+    let lease = ledger.last_tenure(group).ok_or_else(not_exclusive)?;
+    let (fence, hosts) = lease.may_be_certified(plane, fence).map_err(RefusalReason::Lease)?;
     let open = ledger.approvals.live_certificates().find(|ask| ask.group == *group);
     if let Some((ask, certifies)) = open.and_then(|ask| Some((ask, ask.certifies.as_ref()?))) {
         // This is a retry if the same operator sent it. Another operator must approve the open
@@ -127,10 +126,10 @@ pub(crate) fn certify(
     // A removed group can be certified too, which frees its name.
     let expires = config.groups.get(group).map_or(ASK_EXPIRES, |group| group.policy.ask_expires);
     let to = config.other_plane(plane).ok_or_else(not_exclusive)?.clone();
-    let base = ledger.routes().get(group).map_or_else(|| tenure.last(), |route| route.epoch);
+    let base = ledger.routes().get(group).map_or_else(|| lease.last(), |route| route.epoch);
 
     let reason = shortened(reason);
-    let cause = if tenure.awaits_certificate() {
+    let cause = if lease.awaits_certificate() {
         reasons::restore_certified(&by, &reason)
     } else {
         reasons::fence_certified(&by, &hosts, &reason)
@@ -176,10 +175,10 @@ pub(crate) fn approve_certificate(
     let mut hosts = BTreeSet::new();
     let index = entry.index;
     let restored = ledger.last_tenure(&ask.group).is_some_and(GroupLease::awaits_certificate);
-    let certified = |tenure: &mut GroupLease| {
-        hosts = tenure.certified(plane, *fence)?;
+    let certified = |lease: &mut GroupLease| {
+        hosts = lease.certified(plane, *fence)?;
         if restored {
-            tenure.certify_restore(index);
+            lease.certify_restore(index);
         }
         Ok(())
     };
@@ -207,9 +206,9 @@ fn note_fencing(
     host: HostName,
     by: FencedBy,
     well: bool,
-    said: &Reason,
+    output: &Reason,
 ) {
-    let fencing = Fencing { host, by, well, said: said.clone(), wall: ledger.wall };
+    let fencing = Fencing { host, by, well, said: output.clone(), wall: ledger.wall };
     if let Some(last) = ledger.groups().get(group).and_then(|state| state.switchover) {
         ledger.switchovers.note_fencing(last, fencing);
     }

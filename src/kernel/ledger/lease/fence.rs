@@ -1,8 +1,5 @@
 //! Applies the commands about the leases of exclusive groups, and the switchover steps that fence
 //! one plane and activate the other.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
-//! gateway that is registered for a lease.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -40,11 +37,11 @@ pub(crate) struct RegisteringProcess {
 impl Ledger {
     /// Returns the lease table that the holders of exclusive groups follow.
     pub fn lease_entries(&self) -> BTreeMap<GroupName, LeaseEntry> {
-        let entry = |(group, tenure): (&GroupName, &Arc<GroupLease>)| {
+        let entry = |(group, lease): (&GroupName, &Arc<GroupLease>)| {
             let exclusive = self.config().and_then(|config| config.groups.get(group)?.exclusive);
             let timeout = exclusive.map_or(Duration::ZERO, |exclusive| exclusive.timeout);
             let database = self.database_entry(group).map(Box::new);
-            (group.clone(), LeaseEntry { database, ..LeaseEntry::new(tenure, timeout) })
+            (group.clone(), LeaseEntry { database, ..LeaseEntry::new(lease, timeout) })
         };
         self.tenures().iter().map(entry).collect()
     }
@@ -58,11 +55,11 @@ pub(super) fn change_lease(
     how: impl FnOnce(&mut GroupLease) -> Result<(), TenureError>,
 ) -> Result<(), RefusalReason> {
     let tenures = Arc::make_mut(&mut leases.tenures);
-    let Some(tenure) = tenures.get_mut(group) else {
+    let Some(lease) = tenures.get_mut(group) else {
         return Err(RefusalReason::NotExclusive(group.clone()));
     };
     // A refusal leaves the lease unchanged.
-    how(Arc::make_mut(tenure)).map_err(RefusalReason::Lease)?;
+    how(Arc::make_mut(lease)).map_err(RefusalReason::Lease)?;
     entry.applied.push(Applied::Lease(group.clone()));
     Ok(())
 }
@@ -90,20 +87,20 @@ pub(crate) fn register(
             if !known {
                 return Err(RefusalReason::NoSuchGroup(group.clone()));
             }
-            let seat = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
+            let registered = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
             if !gateway {
-                check_only_agent(ledger, &group, &seat, after)?;
+                check_only_agent(ledger, &group, &registered, after)?;
             }
-            change_lease(&mut ledger.leases, entry, &group, |tenure| {
-                let taken = tenure.register(seat.clone(), (host.clone(), after), index);
+            change_lease(&mut ledger.leases, entry, &group, |lease| {
+                let taken = lease.register(registered.clone(), (host.clone(), after), index);
                 if gateway {
-                    tenure.carries(&seat);
+                    lease.carries(&registered);
                 }
-                buried |= tenure.buried().any(|(_, since)| since == index);
+                buried |= lease.buried().any(|(_, since)| since == index);
                 taken
             })?;
             if !gateway {
-                agent_registered(ledger, entry, &group, &seat);
+                agent_registered(ledger, entry, &group, &registered);
             }
             Ok(())
         });
@@ -133,17 +130,17 @@ pub(crate) fn started(
 ) -> Outcome {
     let mut refused = Refusals::new();
     for (group, (plane, epoch)) in acts {
-        let seat = RegisteredHolder { plane, holder: holder.clone() };
+        let registered = RegisteredHolder { plane, holder: holder.clone() };
         if let Err(why) =
-            change_lease(&mut ledger.leases, entry, &group, |t| t.started(&seat, epoch))
+            change_lease(&mut ledger.leases, entry, &group, |t| t.started(&registered, epoch))
         {
             refused.insert(group, why);
         }
     }
-    for (group, said) in unwell {
-        let seat = RegisteredHolder { plane: said.plane.clone(), holder: holder.clone() };
-        match change_lease(&mut ledger.leases, entry, &group, |t| t.unwell(&seat, &said)) {
-            Ok(()) => emit_unhealthy_event(ledger, entry, holder, group, &said),
+    for (group, report) in unwell {
+        let registered = RegisteredHolder { plane: report.plane.clone(), holder: holder.clone() };
+        match change_lease(&mut ledger.leases, entry, &group, |t| t.unwell(&registered, &report)) {
+            Ok(()) => emit_unhealthy_event(ledger, entry, holder, group, &report),
             Err(why) => drop(refused.insert(group, why)),
         }
     }
@@ -184,7 +181,7 @@ pub(crate) fn returned(
     }
     for group in resigns {
         if let Err(why) =
-            change_lease(&mut ledger.leases, entry, group, |tenure| tenure.resign(holder))
+            change_lease(&mut ledger.leases, entry, group, |lease| lease.resign(holder))
         {
             refused.insert(group.clone(), why);
         }
@@ -230,10 +227,11 @@ pub(crate) fn forget_seats(
     ledger: &mut Ledger,
     entry: &mut Entry,
     group: &GroupName,
-    seats: &[(RegisteredHolder, u64)],
+    holders: &[(RegisteredHolder, u64)],
 ) {
-    for (seat, since) in seats {
-        if let Err(why) = change_lease(&mut ledger.leases, entry, group, |t| t.forget(seat, *since))
+    for (holder, since) in holders {
+        if let Err(why) =
+            change_lease(&mut ledger.leases, entry, group, |t| t.forget(holder, *since))
         {
             entry.refuse(Refused::Lease(group.clone()), why);
         }
@@ -250,7 +248,7 @@ pub(crate) fn dissolve(
 ) {
     let done = if !ledger.is_exclusive(group) {
         let FenceProof { fence, proof } = proof;
-        change_lease(&mut ledger.leases, entry, group, |tenure| tenure.fence_done(fence, proof))
+        change_lease(&mut ledger.leases, entry, group, |lease| lease.fence_done(fence, proof))
     } else {
         Err(RefusalReason::NotExclusive(group.clone()))
     };
@@ -279,10 +277,10 @@ pub(crate) fn fence_group(
     group: &GroupName,
 ) -> Result<(), RefusalReason> {
     let index = entry.index;
-    if ledger.last_tenure(group).is_some_and(|tenure| tenure.fence_standing().is_some()) {
+    if ledger.last_tenure(group).is_some_and(|lease| lease.fence_standing().is_some()) {
         return Ok(());
     }
-    change_lease(&mut ledger.leases, entry, group, |tenure| tenure.fence(index))?;
+    change_lease(&mut ledger.leases, entry, group, |lease| lease.fence(index))?;
     ledger.routing.revise(index);
     entry.applied.push(Applied::Waits(group.clone(), index));
     Ok(())
@@ -297,21 +295,21 @@ pub(crate) fn open_plane(
     proof: Option<FenceProof>,
 ) -> Result<Epoch, RefusalReason> {
     let FenceProof { fence, proof } = proof.ok_or(RefusalReason::NoProof)?;
-    let tenure = ledger.tenure(group);
-    let tenure = tenure.ok_or_else(|| RefusalReason::NotExclusive(group.clone()))?;
-    let last = tenure.last();
+    let lease = ledger.tenure(group);
+    let lease = lease.ok_or_else(|| RefusalReason::NotExclusive(group.clone()))?;
+    let last = lease.last();
     let mut epoch = ledger.routes().get(group).map_or(last, |route| route.epoch.max(last)).next();
     if mutants::active(Mutant::M42WayBackKeepsEpoch) {
-        let back = tenure.fence_standing().filter(|fence| fence.plane == *plane);
+        let back = lease.fence_standing().filter(|fence| fence.plane == *plane);
         epoch = back.map_or(epoch, |fence| fence.epoch);
     }
-    let fenced = tenure.fence_standing().map(|fence| fence.plane.clone());
-    let silent = unconfirmed_agents(tenure, proof);
-    change_lease(&mut ledger.leases, entry, group, |tenure| {
-        tenure.fence_done(fence, proof)?;
+    let fenced = lease.fence_standing().map(|fence| fence.plane.clone());
+    let silent = unconfirmed_agents(lease, proof);
+    change_lease(&mut ledger.leases, entry, group, |lease| {
+        lease.fence_done(fence, proof)?;
         // This cannot fail, because the fence is complete and the epoch is new. The lease is never
         // left half changed.
-        tenure.activate(plane.clone(), epoch)
+        lease.activate(plane.clone(), epoch)
     })?;
     ledger.routing.revise(entry.index);
     void_certificates(ledger, entry, group);
@@ -320,8 +318,8 @@ pub(crate) fn open_plane(
         Proof::Waited => reasons::leases_expired(),
         Proof::Accounted => reasons::holders_accounted_for(),
     };
-    let told = silent.first().filter(|_| ledger.ruleset() >= DRILLS_SINCE);
-    let never = told.map(|(name, host)| {
+    let first_silent = silent.first().filter(|_| ledger.ruleset() >= DRILLS_SINCE);
+    let never = first_silent.map(|(name, host)| {
         let more = silent.len() - 1;
         reasons::stop_unconfirmed(&name, &host, &(more > 0).then_some(more))
     });
@@ -340,8 +338,8 @@ pub(crate) fn opened_epoch(
     ledger: &Ledger,
     switchover: &Switchover,
 ) -> Result<Option<Epoch>, RefusalReason> {
-    let Some(tenure) = ledger.tenure(&switchover.group) else { return Ok(None) };
-    match tenure.active() {
+    let Some(lease) = ledger.tenure(&switchover.group) else { return Ok(None) };
+    match lease.active() {
         Some((plane, epoch)) if *plane == switchover.to && switchover.epoch == Some(epoch) => {
             Ok(Some(epoch))
         }
@@ -365,9 +363,9 @@ pub(crate) fn configure_leases(
     for (name, group) in &new.groups {
         let Some(exclusive) = &group.exclusive else { continue };
         let tenures = Arc::make_mut(&mut ledger.leases.tenures);
-        if let Some(tenure) = tenures.get_mut(name) {
-            if *tenure.terms() != exclusive.terms {
-                Arc::make_mut(tenure).set_terms(exclusive.terms);
+        if let Some(lease) = tenures.get_mut(name) {
+            if *lease.terms() != exclusive.terms {
+                Arc::make_mut(lease).set_terms(exclusive.terms);
             }
             continue;
         }
@@ -375,13 +373,13 @@ pub(crate) fn configure_leases(
         let was_shared = old.is_some_and(|old| old.groups.contains_key(name));
         let other = new.other_plane(&route.plane).filter(|_| was_shared);
         let acts = other.unwrap_or(&route.plane).clone();
-        let mut tenure = GroupLease::new(acts, route.epoch, exclusive.terms);
+        let mut lease = GroupLease::new(acts, route.epoch, exclusive.terms);
         if ruleset >= KINDS_SINCE {
             // The group may have had an earlier lease, with higher epochs than its route.
             let last = Epoch { generation, counter: if was_shared { index } else { 1 } };
-            tenure = tenure.beginning(index, last);
+            lease = lease.beginning(index, last);
         }
-        tenures.insert(name.clone(), Arc::new(tenure));
+        tenures.insert(name.clone(), Arc::new(lease));
         entry.applied.push(Applied::Lease(name.clone()));
     }
     configure_databases(ledger, new);

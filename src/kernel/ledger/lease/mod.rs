@@ -1,8 +1,5 @@
 //! The leases of exclusive groups: the active plane, the holders that a fence waits for, and
 //! fencing devices.
-//!
-//! A *fence* is the revocation of a plane's lease by a log entry. A *holder* is an agent or a
-//! gateway that is registered for a lease.
 
 pub(super) mod device;
 pub(super) mod exclusivity;

@@ -1,7 +1,6 @@
 //! The proof that completes a fence, and the record of agents that never confirmed their stop.
 //!
-//! A *fence* is the revocation of a plane's lease by a log entry. It is complete once the service
-//! there is proven stopped.
+//! It is complete once the service there is proven stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -23,13 +23,13 @@ pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {
         let other = other.cloned();
         let generation = ledger.generation();
         let tenures = Arc::make_mut(&mut ledger.leases.tenures);
-        let Some(tenure) = tenures.get_mut(&group).map(Arc::make_mut) else { continue };
+        let Some(lease) = tenures.get_mut(&group).map(Arc::make_mut) else { continue };
         // A group that was removed has no route, and is fenced already.
-        let fenced = tenure.fence_standing().map(|fence| fence.plane.clone());
+        let fenced = lease.fence_standing().map(|fence| fence.plane.clone());
         let Some(standby) = other.or(fenced) else { continue };
         let routed = route.as_ref().map_or(0, |route| route.epoch.counter);
-        let epoch = Epoch { generation, counter: tenure.last().counter.max(routed) };
-        tenure.restore(standby.clone(), epoch, entry.index, restored);
+        let epoch = Epoch { generation, counter: lease.last().counter.max(routed) };
+        lease.restore(standby.clone(), epoch, entry.index, restored);
 
         let opens = restored.is_some() && ledger.is_exclusive(&group);
         let Some(route) = route.filter(|_| opens) else { continue };

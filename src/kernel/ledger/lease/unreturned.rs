@@ -2,8 +2,7 @@
 //! activated. A live agent has stopped its service by then. If the agent was killed or hung, the
 //! service may still be running.
 //!
-//! A *fence* is the revocation of a plane's lease by a log entry. It is complete once the service
-//! there is proven stopped.
+//! It is complete once the service there is proven stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,8 +15,8 @@ use crate::ledger::{DRILLS_SINCE, Ledger, limits};
 
 /// Returns the agents whose service may still be running, if the fence is completed only by
 /// waiting.
-pub(crate) fn unconfirmed_agents(tenure: &GroupLease, proof: Proof) -> Vec<(HolderName, HostName)> {
-    let Some(fence) = tenure.fence_standing().filter(|_| proof == Proof::Waited) else {
+pub(crate) fn unconfirmed_agents(lease: &GroupLease, proof: Proof) -> Vec<(HolderName, HostName)> {
+    let Some(fence) = lease.fence_standing().filter(|_| proof == Proof::Waited) else {
         return Vec::new();
     };
     let may_run = |epoch: Epoch, known: &Registration| {
@@ -25,11 +24,11 @@ pub(crate) fn unconfirmed_agents(tenure: &GroupLease, proof: Proof) -> Vec<(Hold
             && known.standing == (RegistrationState::Live {})
             && !known.has_stopped(epoch)
     };
-    let seats = tenure.seats().iter();
-    let left =
-        seats.filter(|(seat, known)| seat.plane == fence.plane && may_run(fence.epoch, known));
-    let who = |(seat, known): (&RegisteredHolder, &Registration)| {
-        (seat.holder.name.clone(), known.host.clone())
+    let holders = lease.seats().iter();
+    let left = holders
+        .filter(|(holder, known)| holder.plane == fence.plane && may_run(fence.epoch, known));
+    let who = |(holder, known): (&RegisteredHolder, &Registration)| {
+        (holder.holder.name.clone(), known.host.clone())
     };
     left.map(who).collect()
 }
@@ -44,15 +43,15 @@ pub(super) fn note_replaced(
     index: u64,
 ) {
     let buried = RegistrationState::Tombstone { since: index };
-    let Some(tenure) = ledger.last_tenure(group) else { return };
-    let left = tenure.seats().iter().filter(|(seat, known)| {
-        seat.holder.name == holder.name
+    let Some(lease) = ledger.last_tenure(group) else { return };
+    let left = lease.seats().iter().filter(|(registered, known)| {
+        registered.holder.name == holder.name
             && known.standing == buried
             && known.host != *host
             && !known.gateway
     });
     let left: Vec<(PlaneName, HostName)> =
-        left.map(|(seat, known)| (seat.plane.clone(), known.host.clone())).collect();
+        left.map(|(registered, known)| (registered.plane.clone(), known.host.clone())).collect();
     for (plane, host) in left {
         note_silent(ledger, group, &plane, vec![(holder.name.clone(), host)]);
     }
@@ -65,8 +64,8 @@ pub(crate) fn missing_stop_reports(
     group: &GroupName,
     proof: Option<FenceProof>,
 ) -> Vec<Reason> {
-    let tenure = ledger.last_tenure(group).filter(|_| ledger.ruleset() >= DRILLS_SINCE);
-    let left = tenure.zip(proof).map(|(tenure, proof)| unconfirmed_agents(tenure, proof.proof));
+    let lease = ledger.last_tenure(group).filter(|_| ledger.ruleset() >= DRILLS_SINCE);
+    let left = lease.zip(proof).map(|(lease, proof)| unconfirmed_agents(lease, proof.proof));
     let words = |(name, host)| ledger.form().of(reasons::skipped_stop_report(&name, &host));
     left.unwrap_or_default().into_iter().take(limits::UNSAID_NAMED).map(words).collect()
 }

@@ -31,8 +31,8 @@ pub(crate) fn advance_replacement(
     }
 }
 
-pub(crate) fn release(ledger: &mut Ledger, member: MemberId) {
-    if let Some(retired) = ledger.members.edit().retired.get_mut(&member) {
+pub(crate) fn release(ledger: &mut Ledger, controller: MemberId) {
+    if let Some(retired) = ledger.members.edit().retired.get_mut(&controller) {
         retired.released = true;
     }
 }
@@ -46,11 +46,11 @@ pub(crate) fn grant(
     entry: &mut Entry,
     by: String,
     reason: String,
-    wish: MemberWish,
+    operation: MemberWish,
 ) -> Result<(), RefusalReason> {
     let reason = shortened(reason);
     entry.applied.push(Applied::Members);
-    match wish {
+    match operation {
         MemberWish::Replace { file, hold, living, accept_site } => {
             let (old, new) = plan::replacement(ledger, &file, living, accept_site)?;
             emit_event(
@@ -64,9 +64,9 @@ pub(crate) fn grant(
             let step = Step::Planned;
             let promoted = false;
             let since = plan;
-            let members = ledger.members.edit();
-            members.highest_id = new.id.0;
-            members.change = Some(Replacement {
+            let controllers = ledger.members.edit();
+            controllers.highest_id = new.id.0;
+            controllers.change = Some(Replacement {
                 plan,
                 by,
                 reason,
@@ -107,11 +107,15 @@ fn relocate(
     file: NewFile,
     id: MemberId,
 ) -> Result<(), RefusalReason> {
-    let member = plan::moved(ledger, &file, id)?;
+    let controller = plan::moved(ledger, &file, id)?;
     let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
-    let new = plan::exchanged(config, id, &member);
+    let new = plan::exchanged(config, id, &controller);
     ledger.members.edit().moved.insert(id);
-    emit_event(ledger, entry, reasons::controller_moved(&member.name, &member.member_address, &by));
+    emit_event(
+        ledger,
+        entry,
+        reasons::controller_moved(&controller.name, &controller.member_address, &by),
+    );
     take_config(ledger, entry, new, (by, reason), file.text);
     Ok(())
 }
@@ -139,9 +143,9 @@ fn cancel(
 /// Retires the new controller of a cancelled replacement. It never voted, so it is released
 /// immediately.
 fn dismiss(ledger: &mut Ledger, entry: &Entry) {
-    let members = ledger.members.edit();
-    if let Some(Replacement { new, .. }) = members.change.take() {
-        members.retire(new.id, Retired { name: new.name, index: entry.index, released: true });
+    let controllers = ledger.members.edit();
+    if let Some(Replacement { new, .. }) = controllers.change.take() {
+        controllers.retire(new.id, Retired { name: new.name, index: entry.index, released: true });
     }
 }
 
@@ -178,8 +182,8 @@ fn finish(ledger: &mut Ledger, entry: &mut Entry) -> Option<()> {
 }
 
 impl MemberStore {
-    /// Returns the members for a change. They are copied first if a published snapshot of the state
-    /// shares them.
+    /// Returns the controllers for a change. They are copied first if a published snapshot of the
+    /// state shares them.
     fn edit(&mut self) -> &mut Members {
         Arc::make_mut(&mut self.members)
     }

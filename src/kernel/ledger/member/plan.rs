@@ -96,13 +96,13 @@ pub(super) fn moved(
 ) -> Result<Member, RefusalReason> {
     let config = based_on(ledger, file)?;
     let wanted = with_addresses_of(file.cluster.as_ref().clone(), config);
-    let Some(member) = file.cluster.members.get(&id).filter(|_| wanted == **config) else {
+    let Some(controller) = file.cluster.members.get(&id).filter(|_| wanted == **config) else {
         return refuse(reasons::not_only_addresses());
     };
     // A wrong address cuts the controller off, and the others must be able to commit the
     // correction.
     if config.members.len() > 1 {
-        others_suffice(ledger, config, member)?;
+        others_suffice(ledger, config, controller)?;
     }
-    Ok(member.clone())
+    Ok(controller.clone())
 }

@@ -78,8 +78,8 @@ pub(crate) fn detection_times(
     let found = match switchover.question {
         // A manual switchover has detection times only if the plane had failed.
         None => out?,
-        Some(question) => {
-            let asked = ledger.questions().get(&question)?;
+        Some(round) => {
+            let asked = ledger.questions().get(&round)?;
             let asked = Stamp { at: asked.asked_at, wall: asked.asked_wall };
             out.filter(|out| out.at < asked.at).unwrap_or(asked)
         }

@@ -11,7 +11,7 @@ use super::months::{begin_outage, end_outage, first_seen};
 use super::records::{add_failed_checks, close_removed};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::begin_delays;
-use crate::ledger::switchover::failback::look_home;
+use crate::ledger::switchover::failback::update_failback_wait;
 use crate::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE};
 use crate::switchover::State;
 
@@ -47,7 +47,7 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
         add_failed_checks(ledger, &group);
         let moving = is_moving(ledger, &group);
         look_at_failed_plane(ledger, &group, moving);
-        timers |= *ledger.settings.sends_home() && look_home(ledger, &group);
+        timers |= *ledger.settings.sends_home() && update_failback_wait(ledger, &group);
     }
     if timers {
         ledger.set_timers();
@@ -77,8 +77,8 @@ fn is_seen_ill(ledger: &Ledger, services: &[ServiceName], plane: usize) -> bool 
     let Some(config) = ledger.config() else { return false };
     let critical = |name: &&ServiceName| config.services.get(*name).is_some_and(|it| it.critical);
     let ill = |name: &ServiceName, observer| {
-        let said = ledger.voice(observer, name, plane, Evidence::Reports);
-        matches!(said, HealthState::Down | HealthState::Degraded)
+        let reported = ledger.voice(observer, name, plane, Evidence::Reports);
+        matches!(reported, HealthState::Down | HealthState::Degraded)
     };
     let mut services = services.iter().filter(critical);
     services.any(|name| config.all_observers().any(|(id, ..)| ill(name, id)))

@@ -22,9 +22,9 @@ use crate::ledger::freeze::apply::freeze;
 use crate::ledger::lease::restore::close_leases;
 use crate::ledger::member::state::MemberStore;
 use crate::ledger::outage::faults;
-use crate::ledger::question::apply::close_questions;
-use crate::ledger::question::state::VoteStore;
 use crate::ledger::rewind::end_rewinds;
+use crate::ledger::round::apply::close_rounds;
+use crate::ledger::round::state::VoteStore;
 use crate::ledger::shift::apply::end_shift;
 use crate::ledger::split::comeback::expect_return;
 use crate::ledger::state::{Entry, Ledger};
@@ -139,11 +139,11 @@ impl Restore {
         let by = self.by.as_str().into();
         let reason = ledger.bounded(text);
         let kept = KeptConfig { text: self.text.clone(), by, reason, at: ledger.wall };
-        ledger.settings.replace_members(Cluster { name, members, ..config.clone() }, kept);
+        ledger.settings.replace_controllers(Cluster { name, members, ..config.clone() }, kept);
         ledger.routing.begin_generation(generation, index, steps * SERIAL_GAP);
         self.route(&mut ledger, backup);
         end_operations(&mut ledger, entry);
-        forget_members(&mut ledger, entry);
+        forget_controllers(&mut ledger, entry);
         freeze_all(&mut ledger, entry);
         close_leases(&mut ledger, entry, RESTORE);
         if ledger.ruleset() >= RESTORE_SINCE {
@@ -246,8 +246,8 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
 /// Drops any replacement, and the reports, confirmation rounds and request outcomes of the old
 /// controllers. The observers' sequence numbers start again. Alarms are cleared, so that their
 /// receivers are notified, and the new leader raises those that still apply.
-fn forget_members(ledger: &mut Ledger, entry: &mut Entry) {
-    close_questions(ledger, entry, |_, _| true);
+fn forget_controllers(ledger: &mut Ledger, entry: &mut Entry) {
+    close_rounds(ledger, entry, |_, _| true);
     ledger.votes = VoteStore::default();
     faults::forget_removed(ledger);
     ledger.members = MemberStore::default();
@@ -270,6 +270,6 @@ fn freeze_all(ledger: &mut Ledger, entry: &mut Entry) {
     }
     // An empty set means all groups, and emits a single event.
     let named = if groups.len() == ledger.groups().len() { BTreeSet::new() } else { groups };
-    let wish = OperatorChange { on: true, reason: reasons::frozen_by_restore(), for_ms: None };
-    freeze(ledger, entry, RESTORE.to_owned(), named, wish, false);
+    let change = OperatorChange { on: true, reason: reasons::frozen_by_restore(), for_ms: None };
+    freeze(ledger, entry, RESTORE.to_owned(), named, change, false);
 }

@@ -18,7 +18,7 @@ use crate::ledger::drill::schedule::configure_schedules;
 use crate::ledger::freeze::apply::configure_freezes;
 use crate::ledger::lease::exclusivity::{leases_bar, open_anew};
 use crate::ledger::lease::fence::configure_leases;
-use crate::ledger::question::apply::close_questions;
+use crate::ledger::round::apply::close_rounds;
 use crate::ledger::split::comeback::forget_removed_splits;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
@@ -104,9 +104,9 @@ impl Ledger {
         let Some(config) = self.config() else { return false };
         let exchanged = self.generation() > 1 || !self.members().retired.is_empty();
         let highest = self.members().highest_id(config);
-        let fits = |member: &Member| match config.members.get(&member.id) {
-            Some(active) => (&active.name, active.role) == (&member.name, member.role),
-            None => member.id <= highest,
+        let fits = |controller: &Member| match config.members.get(&controller.id) {
+            Some(active) => (&active.name, active.role) == (&controller.name, controller.role),
+            None => controller.id <= highest,
         };
         exchanged
             && file.members.keys().any(|id| !config.members.contains_key(id))
@@ -164,7 +164,7 @@ pub(crate) fn take_config(
     let new = Arc::new(new);
     // The open rounds refer to the old configuration. The leader opens new ones for any failure
     // that persists.
-    close_questions(ledger, entry, |_, _| !mutants::active(Mutant::M63OldQuestionStays));
+    close_rounds(ledger, entry, |_, _| !mutants::active(Mutant::M63OldQuestionStays));
     let change = Succession::between(ledger, &old, &new);
     mark_unproven(ledger, &change);
     let group_changes = change.hand_over(ledger, entry.index);
@@ -185,8 +185,8 @@ pub(crate) fn take_config(
     ledger.set_timers();
     let reason = shortened(reason);
     let version = ledger.config_version();
-    let told = reasons::config_applied(&version, &by, &reason);
-    ledger.emit(entry, EventKind::Configured, None, told);
+    let announcement = reasons::config_applied(&version, &by, &reason);
+    ledger.emit(entry, EventKind::Configured, None, announcement);
     emit_group_changes(ledger, entry, group_changes);
     open_anew(ledger, entry, &old, &new, &by);
     let by = by.into();
@@ -229,8 +229,8 @@ pub(super) fn names(cluster: &Cluster) -> BTreeMap<&DomainName, (&String, &Group
 /// Returns the first changed setting that cannot change while the cluster runs, if any.
 fn changed_fixed_setting(old: &Cluster, new: &Cluster) -> Option<Reason> {
     let planes = |cluster: &Cluster| cluster.planes.clone().map(|plane| plane.name);
-    let members = |cluster: &Cluster| -> Vec<_> {
-        let of = |(id, member): (&_, &Member)| (*id, member.name.clone(), member.role);
+    let controllers = |cluster: &Cluster| -> Vec<_> {
+        let of = |(id, controller): (&_, &Member)| (*id, controller.name.clone(), controller.role);
         cluster.members.iter().map(of).collect()
     };
     let clock = |cluster: &Cluster| {
@@ -241,7 +241,7 @@ fn changed_fixed_setting(old: &Cluster, new: &Cluster) -> Option<Reason> {
         Some(reasons::setting_cluster_name())
     } else if planes(old) != planes(new) {
         Some(reasons::setting_planes())
-    } else if members(old) != members(new) {
+    } else if controllers(old) != controllers(new) {
         Some(reasons::setting_members())
     } else if clock(old) != clock(new) {
         Some(reasons::setting_consensus_timing())
@@ -260,11 +260,11 @@ fn loses_services(old: &Cluster, new: &Cluster, name: &GroupName) -> bool {
 /// Returns `new` with the controllers' addresses from `old`. Each node takes addresses from its own
 /// file, so those in the log do not change.
 pub fn with_addresses_of(mut new: Cluster, old: &Cluster) -> Cluster {
-    for (id, member) in &mut new.members {
+    for (id, controller) in &mut new.members {
         if let Some(was) = old.members.get(id) {
-            member.member_address = was.member_address.clone();
-            member.api_address = was.api_address.clone();
-            member.dns_address = was.dns_address.clone();
+            controller.member_address = was.member_address.clone();
+            controller.api_address = was.api_address.clone();
+            controller.dns_address = was.dns_address.clone();
         }
     }
     new

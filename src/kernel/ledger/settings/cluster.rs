@@ -36,7 +36,7 @@ pub struct Plane {
 }
 
 named! {
-    /// The role of a member of the control cluster.
+    /// The role of a controller of the control cluster.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Role {
         /// Votes, runs health checks, and serves DNS and the API.
@@ -52,12 +52,12 @@ named! {
 pub struct Member {
     /// Raft id.
     pub id: MemberId,
-    /// The member's name, which is also the DNS name in its certificate.
+    /// The controller's name, which is also the DNS name in its certificate.
     pub name: MemberName,
     pub site: SiteName,
     #[serde(default)]
     pub role: Role,
-    /// The address for connections from other members.
+    /// The address for connections from other controllers.
     pub member_address: Address,
     /// The address of the API. A witness has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -70,7 +70,7 @@ pub struct Member {
 /// A standalone observer, which runs health checks and casts health votes. It has no vote in Raft.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observer {
-    /// The observer's id, from the same id space as the members.
+    /// The observer's id, from the same id space as the controllers.
     pub id: MemberId,
     /// The observer's name, which is also in its certificate.
     pub name: MemberName,
@@ -286,7 +286,7 @@ impl Goals {
 /// The whole cluster file, parsed and validated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cluster {
-    /// The cluster's name. Members of a cluster with another name are refused.
+    /// The cluster's name. Controllers of a cluster with another name are refused.
     pub name: MemberName,
     /// The two planes, in the order of the file.
     pub planes: [Plane; 2],
@@ -323,7 +323,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Returns the Raft ids of the voting members, in order.
+    /// Returns the Raft ids of the voting controllers, in order.
     pub fn voters(&self) -> Vec<u64> {
         self.members.keys().map(|id| id.0).collect()
     }
@@ -333,27 +333,31 @@ impl Cluster {
         Quorum::of(self.members.len())
     }
 
-    /// Returns the quorum for health votes, which counts the members and the standalone observers.
+    /// Returns the quorum for health votes, which counts the controllers and the standalone
+    /// observers.
     pub fn observing(&self) -> Quorum {
         Quorum::of(self.members.len() + self.observers.len())
     }
 
-    /// Returns every observer with its name and site, members first.
+    /// Returns every observer with its name and site, controllers first.
     pub fn all_observers(&self) -> impl Iterator<Item = (MemberId, &MemberName, &SiteName)> {
-        let members = self.members.values().map(|member| (member.id, &member.name, &member.site));
+        let controllers = self
+            .members
+            .values()
+            .map(|controller| (controller.id, &controller.name, &controller.site));
         let others = self.observers.values().map(|other| (other.id, &other.name, &other.site));
-        members.chain(others)
+        controllers.chain(others)
     }
 
-    /// Returns whether `id` is a member or a standalone observer, whose reports count.
+    /// Returns whether `id` is a controller or a standalone observer, whose reports count.
     pub fn is_observer(&self, id: MemberId) -> bool {
         self.members.contains_key(&id) || self.observers.contains_key(&id)
     }
 
-    /// Returns the name of a member or a standalone observer.
+    /// Returns the name of a controller or a standalone observer.
     pub fn name_of(&self, id: MemberId) -> Option<&MemberName> {
-        let member = self.members.get(&id).map(|member| &member.name);
-        member.or_else(|| self.observers.get(&id).map(|other| &other.name))
+        let controller = self.members.get(&id).map(|controller| &controller.name);
+        controller.or_else(|| self.observers.get(&id).map(|other| &other.name))
     }
 
     /// Returns the fencing device for a host and a group. There is at most one.
@@ -362,32 +366,32 @@ impl Cluster {
         all.find(|(_, device)| device.serves(group) && device.hosts.contains(host))
     }
 
-    /// Returns the members that serve DNS and the API.
+    /// Returns the controllers that serve DNS and the API.
     pub fn serving(&self) -> impl Iterator<Item = &Member> {
-        self.members.values().filter(|member| member.role == Role::Controller)
+        self.members.values().filter(|controller| controller.role == Role::Controller)
     }
 
-    /// Returns the number of members, and of observers including members, at each site that has an
-    /// observer.
+    /// Returns the number of controllers, and of observers including controllers, at each site that
+    /// has an observer.
     pub fn sites(&self) -> BTreeMap<&SiteName, (usize, usize)> {
         let mut sites: BTreeMap<&SiteName, (usize, usize)> = BTreeMap::new();
         for (id, _, site) in self.all_observers() {
-            let (members, observers) = sites.entry(site).or_default();
-            *members += usize::from(self.members.contains_key(&id));
+            let (controllers, observers) = sites.entry(site).or_default();
+            *controllers += usize::from(self.members.contains_key(&id));
             *observers += 1;
         }
         sites
     }
 
-    /// Returns a warning for each site whose loss alone would end the quorum of members or of
+    /// Returns a warning for each site whose loss alone would end the quorum of controllers or of
     /// observers.
     pub fn sites_that_take_the_quorum(&self) -> Vec<String> {
         let all = self.members.len();
         let probing = self.observing().configured();
-        let told = |(site, (members, observers)): (&SiteName, (usize, usize))| {
-            if !self.voting().reached(all - members) {
+        let warning = |(site, (controllers, observers)): (&SiteName, (usize, usize))| {
+            if !self.voting().reached(all - controllers) {
                 Some(format!(
-                    "the loss of site {site} would end the quorum: {members} of {all} controllers are there"
+                    "the loss of site {site} would end the quorum: {controllers} of {all} controllers are there"
                 ))
             } else if !self.observing().reached(probing - observers) {
                 Some(format!(
@@ -397,7 +401,7 @@ impl Cluster {
                 None
             }
         };
-        self.sites().into_iter().filter_map(told).collect()
+        self.sites().into_iter().filter_map(warning).collect()
     }
 
     /// Returns the position of a plane in the cluster file, 0 or 1.

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::apply::with_addresses_of;
+use super::as_written::{as_written, key_as_written};
 use super::cluster::Cluster;
-use super::words::{as_written, key_as_written};
 use crate::ledger::limits::CHANGES_SHOWN;
 
 /// The key of a list whose order matters. It is always shown as changed as a whole.

@@ -165,8 +165,8 @@ fn ended_databases(change: &Succession<'_>) -> Vec<String> {
 
 fn describe_removal(ledger: &Ledger, name: &GroupName) -> Option<String> {
     let (route, state) = ledger.routes().get(name).zip(ledger.groups().get(name))?;
-    let dwell = ledger.settings.group(name)?.policy.dwell;
-    let cooling = state.changed_at.is_some_and(|at| ledger.time() < at + dwell);
+    let cooldown = ledger.settings.group(name)?.policy.dwell;
+    let cooling = state.changed_at.is_some_and(|at| ledger.time() < at + cooldown);
     let ends = |id: &dyn Display| format!("{id} ends");
     let details = [
         Some(format!("on {} at epoch {}", route.plane, route.epoch)),

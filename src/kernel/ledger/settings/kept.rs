@@ -62,9 +62,9 @@ impl SettingsStore {
         self.index_services();
     }
 
-    /// Activates a configuration that differs only in its members and its name. No other state
+    /// Activates a configuration that differs only in its controllers and its name. No other state
     /// needs an update.
-    pub(crate) fn replace_members(&mut self, cluster: Cluster, kept: KeptConfig) {
+    pub(crate) fn replace_controllers(&mut self, cluster: Cluster, kept: KeptConfig) {
         self.replace(Arc::new(cluster));
         self.keep(kept);
     }

@@ -2,6 +2,7 @@
 //! versions.
 
 pub(super) mod apply;
+pub(super) mod as_written;
 pub(super) mod cluster;
 pub(super) mod comparison;
 pub(super) mod diff;
@@ -12,4 +13,3 @@ mod ruleset;
 mod splits;
 mod succession;
 pub(super) mod unproven;
-pub(super) mod words;

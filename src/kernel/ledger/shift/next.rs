@@ -64,9 +64,9 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<NextShiftS
     if let Some(why) = ledger.against_relief(shift) {
         return Some(NextShiftStep::Back { verdict: Verdict::Interrupted, why, at_once: false });
     }
-    let drained = ledger.drained().contains_key(&shift.to);
+    let excluded = ledger.drained().contains_key(&shift.to);
     let why = || reasons::shift_target_drained(&shift.to);
-    drained.then(|| NextShiftStep::Back {
+    excluded.then(|| NextShiftStep::Back {
         verdict: Verdict::Interrupted,
         why: why(),
         at_once: false,

@@ -1,10 +1,7 @@
 //! Checks whether a requested switchover may start. The command and its dry run use the same
 //! functions: the command is refused with the first obstacle, and the dry run lists all of them.
 //!
-//! Safety rules are the cluster file's limits on how many groups may or must be on a plane, and on
-//! the order in which they move. Under the two-person rule, a second operator must approve a
-//! switchover. A proposer is a caller of the API whose role may only read, and request approval of
-//! a planned switchover.
+//! Under the two-person rule, a second operator must approve a switchover.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +12,8 @@ use super::apply::new_switchover;
 use super::checks::check_base;
 use super::command::{Move, SwitchCommand};
 use crate::ledger::author::shortened;
-use crate::ledger::facts::rules_against_a_wish;
-use crate::ledger::guard::rules::known_rules;
+use crate::ledger::conditions::rules::known_rules;
+use crate::ledger::facts::rules_against_manual_move;
 use crate::ledger::{Evidence, KINDS_SINCE, Ledger, RefusalReason};
 use crate::policy::{Hold, MoveKind, WhenBothDown};
 use crate::switchover::{AcceptedLoss, Kind, State, Switchover, forced_skips};
@@ -69,7 +66,7 @@ impl Ledger {
         // not served.
         let served = self
             .tenure(group)
-            .is_none_or(|tenure| tenure.active().is_some_and(|(plane, _)| Some(plane) == users));
+            .is_none_or(|lease| lease.active().is_some_and(|(plane, _)| Some(plane) == users));
         settings.is_some_and(|settings| settings.two_persons)
             && served
             && self
@@ -113,7 +110,7 @@ fn against_rules(
     overrides: &BTreeSet<RuleName>,
 ) -> Vec<RefusalReason> {
     let mut against = Vec::from_iter(known_rules(ledger, overrides).err());
-    let rules = rules_against_a_wish(ledger, &moved.group, &moved.to).into_iter();
+    let rules = rules_against_manual_move(ledger, &moved.group, &moved.to).into_iter();
     let others = rules.filter(|(rule, _)| !overrides.contains(*rule));
     let holds: Vec<Hold> = others.map(|(rule, why)| Hold::Rule(rule.clone(), why)).collect();
     if !holds.is_empty() {
@@ -124,7 +121,7 @@ fn against_rules(
 
 /// Returns the safety rules that the move breaks and that `overrides` names.
 fn rules_broken(ledger: &Ledger, moved: &Move, overrides: &BTreeSet<RuleName>) -> Vec<Reason> {
-    let rules = rules_against_a_wish(ledger, &moved.group, &moved.to).into_iter();
+    let rules = rules_against_manual_move(ledger, &moved.group, &moved.to).into_iter();
     let named = rules.filter(|(rule, _)| overrides.contains(*rule));
     named.map(|(rule, _)| reasons::skipped_rule(&rule)).collect()
 }
@@ -147,14 +144,14 @@ pub(crate) fn admit(
     by: &str,
     cause: Reason,
 ) -> Result<Switchover, RefusalReason> {
-    let switchover = admit_home(ledger, moved, kind, by, cause)?;
+    let switchover = admit_return(ledger, moved, kind, by, cause)?;
     fail_on_first(against_rules(ledger, moved, &BTreeSet::new()))?;
     Ok(switchover)
 }
 
 /// Like `admit`, but ignores the safety rules. This is safe for a drill's return, because the rules
 /// count the group as present on its original plane throughout the drill.
-pub(crate) fn admit_home(
+pub(crate) fn admit_return(
     ledger: &Ledger,
     moved: &Move,
     kind: Kind,
@@ -265,8 +262,8 @@ fn wanted_switchover(
 
 /// Returns whether the group is exclusive and `plane` does not hold its lease.
 fn may_not_act(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
-    let tenure = ledger.tenure(group);
-    tenure.is_some_and(|tenure| tenure.active().is_none_or(|(active, _)| active != plane))
+    let lease = ledger.tenure(group);
+    lease.is_some_and(|lease| lease.active().is_none_or(|(active, _)| active != plane))
 }
 
 /// Returns whether the group's switchover is waiting for lease holders to stop or start, including

@@ -8,7 +8,7 @@ use biplane_model::{
     Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SwitchoverId, Verification, reasons,
 };
 
-use super::budget::dwells_from;
+use super::budget::cooldowns_from;
 use super::checks::{check_base, check_prepared, check_route, check_target, check_way_back, moved};
 use super::command::Move;
 use super::delay::delayed;
@@ -23,7 +23,7 @@ use crate::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
 use crate::ledger::lease::unreturned::missing_stop_reports;
 use crate::ledger::outage::months::{begin_outage, detection_times, end_outage};
 use crate::ledger::outage::records::note_switchover;
-use crate::ledger::question::verdicts::{Evidence, ballots_about};
+use crate::ledger::round::verdicts::{Evidence, votes_about};
 use crate::ledger::split::comeback;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
@@ -84,8 +84,8 @@ pub(crate) fn begin_switchover(
         // against the budget.
         let evidence = switchover.question.map_or(Evidence::Reports, Evidence::Ballots);
         switchover.guards = ledger
-            .guards_toward(&switchover.group, &switchover.to, evidence)
-            .map(|guards| Arc::new(guards.in_form(ledger.form())));
+            .conditions_toward(&switchover.group, &switchover.to, evidence)
+            .map(|conditions| Arc::new(conditions.in_form(ledger.form())));
     }
     switchover.passed_over = passed_over_by(ledger, &switchover);
     if ledger.ruleset() >= LEASES_SINCE {
@@ -229,7 +229,7 @@ pub(super) fn take_step(
                 return Err(RefusalReason::Behind(why));
             }
             fence_group(ledger, entry, group)?;
-            note_ballots(ledger, id, question, group);
+            note_votes(ledger, id, question, group);
             let known = ledger.known_lag(group).filter(|known| known.plane == *to).cloned();
             ledger.switchovers.change(id, |s| s.handover.known_lag = known);
         }
@@ -258,7 +258,7 @@ pub(super) fn take_step(
                 check_holds(ledger.against_leaving(&switchover))?;
             }
             let epoch = route_to(ledger, entry, group, to, opened, *kind);
-            note_ballots(ledger, id, question, group);
+            note_votes(ledger, id, question, group);
             ledger.switchovers.change(id, |s| s.epoch = Some(epoch));
         }
         Event::Undo => {
@@ -347,7 +347,7 @@ fn route_to(
     let first = ledger.routing.first_epoch();
     let practised = drill_leaves_healthy(ledger, group);
     let before = ledger.groups().get(group).and_then(|state| state.changed_at);
-    let dwells_from = dwells_from(ledger, group, practised == Some(true), before);
+    let cooldowns_from = cooldowns_from(ledger, group, practised == Some(true), before);
     let routes = ledger.routes();
     let mut epoch = routes.get(group).map_or(first, |route| route.epoch.next());
     if mutants::active(Mutant::M24EpochNotRaised) {
@@ -360,7 +360,7 @@ fn route_to(
     ledger.routing.set(group.clone(), Route::whole(plane.clone(), epoch));
     ledger.groups.ensure(group);
     if let Some(state) = ledger.groups.switchover_mut(group, SwitchoverKey(())) {
-        *state.changed_at = dwells_from;
+        *state.changed_at = cooldowns_from;
     }
     ledger.groups.set_cut(group, practised.map_or(kind != Kind::Planned, |well| !well));
     entry.routed.insert(group.clone());
@@ -371,16 +371,11 @@ fn route_to(
 }
 
 /// Stores the health votes on which a step is based, if there are any.
-fn note_ballots(
-    ledger: &mut Ledger,
-    id: SwitchoverId,
-    question: Option<QuestionId>,
-    group: &GroupName,
-) {
-    let Some(question) = question else { return };
-    let ballots = ballots_about(ledger, question, group);
+fn note_votes(ledger: &mut Ledger, id: SwitchoverId, round: Option<QuestionId>, group: &GroupName) {
+    let Some(round) = round else { return };
+    let votes = votes_about(ledger, round, group);
     ledger.switchovers.change(id, |s| {
-        s.question = Some(question);
-        s.ballots = ballots;
+        s.question = Some(round);
+        s.ballots = votes;
     });
 }

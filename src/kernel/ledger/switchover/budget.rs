@@ -5,7 +5,7 @@ use biplane_model::{GroupName, LedgerTime};
 
 use super::kept::{FAILBACK, SwitchoverKey};
 use crate::ledger::groups::GroupStore;
-use crate::ledger::since::{ALL_TIMES_SINCE, OWN_DWELL_SINCE};
+use crate::ledger::since::{ALL_TIMES_SINCE, OWN_COOLDOWN_SINCE};
 use crate::ledger::{Ledger, limits};
 use crate::switchover::Kind;
 
@@ -14,13 +14,13 @@ use crate::switchover::Kind;
 ///
 /// `practised` is set if a drill is leaving a healthy plane. `before` is the previous start of the
 /// cooldown.
-pub(super) fn dwells_from(
+pub(super) fn cooldowns_from(
     ledger: &Ledger,
     group: &GroupName,
     practised: bool,
     before: Option<LedgerTime>,
 ) -> Option<LedgerTime> {
-    if ledger.ruleset() < OWN_DWELL_SINCE {
+    if ledger.ruleset() < OWN_COOLDOWN_SINCE {
         return if practised { before } else { Some(ledger.time) };
     }
     let last = ledger.last_switchover(group)?;

@@ -24,7 +24,7 @@ pub(crate) fn check_base(ledger: &Ledger, moved: &Move) -> Result<(), RefusalRea
     }
 }
 
-pub(crate) fn check_question(
+pub(crate) fn check_round(
     ledger: &Ledger,
     id: QuestionId,
     group: &GroupName,
@@ -51,11 +51,11 @@ pub(super) fn check_prepared(
 pub(super) fn check_route(
     ledger: &Ledger,
     switchover: &Switchover,
-    question: Option<QuestionId>,
+    round: Option<QuestionId>,
 ) -> Result<(), RefusalReason> {
     let Switchover { kind, .. } = switchover;
     check_base(ledger, &moved(switchover))?;
-    let Some(facts) = check_target(ledger, switchover, question)? else { return Ok(()) };
+    let Some(facts) = check_target(ledger, switchover, round)? else { return Ok(()) };
     let out = facts.source.out(facts.out_when, facts.policy.degraded_is_out);
     if kind.by_ballots() && !out {
         return Err(RefusalReason::Held(vec![Hold::NotEnoughDown]));
@@ -71,17 +71,17 @@ pub(super) fn check_route(
 pub(super) fn check_target<'a>(
     ledger: &'a Ledger,
     switchover: &Switchover,
-    question: Option<QuestionId>,
+    round: Option<QuestionId>,
 ) -> Result<Option<Facts<'a>>, RefusalReason> {
     let Switchover { group, kind, .. } = switchover;
     if *kind == Kind::Forced {
         return Ok(None);
     }
     let none = QuestionId { term: 0, index: 0 };
-    let question = question.ok_or(RefusalReason::QuestionClosed(none))?;
-    check_question(ledger, question, group)?;
+    let round = round.ok_or(RefusalReason::QuestionClosed(none))?;
+    check_round(ledger, round, group)?;
     let facts = ledger
-        .facts(group, Evidence::Ballots(question))
+        .facts(group, Evidence::Ballots(round))
         .ok_or_else(|| RefusalReason::NoSuchGroup(group.clone()))?;
     if facts.target.good() {
         Ok(Some(facts))
@@ -99,9 +99,9 @@ pub(super) fn check_way_back(
     let current = ledger.routes().get(&switchover.group).map(|route| route.epoch);
     let own = match ledger.tenure(&switchover.group) {
         // The fenced plane may be the target, if an earlier switchover had activated it.
-        Some(tenure)
+        Some(lease)
             if switchover.epoch.is_some()
-                || tenure.fence_standing().is_none_or(|fence| fence.plane != switchover.from) =>
+                || lease.fence_standing().is_none_or(|fence| fence.plane != switchover.from) =>
         {
             return Err(RefusalReason::MayHaveWritten(switchover.to.clone()));
         }

@@ -63,6 +63,6 @@ pub(super) fn delayed(ledger: &Ledger, switchover: &Switchover) -> Option<Delay>
     let delays = &ledger.groups().get(&switchover.group)?.delays;
     let longest = delays.iter().max_by_key(|kept| kept.ms(ledger.time))?;
     let ms = longest.ms(ledger.time);
-    let told = u128::from(ms) >= limits::DELAY_TOLD.as_millis();
-    told.then(|| Delay { why: longest.why.clone(), ms, reasons: Reasons::default() })
+    let is_notable = u128::from(ms) >= limits::DELAY_TOLD.as_millis();
+    is_notable.then(|| Delay { why: longest.why.clone(), ms, reasons: Reasons::default() })
 }

@@ -8,7 +8,7 @@ use super::admit::admit;
 use super::apply::begin_switchover;
 use super::command::Move;
 use super::kept::{FAILBACK, FailbackWait, GoesHome, SwitchoverKey};
-use crate::ledger::guard::rules::goes_before;
+use crate::ledger::conditions::rules::goes_before;
 use crate::ledger::settings::kept::SettingsStore;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::errors::left_for_user_errors;
@@ -28,8 +28,9 @@ impl Ledger {
 }
 
 /// Starts or cancels the wait for a group's failback. Returns whether anything changed.
-pub(crate) fn look_home(ledger: &mut Ledger, group: &GroupName) -> bool {
-    let well = failback_target(ledger, group).is_some_and(|home| is_well_at(ledger, group, &home));
+pub(crate) fn update_failback_wait(ledger: &mut Ledger, group: &GroupName) -> bool {
+    let well =
+        failback_target(ledger, group).is_some_and(|home| is_healthy_on(ledger, group, &home));
     let known = ledger.groups().get(group).is_some_and(|state| state.home_well.is_some());
     if well == known {
         return false;
@@ -82,14 +83,14 @@ pub(crate) fn has_failed_over(last: &Switchover, plane: &PlaneName) -> bool {
     matches!(last.state, State::Done | State::Undone) && (outage || tried)
 }
 
-fn is_well_at(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
+fn is_healthy_on(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
     // A plane that has recovered may be scaled down before the failback, which then wakes it.
     ledger.reported(group, plane).good() || ledger.is_asleep(group, plane)
 }
 
 /// Starts the failbacks that are due. About a twentieth of all groups move at a time, and the
 /// others wait for them.
-pub(crate) fn send_home(ledger: &mut Ledger, entry: &mut Entry) {
+pub(crate) fn start_due_failbacks(ledger: &mut Ledger, entry: &mut Entry) {
     let now = ledger.time;
     let due = ledger.groups.select(|state| state.home_well.is_some_and(|well| well.due <= now));
     if due.is_empty() {

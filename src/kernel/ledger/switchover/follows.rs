@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use biplane_model::{Field, GroupName, PlaneName, Reason, reasons};
 
-use super::admit::admit_home;
+use super::admit::admit_return;
 use super::apply::begin_switchover;
 use super::command::Move;
 use crate::ledger::state::{Entry, Ledger};
@@ -45,7 +45,7 @@ fn move_to_leader(
         return None;
     }
     let moved = Move { group: group.clone(), to: to.clone(), base: route.epoch };
-    Some(admit_home(ledger, &moved, Kind::Forced, FOLLOWS, reasons::follows_leader(leader, to)))
+    Some(admit_return(ledger, &moved, Kind::Forced, FOLLOWS, reasons::follows_leader(leader, to)))
 }
 
 impl Ledger {

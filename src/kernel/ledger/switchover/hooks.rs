@@ -33,7 +33,7 @@ impl Ledger {
         else {
             return Ok(());
         };
-        let fence = self.tenure(&switchover.group).and_then(|tenure| tenure.fence_standing());
+        let fence = self.tenure(&switchover.group).and_then(|lease| lease.fence_standing());
         let note = switchover.handover.hooks.get(&Hook::Replication);
         let note = note.filter(|note| fence.is_some_and(|fence| note.fence == Some(fence.index)));
         let near = |lag: u64| u128::from(lag) <= replication.max_lag.as_millis();
@@ -115,7 +115,7 @@ fn takes_receipt(
     }
     let switchover = ledger.switchovers().get(&id).ok_or(RefusalReason::NoSuchSwitchover(id))?;
     let state = switchover.state;
-    let fence = ledger.tenure(&switchover.group).and_then(|tenure| tenure.fence_standing());
+    let fence = ledger.tenure(&switchover.group).and_then(|lease| lease.fence_standing());
     let in_place = match receipt.hook {
         Hook::Before => state == State::Preparing,
         Hook::Replication => {

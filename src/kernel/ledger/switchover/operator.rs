@@ -1,8 +1,6 @@
 //! Applies an operator's commands to start, retry, skip, abort, pause or resume a switchover.
 //!
-//! A proposer is a caller of the API whose role may only read, and request approval of a planned
-//! switchover. Under the two-person rule, moving a healthy group needs a second operator's
-//! approval.
+//! Under the two-person rule, moving a healthy group needs a second operator's approval.
 
 use std::sync::Arc;
 

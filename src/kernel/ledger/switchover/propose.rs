@@ -1,8 +1,5 @@
 //! Applies proposed switchovers. One operator proposes and another approves, and the switchover
 //! starts if the route and the configuration have not changed.
-//!
-//! A proposer is a caller of the API whose role may only read, and request approval of a planned
-//! switchover.
 
 use std::sync::Arc;
 

@@ -6,24 +6,19 @@ use biplane_model::{GroupName, QuestionId};
 
 use super::apply::{begin_switchover, new_switchover};
 use super::budget::note_automatic;
-use super::checks::{check_base, check_question};
+use super::checks::{check_base, check_round};
 use super::command::Move;
-use crate::ledger::question::verdicts::{Evidence, ballots_about};
+use crate::ledger::round::verdicts::{Evidence, votes_about};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{AskState, RefusalReason, Refused};
 use crate::policy::{Hold, Mode, holds};
 use crate::switchover::{Kind, Switchover};
 
-pub(crate) fn decide(
-    ledger: &mut Ledger,
-    entry: &mut Entry,
-    question: QuestionId,
-    moves: Vec<Move>,
-) {
+pub(crate) fn decide(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, moves: Vec<Move>) {
     let moves = ledger.applying_node.reorder(moves);
     for moved in moves {
         let group = moved.group.clone();
-        match ratify(ledger, question, &moved) {
+        match ratify(ledger, round, &moved) {
             Ok(switchover) => {
                 // A drill does not use the budget, which a real outage may need.
                 let automatic = switchover.kind == Kind::Automatic && switchover.drill.is_none();
@@ -38,19 +33,15 @@ pub(crate) fn decide(
 }
 
 /// Checks the mandatory conditions from replicated state alone, and returns the new switchover.
-fn ratify(
-    ledger: &Ledger,
-    question: QuestionId,
-    moved: &Move,
-) -> Result<Switchover, RefusalReason> {
+fn ratify(ledger: &Ledger, round: QuestionId, moved: &Move) -> Result<Switchover, RefusalReason> {
     let route = ledger
         .routes()
         .get(&moved.group)
         .ok_or_else(|| RefusalReason::NoSuchGroup(moved.group.clone()))?;
     check_base(ledger, moved)?;
-    check_question(ledger, question, &moved.group)?;
+    check_round(ledger, round, &moved.group)?;
     let facts = ledger
-        .facts(&moved.group, Evidence::Ballots(question))
+        .facts(&moved.group, Evidence::Ballots(round))
         .ok_or_else(|| RefusalReason::NoSuchGroup(moved.group.clone()))?;
     if moved.to != facts.target_name {
         return Err(RefusalReason::AlreadyThere(moved.to.clone()));
@@ -64,24 +55,24 @@ fn ratify(
     }
     let from = ledger.settings.other_plane(&moved.to).unwrap_or(&route.plane).clone();
     let cause = facts.source.cause(&from);
-    let (kind, by) = who_stands_for(ledger, &moved.group);
+    let (kind, by) = kind_and_author(ledger, &moved.group);
     let drill = ledger.rehearsed(&moved.group).filter(|_| facts.source.rehearsed);
     Ok(Switchover {
         from,
         drill,
-        question: Some(question),
-        ballots: ballots_about(ledger, question, &moved.group),
+        question: Some(round),
+        ballots: votes_about(ledger, round, &moved.group),
         ..new_switchover(ledger, moved, route, kind, &by, cause)
     })
 }
 
 /// Returns the kind and author of a decided switchover: the quorum, or the operator who approved
 /// it.
-fn who_stands_for(ledger: &Ledger, group: &GroupName) -> (Kind, String) {
+fn kind_and_author(ledger: &Ledger, group: &GroupName) -> (Kind, String) {
     let ask = ledger.groups().get(group).and_then(|state| ledger.asks().get(&state.ask?));
     let settings = ledger.settings.group(group);
-    let licensed = ledger.licensed(group);
-    let asks = settings.is_some_and(|group| group.policy.decides(licensed) == Mode::Ask);
+    let is_drilled = ledger.licensed(group);
+    let asks = settings.is_some_and(|group| group.policy.decides(is_drilled) == Mode::Ask);
     match ask.map(|ask| &ask.state) {
         Some(AskState::Approved { done, .. }) if asks => (Kind::Approved, done.by.clone()),
         _ => (Kind::Automatic, "quorum".to_owned()),

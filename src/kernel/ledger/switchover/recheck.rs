@@ -9,7 +9,7 @@ use biplane_model::reasons;
 use super::admit::holds_of_any_request;
 use super::follows::FOLLOWS;
 use super::kept::FAILBACK;
-use crate::ledger::facts::rules_against_a_wish;
+use crate::ledger::facts::rules_against_manual_move;
 use crate::ledger::since::RECHECKS_SINCE;
 use crate::ledger::{Ledger, RefusalReason};
 use crate::policy::{Hold, MoveKind};
@@ -60,7 +60,7 @@ fn broken_rules(ledger: &Ledger, switchover: &Switchover) -> Vec<Hold> {
     let mut rules = if kind.by_ballots() {
         ledger.rules_against(group, to, true)
     } else {
-        rules_against_a_wish(ledger, group, to)
+        rules_against_manual_move(ledger, group, to)
     };
     rules.retain(|(rule, _)| !skipped.iter().any(|it| it.is(&reasons::skipped_rule(rule))));
     rules.into_iter().map(|(rule, why)| Hold::Rule(rule.clone(), why)).collect()

@@ -170,8 +170,8 @@ fn concerned(ledger: &Ledger, entry: &Entry) -> BTreeSet<GroupName> {
 ///
 /// Holds that end by themselves, or that an operator can override at once, do not delay the waking.
 fn needed_for_failover(ledger: &Ledger, group: &GroupName) -> Option<(PlaneName, WakingCause)> {
-    let question = ledger.groups().get(group)?.question?;
-    let facts = ledger.facts(group, Evidence::Ballots(question))?;
+    let round = ledger.groups().get(group)?.question?;
+    let facts = ledger.facts(group, Evidence::Ballots(round))?;
     let route = ledger.routes().get(group)?;
     let may_move = match facts.mode() {
         Mode::Auto => facts.frozen.is_none(),
@@ -228,9 +228,9 @@ fn end_if_over(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) {
 /// Returns whether the open confirmation round still has `plane` as unhealthy. A precheck would
 /// read those votes, and fail.
 fn has_votes_against(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
-    let question = ledger.groups().get(group).and_then(|state| state.question);
-    question.zip(ledger.settings.plane_index(plane)).is_some_and(|(question, plane)| {
-        let votes = ledger.sum(group, plane, Evidence::Ballots(question));
+    let round = ledger.groups().get(group).and_then(|state| state.question);
+    round.zip(ledger.settings.plane_index(plane)).is_some_and(|(round, plane)| {
+        let votes = ledger.sum(group, plane, Evidence::Ballots(round));
         votes.down + votes.degraded > 0
     })
 }

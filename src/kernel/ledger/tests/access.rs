@@ -135,8 +135,8 @@ fn long_expired_token_is_deleted_when_room_is_needed() {
     book.pass(Duration::from_millis(1));
     assert_eq!(settled(&mut book, "new", token_expiring_at(None)), Outcome::Done {});
     assert!(has(&book, "new") && has(&book, "old") && !has(&book, "older"));
-    let told: Vec<String> = book.ledger.events().kept.iter().map(|e| e.text.legacy()).collect();
-    let dropped = told.iter().find(|text| text.contains("dropped")).expect("it is told");
+    let reported: Vec<String> = book.ledger.events().kept.iter().map(|e| e.text.legacy()).collect();
+    let dropped = reported.iter().find(|text| text.contains("dropped")).expect("it is told");
     assert!(dropped.starts_with("token of older, expired since 20"), "{dropped}");
     assert!(dropped.ends_with("its place is needed for new"), "{dropped}");
     book.pass(secs(10));

@@ -41,11 +41,11 @@ fn approval_is_requested_once_and_only_if_votes_call_for_it() {
 
 #[test]
 fn approved_move_needs_health_votes_cast_after_the_approval() {
-    let (mut book, question, ask) = TestLedger::asked();
+    let (mut book, round, ask) = TestLedger::asked();
     settle_done(&mut book, ask, true);
     assert!(matches!(ask_of(&book, ask).state, AskState::Approved { .. }));
     // The health votes from before the approval do not count.
-    let applied = book.decide(question, "shop", "west");
+    let applied = book.decide(round, "shop", "west");
     assert!(matches!(refused(&applied)[..], [RefusalReason::QuestionClosed(_)]), "{applied:?}");
     let anew = book.ask("shop");
     let applied = book.decide(anew, "shop", "west");
@@ -198,9 +198,9 @@ fn timed_freeze_and_plane_exclusion_record_their_author_and_expire() {
     assert_eq!((frozen(&book), book.ledger.drained().len()), (true, 0));
     book.pass(secs(30));
     assert!(!frozen(&book) && book.ledger.drains().is_empty());
-    let told = events(&book).join("\n");
-    assert!(told.contains("west may be chosen again: the drain's time is over"), "{told}");
-    assert!(told.contains("2 groups thawed: the freeze's time is over"), "{told}");
+    let reported = events(&book).join("\n");
+    assert!(reported.contains("west may be chosen again: the drain's time is over"), "{reported}");
+    assert!(reported.contains("2 groups thawed: the freeze's time is over"), "{reported}");
     // A freeze without a duration never expires.
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
@@ -215,9 +215,9 @@ fn thaw_invalidates_health_votes_cast_during_the_freeze() {
         book.log(vec![Command::Raise { ruleset: 3 }]);
         let freeze = book.freeze_for(secs(1), false);
         book.log(vec![freeze]);
-        let question = book.ask("shop");
-        book.all_vote(question, "web=du");
-        let applied = book.decide(question, "shop", "west");
+        let round = book.ask("shop");
+        book.all_vote(round, "web=du");
+        let applied = book.decide(round, "shop", "west");
         assert!(matches!(refused(&applied)[..], [RefusalReason::Held(_)]), "{applied:?}");
         if by_time {
             book.pass(secs(1));
@@ -226,7 +226,7 @@ fn thaw_invalidates_health_votes_cast_during_the_freeze() {
             book.log(vec![thaw]);
         }
         assert!(!frozen(&book));
-        let applied = book.decide(question, "shop", "west");
+        let applied = book.decide(round, "shop", "west");
         let refused = refused(&applied);
         assert!(matches!(refused[..], [RefusalReason::QuestionClosed(_)]), "{refused:?}");
     }
@@ -235,9 +235,9 @@ fn thaw_invalidates_health_votes_cast_during_the_freeze() {
 #[test]
 fn freeze_stops_a_running_switchover_only_with_abort() {
     for (abort, ends) in [(false, State::Prechecking), (true, State::Undone)] {
-        let (mut book, question) = TestLedger::ready();
+        let (mut book, round) = TestLedger::ready();
         book.log(vec![Command::Raise { ruleset: 3 }]);
-        book.decide(question, "shop", "west");
+        book.decide(round, "shop", "west");
         let id = book.last("shop").expect("it was decided");
         let freeze = book.freeze_for(secs(60), abort);
         book.log(vec![freeze]);
@@ -246,9 +246,9 @@ fn freeze_stops_a_running_switchover_only_with_abort() {
         assert_eq!(book.on("shop"), if abort { "east" } else { "west" });
     }
     // A freeze does not roll back a route that has already changed.
-    let (mut book, question) = TestLedger::ready();
+    let (mut book, round) = TestLedger::ready();
     book.log(vec![Command::Raise { ruleset: 3 }]);
-    book.decide(question, "shop", "west");
+    book.decide(round, "shop", "west");
     let id = book.last("shop").expect("it was decided");
     book.advance(id, Event::Route);
     let freeze = book.freeze_for(secs(60), true);

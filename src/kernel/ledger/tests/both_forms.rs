@@ -124,8 +124,8 @@ fn assert_same(legacy: &Value, other: &Value) {
 
 #[test]
 fn test_log_is_applied_with_both_forms_of_reasons() {
-    let (mut book, question) = TestLedger::ready();
-    book.decide(question, "shop", "west");
+    let (mut book, round) = TestLedger::ready();
+    book.decide(round, "shop", "west");
     let id = book.last("shop").expect("a switchover");
     let BothForms { legacy, structured, .. } = &book.forms;
     assert_eq!(

@@ -86,20 +86,20 @@ fn rounds_that_close_together_are_all_reported_with_their_groups() {
     let asked: Vec<_> = names.iter().map(|name| book.ask(name)).collect();
     assert_eq!(book.ledger.questions().len(), many, "an open question is never forgotten");
     let applied = book.pass(secs(5));
-    let told = |change: &Applied| match change {
+    let reported = |change: &Applied| match change {
         Applied::Closed(id, groups) => Some((*id, groups.len())),
         _ => None,
     };
-    let closed: Vec<_> = applied.iter().filter_map(told).collect();
+    let closed: Vec<_> = applied.iter().filter_map(reported).collect();
     assert_eq!(closed, asked.iter().map(|id| (*id, 1)).collect::<Vec<_>>());
     assert_eq!(book.ledger.questions().len(), limits::QUESTIONS_KEPT);
 }
 
-fn drain_of(member: u64, counter: u64) -> Command {
+fn drain_of(controller: u64, counter: u64) -> Command {
     let by = "operator".to_owned();
     let reason = String::new();
     Command::Drain {
-        request: key(member, counter),
+        request: key(controller, counter),
         by,
         plane: plane("west"),
         on: true,
@@ -184,9 +184,9 @@ fn times_of_automatic_switchovers_are_kept_up_to_the_limit() {
     let mut first = LedgerTime(0);
     for made in 1..=limits::AUTOMATIC_TIMES_KEPT + 1 {
         book.pass(secs(5));
-        let question = book.ask("shop");
-        book.all_vote(question, "web=du");
-        let decided = book.decide(question, "shop", "west");
+        let round = book.ask("shop");
+        book.all_vote(round, "web=du");
+        let decided = book.decide(round, "shop", "west");
         assert!(refused(&decided).is_empty(), "{made}: {decided:?}");
         let id = book.last("shop").expect("a switchover");
         book.advance(id, Event::Abandon);
@@ -214,9 +214,9 @@ fn enlarged_budget_counts_earlier_switchovers() {
     book.log(vec![Command::Raise { ruleset: 3 }]);
     let decide = |book: &mut TestLedger| {
         book.pass(secs(5));
-        let question = book.ask("shop");
-        book.all_vote(question, "web=du");
-        book.decide(question, "shop", "west")
+        let round = book.ask("shop");
+        book.all_vote(round, "web=du");
+        book.decide(round, "shop", "west")
     };
     for _ in 0..2 {
         let decided = decide(&mut book);
@@ -280,7 +280,7 @@ fn address_of_a_failed_login_is_truncated() {
             from: "ä".repeat(given),
         }]);
         let last = &book.ledger.events().kept.back().expect("an event").text;
-        let told = last.legacy().chars().filter(|letter| *letter == 'ä').count();
-        assert_eq!(told, limits::ADDRESS_CHARS, "{last}");
+        let reported = last.legacy().chars().filter(|letter| *letter == 'ä').count();
+        assert_eq!(reported, limits::ADDRESS_CHARS, "{last}");
     }
 }

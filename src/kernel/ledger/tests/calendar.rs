@@ -173,10 +173,10 @@ fn login_pairs_only_with_another_login_of_the_same_provider() {
 
 #[test]
 fn proposal_closes_on_expiry_reconfiguration_or_another_switchover() {
-    let is_over = |book: &TestLedger, ask: AskId, told: &str| {
+    let is_over = |book: &TestLedger, ask: AskId, reported: &str| {
         let state = &book.ledger.asks()[&ask].state;
         assert!(
-            matches!(state, AskState::Over { why } if why.legacy().contains(told)),
+            matches!(state, AskState::Over { why } if why.legacy().contains(reported)),
             "{state:?}"
         );
     };

@@ -106,11 +106,11 @@ fn serial_increases_only_for_the_changed_zone() {
 #[test]
 fn reconfiguration_invalidates_earlier_health_votes() {
     let mut book = book();
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
     book.configure(wider());
-    let applied = book.decide(question, "shop", "west");
-    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(question)]);
+    let applied = book.decide(round, "shop", "west");
+    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(round)]);
     let old =
         Command::Question { groups: [group("shop")].into(), config: 1, why: Reason::default() };
     assert_eq!(refused(&book.log(vec![old])), [&RefusalReason::OtherConfiguration(1)]);
@@ -124,9 +124,9 @@ fn reports_are_dropped_only_for_services_whose_checks_changed() {
     let web = new.services.get_mut(&service("web")).expect("it is there");
     web.checks.insert(CheckName::new("port").expect("a good name"), check(80));
     book.configure(new);
-    let said = |name: &str| book.ledger.voice(MemberId(1), &service(name), 0, Evidence::Reports);
-    assert_eq!(said("web").to_string(), "unknown");
-    assert_eq!(said("imap").to_string(), "down");
+    let output = |name: &str| book.ledger.voice(MemberId(1), &service(name), 0, Evidence::Reports);
+    assert_eq!(output("web").to_string(), "unknown");
+    assert_eq!(output("imap").to_string(), "down");
 }
 
 #[test]
@@ -245,8 +245,8 @@ fn change_of_a_fixed_setting_is_refused_and_names_it() {
 fn reconfiguration_ignores_controller_addresses() {
     let mut book = book();
     let mut new = wider();
-    for member in new.members.values_mut() {
-        member.dns_address = Some("other.example:5353".to_owned().try_into().expect("a name"));
+    for controller in new.members.values_mut() {
+        controller.dns_address = Some("other.example:5353".to_owned().try_into().expect("a name"));
     }
     assert_eq!(changes(&cluster(), &new).0, changes(&cluster(), &wider()).0);
     book.configure(new);

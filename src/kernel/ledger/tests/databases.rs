@@ -113,8 +113,8 @@ impl TestLedger {
         let Outcome::Switchover(id, _) = self.switch(kind, "shop", "west") else {
             panic!("accepted")
         };
-        let question = self.ask("shop");
-        self.all_vote(question, "web=uu stats=uu");
+        let round = self.ask("shop");
+        self.all_vote(round, "web=uu stats=uu");
         assert_eq!(refused(&self.step(id, Event::Fence, None)), [] as [&RefusalReason; 0]);
         (id, self.ledger.index())
     }

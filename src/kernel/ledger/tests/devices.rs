@@ -24,8 +24,14 @@ pub(super) fn ask_device(name: &str, fence: u64) -> Command {
 }
 
 pub(super) fn confirm(name: &str, asked: u64, fence: u64) -> Command {
-    let said = "chassis power is off".to_owned();
-    Command::Confirm { device: rack(), host: host(name), asked, fences: fences(fence), said }
+    let output = "chassis power is off".to_owned();
+    Command::Confirm {
+        device: rack(),
+        host: host(name),
+        asked,
+        fences: fences(fence),
+        said: output,
+    }
 }
 
 pub(super) fn device_failed(name: &str, asked: u64, fence: u64) -> Command {
@@ -155,12 +161,12 @@ fn device_confirmation_counts_only_for_latest_logged_request() {
         refused(&step_forced(&mut book, id, Event::Activate, proof)),
         Vec::<&RefusalReason>::new()
     );
-    let told: Vec<(bool, &str)> = newest(&book)
+    let reported: Vec<(bool, &str)> = newest(&book)
         .fencing
         .iter()
         .map(|fencing| (fencing.well, fencing.said.as_text().unwrap_or_default()))
         .collect();
-    assert_eq!(told, [(false, "exit status 1"), (true, "chassis power is off")]);
+    assert_eq!(reported, [(false, "exit status 1"), (true, "chassis power is off")]);
 }
 
 #[test]

@@ -40,12 +40,12 @@ fn cluster_with_checks(checks: &[(&str, u16, ProbeKind)], require: Require) -> C
     cluster
 }
 
-fn route(door: Endpoint) -> GatewayRoute {
+fn route(public_endpoint: Endpoint) -> GatewayRoute {
     GatewayRoute {
         group: group("shop"),
         upstream: [(plane("east"), at("10.0.0.1", 443)), (plane("west"), at("10.0.0.2", 443))]
             .into(),
-        front_door: Some(door),
+        front_door: Some(public_endpoint),
         door_check: None,
         more_servers: Default::default(),
         proxy_protocol: None,
@@ -89,15 +89,21 @@ fn public_endpoint_inherits_checks_of_its_service() {
         ("d", 443, exec.clone()),
         ("e", 9000, page("admin.test")),
     ];
-    let door = route(at("203.0.113.80", 443));
-    assert_eq!(kinds(&cluster_with_checks(&all, Require::All), &door), [page("www.shop.test")]);
+    let public_endpoint = route(at("203.0.113.80", 443));
+    assert_eq!(
+        kinds(&cluster_with_checks(&all, Require::All), &public_endpoint),
+        [page("www.shop.test")]
+    );
     // With `Require::Any` the service is up although some checks fail, so any of them may be the
     // one that passes.
     let any = [page("www.shop.test"), ProbeKind::Tls(tls(0)), ProbeKind::Tcp];
-    assert_eq!(kinds(&cluster_with_checks(&all, Require::Any), &door), any);
+    assert_eq!(kinds(&cluster_with_checks(&all, Require::Any), &public_endpoint), any);
     // Checks that run a program or use another port do not apply, which leaves a plain TCP check.
     let others = [("d", 443, exec), ("e", 9000, page("admin.test"))];
-    assert_eq!(kinds(&cluster_with_checks(&others, Require::All), &door), [ProbeKind::Tcp]);
+    assert_eq!(
+        kinds(&cluster_with_checks(&others, Require::All), &public_endpoint),
+        [ProbeKind::Tcp]
+    );
 }
 
 #[test]
@@ -110,30 +116,31 @@ fn check_without_host_uses_public_name_and_plane_address() {
         .find(|name| name.group == group("shop"));
     let name = &name.expect("it has one").name;
     assert_eq!(kinds(&cluster, &route(at("203.0.113.80", 443))), [page(name), page("10.0.0.2")]);
-    let door = route(at("door.test", 8443));
-    assert_eq!(kinds(&cluster, &door), [page("door.test:8443"), page("10.0.0.2")]);
+    let public_endpoint = route(at("door.test", 8443));
+    assert_eq!(kinds(&cluster, &public_endpoint), [page("door.test:8443"), page("10.0.0.2")]);
 }
 
 #[test]
 fn explicit_public_endpoint_check_takes_precedence_and_needs_ruleset_8() {
     let mut cluster = cluster_with_checks(&[("page", 443, page(""))], Require::All);
     let own = PublicEndpointCheck { kind: page("own.test"), timeout: secs(3) };
-    let door = GatewayRoute { door_check: Some(Box::new(own)), ..route(at("203.0.113.80", 443)) };
-    assert_eq!(kinds(&cluster, &door), [page("own.test")]);
-    let none = GatewayRoute { front_door: None, ..door.clone() };
+    let public_endpoint =
+        GatewayRoute { door_check: Some(Box::new(own)), ..route(at("203.0.113.80", 443)) };
+    assert_eq!(kinds(&cluster, &public_endpoint), [page("own.test")]);
+    let none = GatewayRoute { front_door: None, ..public_endpoint.clone() };
     assert!(cluster.door_checks(&none, &plane("west")).is_empty());
     let json = serde_json::to_string(&route(at("203.0.113.80", 443))).expect("writes");
     assert!(!json.contains("door_check"), "{json}");
     let needed = cluster.needs_ruleset();
     cluster.routes.insert(service("web"), route(at("203.0.113.80", 443)));
     assert_eq!(cluster.needs_ruleset(), needed);
-    cluster.routes.insert(service("web"), door);
+    cluster.routes.insert(service("web"), public_endpoint);
     assert_eq!(cluster.needs_ruleset(), 8);
 }
 
 #[test]
 fn plane_that_goes_down_or_up_revises_the_route_table_from_ruleset_12() {
-    for (ruleset, told) in [(11, false), (12, true)] {
+    for (ruleset, reported) in [(11, false), (12, true)] {
         let mut cluster = cluster();
         cluster.routes.insert(service("web"), route(at("203.0.113.80", 443)));
         let mut book = TestLedger::with(cluster);
@@ -149,9 +156,9 @@ fn plane_that_goes_down_or_up_revises_the_route_table_from_ruleset_12() {
         ] {
             let before = book.ledger.revision();
             book.report(observer, report);
-            let expected = Vec::from_iter((down && told).then(|| plane("west")));
+            let expected = Vec::from_iter((down && reported).then(|| plane("west")));
             assert_eq!(book.ledger.planes_down(&group("shop")), expected);
-            assert_eq!(book.ledger.revision() > before, changes && told);
+            assert_eq!(book.ledger.revision() > before, changes && reported);
         }
     }
 }

@@ -72,9 +72,9 @@ fn failure_of_second_plane_adds_only_to_actual_downtime() {
 #[test]
 fn stale_healthy_reports_do_not_end_downtime_of_plane_voted_down() {
     let mut book = under(INSIGHT_SINCE);
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
     book.all_report("web=du");
     book.pass(secs(60));
     book.all_report("web=uu");
@@ -100,9 +100,9 @@ fn older_rulesets_store_no_outage_time() {
 fn stuck(ruleset: u32) -> (TestLedger, SwitchoverId) {
     let mut book = under(ruleset);
     book.all_report("web=du");
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
     let id = book.last("shop").expect("it was decided");
     book.advance(id, Event::Route);
     book.advance(id, Event::Verify);

@@ -55,12 +55,12 @@ impl TestLedger {
 
     /// Drives the last switchover of `shop` to its end, as a leader would. All observers vote as
     /// `said` specifies.
-    pub(super) fn carry_out(&mut self, said: &str) -> SwitchoverId {
+    pub(super) fn carry_out(&mut self, output: &str) -> SwitchoverId {
         let id = self.last("shop").expect("a switchover");
         self.ask("shop");
-        let question = self.ledger.groups()[&group("shop")].question.expect("a round is open");
-        self.all_vote(question, said);
-        let route = advance(id, Event::Route, Some(question));
+        let round = self.ledger.groups()[&group("shop")].question.expect("a round is open");
+        self.all_vote(round, output);
+        let route = advance(id, Event::Route, Some(round));
         assert_eq!(refused(&self.log(vec![route])), Vec::<&RefusalReason>::new());
         self.at += 700;
         self.advance(id, Event::Verify);
@@ -102,14 +102,14 @@ fn switch_drill_moves_group_waits_and_moves_it_back() {
     );
     assert!(book.ledger.drills().live.is_empty());
     assert_eq!(book.ledger.next_timer(), None);
-    let told: Vec<&str> = book
+    let reported: Vec<&str> = book
         .ledger
         .events()
         .kept
         .iter()
         .map(|event| event.text.as_text().unwrap_or_default())
         .collect();
-    assert!(told.iter().any(|text| text.contains("succeeded")), "{told:?}");
+    assert!(reported.iter().any(|text| text.contains("succeeded")), "{reported:?}");
 }
 
 #[test]
@@ -150,8 +150,8 @@ fn concurrent_drills_are_limited_per_group_and_in_total() {
     }
     let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
-    let said: Vec<String> = names.iter().map(|name| format!("{name}=uu")).collect();
-    book.all_report(&said.join(" "));
+    let output: Vec<String> = names.iter().map(|name| format!("{name}=uu")).collect();
+    book.all_report(&output.join(" "));
     for (count, name) in names.iter().enumerate() {
         let id = book.start(DrillKind::Switch, name);
         let begun = book.verdict(id).0.is_none();
@@ -179,9 +179,9 @@ fn automatic_failover_interrupts_drill() {
     let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
-    let question = book.ask("shop");
-    book.all_vote(question, "web=ud");
-    book.decide(question, "shop", "east");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=ud");
+    book.decide(round, "shop", "east");
     let (verdict, why) = book.verdict(id);
     assert_eq!(verdict, Some(Verdict::Interrupted));
     assert!(why.contains("(automatic) came in between"), "{why}");
@@ -233,10 +233,10 @@ fn undone_or_aborted_drill_return_is_not_retried() {
             let abort = book.intervene_command(back, Intervention::Abort, None);
             assert_eq!(book.settle(abort), Outcome::Done {});
         } else {
-            let question = book.ask("shop");
-            book.all_vote(question, "web=uu");
+            let round = book.ask("shop");
+            book.all_vote(round, "web=uu");
             for event in [Event::Route, Event::Verify, Event::Undo, Event::UndoRouted] {
-                let applied = book.log(vec![advance(back, event, Some(question))]);
+                let applied = book.log(vec![advance(back, event, Some(round))]);
                 assert_eq!(refused(&applied), Vec::<&RefusalReason>::new(), "{event}");
             }
         }
@@ -254,9 +254,9 @@ fn real_outage_after_outage_drill_gets_new_approval_request() {
         book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
         book.all_report("web=uu imap=uu");
         let id = book.start(DrillKind::Outage, "shop");
-        let request_approval = |book: &mut TestLedger, said: &str| {
+        let request_approval = |book: &mut TestLedger, output: &str| {
             let question = book.ask("shop");
-            book.all_vote(question, said);
+            book.all_vote(question, output);
             let moves = vec![book.to("shop", "west")];
             book.log(vec![Command::Ask { question, moves }]);
             book.ledger.groups()[&group("shop")].ask
@@ -361,11 +361,11 @@ fn outage_drill_needs_quorum_and_does_not_count_as_real_outage() {
     let id = book.start(DrillKind::Outage, "shop");
     assert_eq!(book.ledger.rehearsed(&group("shop")), Some(id));
     assert_eq!(book.ledger.rehearsed(&group("mail")), None);
-    let question = book.ask("shop");
-    assert!(!refused(&book.decide(question, "shop", "west")).is_empty(), "nobody has voted");
-    book.all_vote(question, "web=uu");
-    assert_eq!(refused(&book.decide(question, "shop", "west")), Vec::<&RefusalReason>::new());
-    let away = carry_out_on(&mut book, question);
+    let round = book.ask("shop");
+    assert!(!refused(&book.decide(round, "shop", "west")).is_empty(), "nobody has voted");
+    book.all_vote(round, "web=uu");
+    assert_eq!(refused(&book.decide(round, "shop", "west")), Vec::<&RefusalReason>::new());
+    let away = carry_out_on(&mut book, round);
     let record = &book.ledger.switchovers()[&away];
     assert_eq!((record.kind, record.drill), (Kind::Automatic, Some(id)));
     assert!(record.cause.legacy().contains("an outage is rehearsed"), "{}", record.cause);
@@ -380,19 +380,19 @@ fn outage_drill_needs_quorum_and_does_not_count_as_real_outage() {
 
 #[test]
 fn failover_needs_approval_unless_drill_requirement_is_met() {
-    let mut licensed = cluster();
-    let license = secs(30 * 24 * 3600);
-    for group in licensed.groups.values_mut() {
-        group.policy.license = Some(license);
+    let mut is_drilled = cluster();
+    let requirement = secs(30 * 24 * 3600);
+    for group in is_drilled.groups.values_mut() {
+        group.policy.license = Some(requirement);
     }
-    assert_eq!(licensed.needs_ruleset(), DRILLS_SINCE);
-    let mut book = TestLedger::with(licensed);
+    assert_eq!(is_drilled.needs_ruleset(), DRILLS_SINCE);
+    let mut book = TestLedger::with(is_drilled);
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
     book.all_report("web=uu imap=uu");
     let decision = |book: &mut TestLedger| {
-        let question = book.ask("shop");
-        book.all_vote(question, "web=du");
-        let decision = book.ledger.decision(&group("shop"), Evidence::Ballots(question));
+        let round = book.ask("shop");
+        book.all_vote(round, "web=du");
+        let decision = book.ledger.decision(&group("shop"), Evidence::Ballots(round));
         book.pass(secs(5));
         decision.expect("a group").word()
     };
@@ -407,7 +407,7 @@ fn failover_needs_approval_unless_drill_requirement_is_met() {
     let ended = book.drilled(id).ended.expect("it has ended").at.0;
     assert_eq!(decision(&mut book), "switch");
     book.at = ended;
-    book.pass(license);
+    book.pass(requirement);
     assert!(book.ledger.licensed(&group("shop")));
     book.pass(Duration::from_millis(1));
     assert_eq!((book.ledger.licensed(&group("shop")), decision(&mut book)), (false, "ask"));
@@ -417,9 +417,9 @@ fn failover_needs_approval_unless_drill_requirement_is_met() {
 fn real_outage_during_outage_drill_counts_as_real() {
     let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Outage, "shop");
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
     let last = &book.ledger.switchovers()[&book.last("shop").expect("a switchover")];
     assert_eq!((last.kind, last.drill), (Kind::Automatic, None));
     assert_eq!(book.verdict(id).0, Some(Verdict::Interrupted));
@@ -455,10 +455,10 @@ fn outage_drill_without_decision_times_out() {
 }
 
 /// Like [`TestLedger::carry_out`], but uses the votes already cast in `question`.
-fn carry_out_on(book: &mut TestLedger, question: QuestionId) -> SwitchoverId {
+fn carry_out_on(book: &mut TestLedger, round: QuestionId) -> SwitchoverId {
     let id = book.last("shop").expect("a switchover");
     for event in [Event::Route, Event::Verify, Event::Verified] {
-        let step = advance(id, event, Some(question));
+        let step = advance(id, event, Some(round));
         assert_eq!(refused(&book.log(vec![step])), Vec::<&RefusalReason>::new(), "{event}");
     }
     id

@@ -1,8 +1,5 @@
 //! Tests that a dry run predicts the outcome of the real command in many random states, and that a
 //! manual switchover reports the conditions it overrides.
-//!
-//! Safety rules are the cluster file's limits on how many groups may or must be on a plane, and on
-//! the order in which they move.
 
 use biplane_model::bits::next_splitmix;
 use biplane_model::{RuleName, Verdict};
@@ -137,13 +134,13 @@ fn dry_run_predicts_switchover_refusals() {
             command.moved.base.counter += 1;
         }
         for by in [Authorization::One, Authorization::Two] {
-            let said = book.ledger.against_switch(&command, by);
+            let output = book.ledger.against_switch(&command, by);
             let real = match by {
                 Authorization::One => Command::Switch(command.clone()),
                 Authorization::Two => Command::Propose(command.clone()),
             };
             let came = refusal(book.clone().settle(real));
-            assert_eq!(said.first(), came.as_ref(), "round {round}, {by:?}: {command:?}");
+            assert_eq!(output.first(), came.as_ref(), "round {round}, {by:?}: {command:?}");
             refused += usize::from(came.is_some());
         }
     }
@@ -159,22 +156,26 @@ fn dry_run_predicts_drill_shift_and_evacuation_refusals() {
         let kind = dice.pick(&DrillKind::ALL);
         let mut command = book.drill_command(kind, name);
         (command.overrides, command.stay_ms) = (names(&mut dice), dice.pick(&[1_000, 3_600_000]));
-        let said =
+        let output =
             book.ledger.against_drill((&command.group, kind), &command.overrides, command.stay_ms);
         let mut then = book.clone();
         let refused = match then.settle(Command::Drill(command)) {
             Outcome::Drill(id) => then.drilled(id).verdict == Some(Verdict::Refused),
             _ => true,
         };
-        assert_eq!(!said.is_empty(), refused, "round {round}, drill {kind} of {name}: {said:?}");
+        assert_eq!(
+            !output.is_empty(),
+            refused,
+            "round {round}, drill {kind} of {name}: {output:?}"
+        );
 
         let mut command = book.shift_command(name);
         command.steps = if dice.chance(20) { vec![50, 5] } else { vec![5, 50] };
-        let said = book.ledger.against_shift(&command.group, &command.steps);
+        let output = book.ledger.against_shift(&command.group, &command.steps);
         let mut then = book.clone();
         let Outcome::Shift(id) = then.settle(Command::Shift(command)) else { panic!("it is kept") };
         let refused = then.ledger.shifts().kept[&id].verdict == Some(Verdict::Refused);
-        assert_eq!(!said.is_empty(), refused, "round {round}, shift of {name}: {said:?}");
+        assert_eq!(!output.is_empty(), refused, "round {round}, shift of {name}: {output:?}");
 
         evacuation(&mut book, &mut dice, round);
     }
@@ -185,7 +186,7 @@ fn dry_run_predicts_drill_shift_and_evacuation_refusals() {
 /// its target is not up. No other group may stay.
 fn evacuation(book: &mut TestLedger, dice: &mut Dice, round: usize) {
     let left = plane(dice.pick(&["east", "west"]));
-    let said = book.ledger.against_evacuation(&left);
+    let output = book.ledger.against_evacuation(&left);
     let plan = book.ledger.evacuation_plan(&left);
     let command = EvacuateCommand {
         request: key(2, 1),
@@ -196,10 +197,10 @@ fn evacuation(book: &mut TestLedger, dice: &mut Dice, round: usize) {
     };
     let outcome = book.settle(Command::Evacuate(command));
     let Outcome::Evacuation(id) = outcome else {
-        assert_eq!(said.first(), refusal(outcome).as_ref(), "round {round}");
+        assert_eq!(output.first(), refusal(outcome).as_ref(), "round {round}");
         return;
     };
-    assert_eq!(said, [], "round {round}");
+    assert_eq!(output, [], "round {round}");
     let real = &book.ledger.evacuations()[&id];
     for (group, why) in &plan {
         let stays = real.left.get(group);
@@ -225,9 +226,9 @@ fn manual_switchover_reports_and_records_overridden_freeze() {
         };
         let by = "ann".to_owned();
         book.log(vec![Command::Freeze { request, by, groups, on, reason, for_ms, abort }]);
-        let told = book.ledger.passed_over(&group("shop"), &plane("west"), Kind::Planned);
+        let reported = book.ledger.passed_over(&group("shop"), &plane("west"), Kind::Planned);
         let frozen = "shop is frozen by ann since 2023-11-14T22:13:21.000Z (release): a manual switch moves it anyway";
-        assert_eq!(told, [frozen]);
+        assert_eq!(reported, [frozen]);
         let drain = book.drain("west", true);
         book.log(vec![drain]);
         assert_eq!(

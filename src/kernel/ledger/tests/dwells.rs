@@ -22,11 +22,11 @@ fn book(ruleset: u32) -> TestLedger {
 
 /// Completes the last switchover of `shop`. If no confirmation round is open, it runs one with the
 /// votes in `said`.
-fn carry(book: &mut TestLedger, said: &str) {
+fn carry(book: &mut TestLedger, output: &str) {
     let id = book.last("shop").expect("a switchover");
     if book.ledger.groups()[&group("shop")].question.is_none() {
-        let question = book.ask("shop");
-        book.all_vote(question, said);
+        let round = book.ask("shop");
+        book.all_vote(round, output);
     }
     for event in [Event::Route, Event::Verify, Event::Verified] {
         let applied = book.advance(id, event);
@@ -36,19 +36,19 @@ fn carry(book: &mut TestLedger, said: &str) {
 
 /// Attempts a failover of `shop` to `to`, and returns the conditions (holds) that block it. If
 /// there are none, completes the failover.
-fn try_failover(book: &mut TestLedger, to: &str, said: &str) -> Vec<Hold> {
+fn try_failover(book: &mut TestLedger, to: &str, output: &str) -> Vec<Hold> {
     // Let the previous confirmation round close.
     book.pass(secs(6));
-    let question = book.ask("shop");
-    book.all_vote(question, said);
-    let applied = book.decide(question, "shop", to);
+    let round = book.ask("shop");
+    book.all_vote(round, output);
+    let applied = book.decide(round, "shop", to);
     let held = match refused(&applied)[..] {
         [] => Vec::new(),
         [RefusalReason::Held(holds)] => holds.clone(),
         _ => panic!("{applied:?}"),
     };
     if held.is_empty() {
-        carry(book, said);
+        carry(book, output);
     }
     held
 }
@@ -76,8 +76,8 @@ fn cooldown_is_waived_once_and_only_for_total_failure() {
     assert!(matches!(sick[..], [Hold::Dwell { .. }]), "{sick:?}");
     assert_eq!(try_failover(&mut book, "east", "web=ud cart=ud"), []);
     let back = book.last("shop").expect("it was moved");
-    let guards = book.ledger.switchovers()[&back].guards.clone().expect("they are kept");
-    assert!(guards.dwell_waived && guards.dwell_left_ms == 0, "{guards:?}");
+    let conditions = book.ledger.switchovers()[&back].guards.clone().expect("they are kept");
+    assert!(conditions.dwell_waived && conditions.dwell_left_ms == 0, "{conditions:?}");
     let again = try_failover(&mut book, "west", "web=du cart=du");
     assert!(matches!(again[..], [Hold::Dwell { .. }]), "{again:?}");
     book.pass(secs(36));

@@ -36,11 +36,11 @@ fn evacuation_of(book: &TestLedger, id: EvacuationId) -> &Evacuation {
 }
 
 /// Drives a group's switchover to its end, as a leader would.
-fn complete_switchover(book: &mut TestLedger, name: &str, said: &str) {
+fn complete_switchover(book: &mut TestLedger, name: &str, output: &str) {
     let id = book.last(name).expect("a switchover");
-    let question = book.ask(name);
-    book.all_vote(question, said);
-    book.log(vec![advance(id, Event::Route, Some(question))]);
+    let round = book.ask(name);
+    book.all_vote(round, output);
+    book.log(vec![advance(id, Event::Route, Some(round))]);
     book.advance(id, Event::Verify);
     book.advance(id, Event::Verified);
 }
@@ -86,9 +86,9 @@ fn group_with_stuck_switchover_does_not_count_as_evacuated() {
     let mut book = TestLedger::practising();
     let id = evacuate(&mut book, 5);
     let last = book.last("shop").expect("a switchover");
-    let question = book.ask("shop");
-    book.all_vote(question, "web=uu");
-    book.log(vec![advance(last, Event::Route, Some(question))]);
+    let round = book.ask("shop");
+    book.all_vote(round, "web=uu");
+    book.log(vec![advance(last, Event::Route, Some(round))]);
     book.advance(last, Event::Verify);
     book.advance(last, Event::Strand);
     assert!(evacuation_of(&book, id).left[&group("shop")].legacy().contains("a person has to act"));

@@ -3,8 +3,8 @@
 use super::*;
 
 fn restart_west_twice(book: &mut TestLedger) {
-    for said in ["web=uu", "web=ud", "web=uu", "web=ud", "web=uu"] {
-        book.all_report(said);
+    for output in ["web=uu", "web=ud", "web=uu", "web=ud", "web=uu"] {
+        book.all_report(output);
     }
 }
 

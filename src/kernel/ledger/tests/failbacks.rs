@@ -18,11 +18,11 @@ fn moved(names: &[(&str, &str)]) -> TestLedger {
     let mut book = TestLedger::with(cluster_with_failback());
     book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
     book.all_report("web=uu imap=uu");
-    for (name, said) in names {
-        book.all_report(said);
-        let question = book.ask(name);
-        book.all_vote(question, said);
-        book.decide(question, name, "west");
+    for (name, expected) in names {
+        book.all_report(expected);
+        let round = book.ask(name);
+        book.all_vote(round, expected);
+        book.decide(round, name, "west");
         let id = book.last(name).expect("it is decided");
         for event in [Event::Route, Event::Verify, Event::Verified] {
             assert!(refused(&book.advance(id, event)).is_empty(), "{event}");
@@ -48,8 +48,8 @@ fn failback_waits_until_preferred_plane_is_continuously_healthy() {
     book.all_report("web=uu");
     book.pass(secs(59));
     assert_eq!(goes_home(&book, "shop"), None, "there was a break");
-    let told = book.ledger.goes_home(&group("shop")).expect("it is about to");
-    assert_eq!((told.plane.as_str(), told.at.0 - told.since.0), ("east", 60_000));
+    let reported = book.ledger.goes_home(&group("shop")).expect("it is about to");
+    assert_eq!((reported.plane.as_str(), reported.at.0 - reported.since.0), ("east", 60_000));
     book.pass(secs(2));
     let id = goes_home(&book, "shop").expect("it goes");
     let record = &book.ledger.switchovers()[&id];
@@ -57,9 +57,9 @@ fn failback_waits_until_preferred_plane_is_continuously_healthy() {
         (record.kind, record.cause.as_text().unwrap_or_default()),
         (Kind::Planned, "east has been well for 1 min")
     );
-    let question = book.ask("shop");
-    book.all_vote(question, "web=uu");
-    book.log(vec![advance(id, Event::Route, Some(question))]);
+    let round = book.ask("shop");
+    book.all_vote(round, "web=uu");
+    book.log(vec![advance(id, Event::Route, Some(round))]);
     book.advance(id, Event::Verify);
     book.advance(id, Event::Verified);
     assert_eq!(book.on("shop"), "east");

@@ -32,8 +32,8 @@ fn fail_over_groups(book: &mut TestLedger, names: &[String]) -> Vec<SwitchoverId
     let index = book.ledger.index() + 1;
     book.log(vec![question(&names)]);
     let asked = QuestionId { term: 1, index };
-    let said: Vec<String> = names.iter().map(|name| format!("{name}=du")).collect();
-    book.all_vote(asked, &said.join(" "));
+    let output: Vec<String> = names.iter().map(|name| format!("{name}=du")).collect();
+    book.all_vote(asked, &output.join(" "));
     let moves = names.iter().map(|name| book.to(name, "west")).collect();
     let applied = book.log(vec![Command::Decide { question: asked, moves }]);
     assert_eq!(refused(&applied), Vec::<&RefusalReason>::new());
@@ -50,20 +50,20 @@ fn arrive(book: &mut TestLedger, id: SwitchoverId) {
 fn notices(book: &TestLedger) -> Vec<(&'static str, String)> {
     let notices = book.ledger.alarms_kept().notices.iter();
     let failovers = notices.filter(|notice| notice.alarm.condition.kind == AlarmKind::Failover);
-    let said = |notice: &std::sync::Arc<Notice>| {
+    let output = |notice: &std::sync::Arc<Notice>| {
         (notice.phase.as_str(), notice.alarm.condition.text.legacy())
     };
-    failovers.map(said).collect()
+    failovers.map(output).collect()
 }
 
 #[test]
 fn failover_is_notified_at_start_and_end() {
     let mut book = book_with_groups(WATCHED_SINCE, 0);
-    let question = book.ask("shop");
-    let ballots = [(1, "web=du"), (2, "web=du"), (3, "web=uu")];
-    let ballots = ballots.map(|(observer, said)| book.ballot(question, observer, said));
-    book.log(ballots.to_vec());
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    let votes = [(1, "web=du"), (2, "web=du"), (3, "web=uu")];
+    let votes = votes.map(|(observer, output)| book.ballot(round, observer, output));
+    book.log(votes.to_vec());
+    book.decide(round, "shop", "west");
     let begun = "shop fails over from east to west: web is down on east (2 of 3 observers)";
     assert_eq!(notices(&book), [("raised", begun.to_owned())]);
     let id = book.last("shop").expect("it is decided");
@@ -110,8 +110,8 @@ fn failovers_beyond_the_limit_share_one_notification() {
     assert_eq!(notices(&book).len(), 1);
     book.advance(later[0], Event::Abandon);
     later[1..].iter().for_each(|id| arrive(&mut book, *id));
-    let told = notices(&book);
-    let [_, (phase, text)] = &told[..] else { panic!("{told:?}") };
+    let reported = notices(&book);
+    let [_, (phase, text)] = &reported[..] else { panic!("{reported:?}") };
     assert!(*phase == "cleared" && text.starts_with("499 groups have moved from east"), "{text}");
     assert!(text.contains("1 did not move to the end: g400"), "{text}");
 }
@@ -161,9 +161,9 @@ fn automatic_failback_is_notified() {
     let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: WATCHED_SINCE }]);
     book.all_report("web=du imap=uu");
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
     let id = book.last("shop").expect("it is decided");
     arrive(&mut book, id);
     book.all_report("web=uu");
@@ -195,11 +195,11 @@ fn failover_record_names_cause_of_significant_delay() {
         let last = book.last("shop").expect("it is decided");
         book.ledger.switchovers()[&last].impact.delayed.clone()
     };
-    let told = u64::try_from(limits::DELAY_TOLD.as_millis()).expect("a short time");
+    let reported = u64::try_from(limits::DELAY_TOLD.as_millis()).expect("a short time");
     let delay = delayed(WATCHED_SINCE, 8_000).expect("it was delayed");
     assert!(delay.ms == 8_000 && delay.why.legacy().contains("release"), "{delay:?}");
-    assert!(delayed(WATCHED_SINCE, told).is_some());
-    assert_eq!(delayed(WATCHED_SINCE, told - 1), None);
+    assert!(delayed(WATCHED_SINCE, reported).is_some());
+    assert_eq!(delayed(WATCHED_SINCE, reported - 1), None);
     assert_eq!(delayed(MONTHS_SINCE, 8_000), None);
 }
 

@@ -106,9 +106,9 @@ fn evacuation_ends_whether_the_leader_leaves_or_stays() {
         let Outcome::Evacuation(id) = book.settle(Command::Evacuate(command)) else { panic!() };
         let leader = book.last("shop").expect("the leader goes first");
         if leaves {
-            let question = book.ask("shop");
-            book.all_vote(question, "web=uu");
-            book.log(vec![advance(leader, Event::Route, Some(question))]);
+            let round = book.ask("shop");
+            book.all_vote(round, "web=uu");
+            book.log(vec![advance(leader, Event::Route, Some(round))]);
             book.advance(leader, Event::Verify);
             book.advance(leader, Event::Verified);
             assert_eq!(book.ledger.evacuations()[&id].ended, None);

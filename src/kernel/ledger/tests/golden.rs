@@ -355,8 +355,8 @@ fn there_is_a_golden_file_for_each_command() {
     story_3(&mut each);
     story_4(&mut each);
     later_stories(&mut each);
-    let told: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(told.len(), 58);
+    let reported: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
+    assert_eq!(reported.len(), 58);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

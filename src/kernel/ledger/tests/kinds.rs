@@ -1,7 +1,5 @@
 //! Tests of changing a group from shared to exclusive and back. Any plane that may be running the
 //! service is fenced first.
-//!
-//! A fence is the log entry that revokes a plane's lease.
 
 use super::leases::{exclusive, holder};
 use super::*;
@@ -9,8 +7,8 @@ use crate::lease::Proof;
 use crate::ledger::{FenceProof, KINDS_SINCE};
 
 fn acts(book: &TestLedger, name: &str) -> Option<(String, u64)> {
-    let tenure = book.ledger.tenure(&group(name))?;
-    tenure.active().map(|(plane, epoch)| (plane.to_string(), epoch.counter))
+    let lease = book.ledger.tenure(&group(name))?;
+    lease.active().map(|(plane, epoch)| (plane.to_string(), epoch.counter))
 }
 
 /// Returns a ledger whose ruleset allows a group to change its kind.
@@ -40,8 +38,8 @@ fn group_made_exclusive_is_activated_after_standby_plane_is_fenced() {
     // An agent on the active plane can register at once, but gets no lease yet.
     let taken = Outcome::Leases { refused: BTreeMap::new() };
     assert_eq!(book.register(&holder("agent-e", 1), "east", "shop"), taken);
-    let tenure = book.ledger.tenure(&group("shop")).expect("it is exclusive");
-    let standing = tenure.fence_standing().expect("it stands");
+    let lease = book.ledger.tenure(&group("shop")).expect("it is exclusive");
+    let standing = lease.fence_standing().expect("it stands");
     assert_eq!((standing.plane.as_str(), standing.index), ("west", fence));
     assert!(refused(&book.step(id, Event::Fence, None)).is_empty());
     assert_eq!(refused(&book.step(id, Event::Activate, None)), [&RefusalReason::NoProof]);
@@ -88,7 +86,7 @@ fn group_made_shared_can_turn_exclusive_only_after_old_leases_end() {
     assert_eq!(refused(&book.log(vec![dissolve(Proof::Accounted)])).len(), 1, "agent-e is silent");
     assert!(refused(&book.log(vec![dissolve(Proof::Waited)])).is_empty());
     assert_eq!(book.configure(exclusive()), Outcome::Configured(4));
-    let fenced = book.ledger.tenure(&group("shop")).and_then(|tenure| tenure.fence_standing());
+    let fenced = book.ledger.tenure(&group("shop")).and_then(|lease| lease.fence_standing());
     assert_eq!(fenced.map(|fence| fence.plane.as_str()), Some("east"), "its users are on west");
 }
 

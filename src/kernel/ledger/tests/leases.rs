@@ -1,7 +1,4 @@
 //! Tests of exclusive groups: how log entries decide which plane may hold the lease.
-//!
-//! A holder is an agent or a gateway that registers for a group's lease. A fence is the log entry
-//! that revokes a plane's lease.
 
 use biplane_model::{HolderName, HostName};
 
@@ -227,13 +224,13 @@ fn exclusive_group_cannot_skip_fencing_and_shared_group_cannot_fence() {
 #[test]
 fn failover_rechecks_target_health_before_activation() {
     let mut book = TestLedger::exclusive();
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
     let id = book.last("shop").expect("it was decided");
     assert!(refused(&book.step(id, Event::Fence, None)).is_empty());
     let proof = Some(FenceProof { fence: book.ledger.index(), proof: Proof::Waited });
-    book.all_vote(question, "web=dd");
+    book.all_vote(round, "web=dd");
     let step = book.step(id, Event::Activate, proof);
     assert!(matches!(refused(&step)[..], [RefusalReason::TargetNotUp(_)]), "{step:?}");
     // A rollback (`Undo`) needs a healthy source plane and a proof that the fence is complete. It
@@ -248,8 +245,8 @@ fn failover_rechecks_target_health_before_activation() {
     ));
     assert!(refused(&book.step(id, Event::UndoRouted, proof)).is_empty());
     assert_eq!((book.state(id), book.epoch("shop").counter), (State::Undone, 2));
-    let tenure = book.ledger.tenure(&group("shop")).expect("it is exclusive");
-    assert_eq!(tenure.active(), Some((&plane("east"), book.epoch("shop"))));
+    let lease = book.ledger.tenure(&group("shop")).expect("it is exclusive");
+    assert_eq!(lease.active(), Some((&plane("east"), book.epoch("shop"))));
     // The fence was completed by waiting for the leases to expire, so the holders on the source
     // plane must register again.
     assert_eq!(book.judge(&holder("agent-e", 1), "east", 2), Err(Refusal::NotRegistered {}));
@@ -291,8 +288,8 @@ fn next_switchover_fences_target_of_stuck_switchover() {
     };
     assert_eq!((book.state(id), book.state(next)), (State::Overtaken, State::Prechecking));
     assert!(refused(&book.step(next, Event::Fence, None)).is_empty());
-    let tenure = book.ledger.tenure(&group("shop")).expect("it is exclusive");
-    let standing = tenure.fence_standing().expect("it stands");
+    let lease = book.ledger.tenure(&group("shop")).expect("it is exclusive");
+    let standing = lease.fence_standing().expect("it stands");
     assert_eq!((standing.plane.clone(), standing.epoch.counter), (plane("west"), 2));
     let proof = Some(FenceProof { fence: standing.index, proof: Proof::Waited });
     assert!(refused(&book.step(next, Event::Activate, proof)).is_empty());
@@ -329,8 +326,8 @@ fn removed_exclusive_group_is_fenced_before_its_name_is_reused() {
     ));
     assert!(refused(&book.log(vec![dissolve(Proof::Waited)])).is_empty());
     assert_eq!(book.configure(with), Outcome::Configured(3));
-    let tenure = book.ledger.tenure(&group("shop")).expect("it is exclusive");
-    assert_eq!(tenure.active(), Some((&plane("east"), book.epoch("shop"))));
+    let lease = book.ledger.tenure(&group("shop")).expect("it is exclusive");
+    assert_eq!(lease.active(), Some((&plane("east"), book.epoch("shop"))));
     assert_eq!(book.epoch("shop").counter, book.ledger.index(), "no epoch comes twice");
 }
 
@@ -359,9 +356,11 @@ fn holder_requests_are_answered_per_group_are_idempotent_and_need_ruleset_4() {
     assert_eq!(book.judge(&other, "east", 1), Err(Refusal::NotRegistered {}));
     let again = book.register(&other, "east", "shop");
     assert_eq!(lease_refused(&again), Some(&RefusalReason::Lease(TenureError::Again {})));
-    let seat = RegisteredHolder { plane: plane("east"), holder: other };
-    let forget =
-        |since| Command::ForgetSeats { group: group("shop"), seats: vec![(seat.clone(), since)] };
+    let registered = RegisteredHolder { plane: plane("east"), holder: other };
+    let forget = |since| Command::ForgetSeats {
+        group: group("shop"),
+        seats: vec![(registered.clone(), since)],
+    };
     assert_eq!(super::refused(&book.log(vec![forget(since - 1)])).len(), 1);
     assert!(super::refused(&book.log(vec![forget(since)])).is_empty());
     // A ruleset without leases refuses the command as unknown.
@@ -467,10 +466,10 @@ fn undo_is_refused_if_earlier_switchover_activated_target() {
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
     assert!(refused(&book.step(first, Event::Activate, proof)).is_empty());
     assert!(refused(&book.step(first, Event::Strand, None)).is_empty());
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
     book.all_report("web=uu");
-    book.decide(question, "shop", "west");
+    book.decide(round, "shop", "west");
     let second = book.last("shop").expect("it was decided");
     assert_ne!(first, second);
     assert!(refused(&book.step(second, Event::Fence, None)).is_empty());

@@ -36,20 +36,20 @@ impl MemberBook {
         Self(book)
     }
 
-    fn wish(&mut self, wish: MemberWish) -> Command {
+    fn wish(&mut self, operation: MemberWish) -> Command {
         self.counter += 1;
         let request = key(1, self.counter);
         let by = "ann".to_owned();
         let reason = "disk".to_owned();
-        Command::Members(MemberCommand::Request { request, by, reason, wish })
+        Command::Members(MemberCommand::Request { request, by, reason, wish: operation })
     }
 
-    /// Returns the active configuration with member 3 modified by `change`.
+    /// Returns the active configuration with controller 3 modified by `change`.
     fn file(&self, change: impl FnOnce(&mut Member, &mut Cluster)) -> NewFile {
         let mut cluster = self.ledger.config().expect("configured").as_ref().clone();
-        let mut member = cluster.members.remove(&OLD).expect("member 3");
-        change(&mut member, &mut cluster);
-        cluster.members.insert(member.id, member);
+        let mut controller = cluster.members.remove(&OLD).expect("member 3");
+        change(&mut controller, &mut cluster);
+        cluster.members.insert(controller.id, controller);
         NewFile {
             base: self.ledger.config_version(),
             text: "new".to_owned(),
@@ -93,24 +93,24 @@ fn replacement_transfers_health_vote_only_at_last_step() {
     let mut book = MemberBook::without_three();
     let plan = book.plan(4);
     assert!(!book.step(plan, Transition::Enter) && !book.step(plan + 1, Transition::Admit));
-    for (step, members) in [
+    for (step, controllers) in [
         (Transition::Admit, "voters {1, 2, 3} and learners {4}"),
         (Transition::Enter, "voters {1, 2, 4} and outgoing voters {1, 2, 3}"),
     ] {
         assert!(book.step(plan, step) && !book.step(plan, step));
-        assert_eq!(book.membership(), members);
+        assert_eq!(book.membership(), controllers);
         assert!(
             refused(&book.report(3, "")).is_empty() && !refused(&book.report(4, "")).is_empty()
         );
     }
     let cancel = book.wish(MemberWish::Cancel {});
     book.refuses(cancel, "replacement_past_return");
-    let question = book.ask("shop");
+    let round = book.ask("shop");
     assert!(book.step(plan, Transition::Leave));
     assert_eq!(book.membership(), "voters {1, 2, 4}");
     assert!(!refused(&book.report(3, "")).is_empty() && refused(&book.report(4, "")).is_empty());
     assert!(
-        book.ledger.open_questions().all(|(id, _)| id != question),
+        book.ledger.open_questions().all(|(id, _)| id != round),
         "old and new ballots never add up"
     );
     assert_eq!(book.ledger.configs()[&2].text, "new");
@@ -168,15 +168,16 @@ fn replacement_that_would_weaken_the_cluster_is_refused() {
 fn logged_address_of_moved_controller_overrides_local_file() {
     let mut book = MemberBook::without_three();
     let address = |text: &str| Address::try_from(text.to_owned()).expect("an address");
-    let own = book.file(|member, _| member.member_address = address("own.example.com:1")).cluster;
+    let own =
+        book.file(|controller, _| controller.member_address = address("own.example.com:1")).cluster;
     let reached = |book: &MemberBook| {
         Roster { ledger: &book.ledger, file: &own }.get(OLD).map(|it| it.member_address.to_string())
     };
     assert_eq!(reached(&book).as_deref(), Some("own.example.com:1"));
-    let file = book.file(|member, _| member.site = SiteName::new("far").expect("a name"));
+    let file = book.file(|controller, _| controller.site = SiteName::new("far").expect("a name"));
     let other = book.wish(MemberWish::Move { file, member: OLD });
     book.refuses(other, "not_only_addresses");
-    let file = book.file(|member, _| member.member_address = address("new.example.com:2"));
+    let file = book.file(|controller, _| controller.member_address = address("new.example.com:2"));
     let moves = book.wish(MemberWish::Move { file, member: OLD });
     assert_eq!(book.settle(moves), Outcome::Done {});
     assert_eq!(reached(&book).as_deref(), Some("new.example.com:2"));
@@ -185,7 +186,8 @@ fn logged_address_of_moved_controller_overrides_local_file() {
 #[test]
 fn local_file_gives_no_address_for_an_id_that_it_gives_to_another_controller() {
     let book = MemberBook::without_three();
-    let file = book.file(|member, _| member.name = MemberName::new("other").expect("a name"));
+    let file =
+        book.file(|controller, _| controller.name = MemberName::new("other").expect("a name"));
     let roster = Roster { ledger: &book.ledger, file: &file.cluster };
     assert_eq!(roster.get(OLD).map(|it| it.name.as_str()), Some("third"));
 }

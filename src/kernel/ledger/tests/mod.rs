@@ -91,8 +91,8 @@ fn states(text: &str) -> BTreeMap<ServiceName, StatePair> {
     text.split_whitespace().map(pair).collect()
 }
 
-fn key(member: u64, counter: u64) -> RequestKey {
-    RequestKey::new(MemberId(member), Incarnation(1), counter)
+fn key(controller: u64, counter: u64) -> RequestKey {
+    RequestKey::new(MemberId(controller), Incarnation(1), counter)
 }
 
 /// A test fixture: a ledger, with the term, time and counters that a leader would add to each
@@ -128,9 +128,9 @@ impl TestLedger {
     /// votes show east down and west up.
     fn ready() -> (Self, QuestionId) {
         let mut book = Self::new();
-        let question = book.ask("shop");
-        book.all_vote(question, "web=du");
-        (book, question)
+        let round = book.ask("shop");
+        book.all_vote(round, "web=du");
+        (book, round)
     }
 
     fn entry(&self, commands: Vec<Command>) -> Vec<u8> {
@@ -169,25 +169,25 @@ impl TestLedger {
         QuestionId { term: self.term, index }
     }
 
-    fn ballot(&mut self, question: QuestionId, observer: u64, said: &str) -> Command {
+    fn ballot(&mut self, round: QuestionId, observer: u64, output: &str) -> Command {
         self.seq += 1;
-        ballot(question, observer, (1, self.seq), false, said)
+        ballot(round, observer, (1, self.seq), false, output)
     }
 
-    fn all_vote(&mut self, question: QuestionId, said: &str) {
-        let ballots = [1, 2, 3].map(|observer| self.ballot(question, observer, said));
-        self.log(ballots.to_vec());
+    fn all_vote(&mut self, round: QuestionId, output: &str) {
+        let votes = [1, 2, 3].map(|observer| self.ballot(round, observer, output));
+        self.log(votes.to_vec());
     }
 
-    fn report(&mut self, observer: u64, said: &str) -> Vec<Applied> {
+    fn report(&mut self, observer: u64, output: &str) -> Vec<Applied> {
         self.seq += 1;
-        let command = report(observer, (1, self.seq), false, said);
+        let command = report(observer, (1, self.seq), false, output);
         self.log(vec![command])
     }
 
-    fn all_report(&mut self, said: &str) {
+    fn all_report(&mut self, output: &str) {
         for observer in 1..=3 {
-            self.report(observer, said);
+            self.report(observer, output);
         }
     }
 
@@ -347,8 +347,8 @@ impl TestLedger {
     }
 
     fn advance(&mut self, id: SwitchoverId, event: Event) -> Vec<Applied> {
-        let question = self.ledger.groups()[&self.ledger.switchovers()[&id].group].question;
-        self.log(vec![advance(id, event, question)])
+        let round = self.ledger.groups()[&self.ledger.switchovers()[&id].group].question;
+        self.log(vec![advance(id, event, round)])
     }
 
     fn state(&self, id: SwitchoverId) -> State {
@@ -371,7 +371,7 @@ fn ballot(
     observer: u64,
     word: (u64, u64),
     isolated: bool,
-    said: &str,
+    output: &str,
 ) -> Command {
     Command::Ballot {
         question,
@@ -379,17 +379,17 @@ fn ballot(
         incarnation: Incarnation(word.0),
         seq: word.1,
         isolated,
-        states: states(said),
+        states: states(output),
     }
 }
 
-fn report(observer: u64, word: (u64, u64), isolated: bool, said: &str) -> Command {
+fn report(observer: u64, word: (u64, u64), isolated: bool, output: &str) -> Command {
     Command::Report {
         observer: MemberId(observer),
         incarnation: Incarnation(word.0),
         seq: word.1,
         isolated,
-        states: states(said),
+        states: states(output),
     }
 }
 
@@ -415,8 +415,8 @@ fn cluster() -> Cluster {
     let address = |id: u64, port: u16| {
         std::net::SocketAddr::from(([10, 1, 0, u8::try_from(id).expect("small")], port))
     };
-    let member = |(id, at): (u64, &str)| {
-        let member = Member {
+    let controller = |(id, at): (u64, &str)| {
+        let controller = Member {
             id: MemberId(id),
             name: MemberName::new(at).expect("a good name"),
             site: site(at),
@@ -425,7 +425,7 @@ fn cluster() -> Cluster {
             api_address: Some(address(id, 7400).into()),
             dns_address: Some(address(id, 53).into()),
         };
-        (member.id, member)
+        (controller.id, controller)
     };
     let served = |critical| Service {
         critical,
@@ -436,7 +436,7 @@ fn cluster() -> Cluster {
     Cluster {
         name: MemberName::new("test").expect("a good name"),
         planes: ["east", "west"].map(|name| Plane { name: plane(name), site: site(name) }),
-        members: [(1, "east"), (2, "west"), (3, "third")].map(member).into(),
+        members: [(1, "east"), (2, "west"), (3, "third")].map(controller).into(),
         observers: BTreeMap::new(),
         services: [("web", true), ("stats", false), ("imap", true)]
             .map(|(name, critical)| (service(name), served(critical)))

@@ -21,10 +21,10 @@ fn book_with_monthly_stats() -> TestLedger {
 }
 
 /// Fails `shop` over to `to` with the votes in `said`. Verification ends `after` seconds later.
-pub(super) fn outage(book: &mut TestLedger, said: &str, to: &str, after: u64) -> SwitchoverId {
-    let question = book.ask("shop");
-    book.all_vote(question, said);
-    let applied = book.decide(question, "shop", to);
+pub(super) fn outage(book: &mut TestLedger, output: &str, to: &str, after: u64) -> SwitchoverId {
+    let round = book.ask("shop");
+    book.all_vote(round, output);
+    let applied = book.decide(round, "shop", to);
     assert_eq!(refused(&applied), Vec::<&RefusalReason>::new());
     let id = book.last("shop").expect("it was decided");
     book.advance(id, Event::Route);
@@ -93,9 +93,9 @@ fn oldest_month_is_dropped_at_the_limit() {
     for month in 0..=limits::MONTHS_KEPT {
         assert_eq!(months(&book).len(), month);
         assert_eq!(months(&book).first().map_or("2023-11", String::as_str), "2023-11");
-        let (said, to) = if month % 2 == 0 { ("web=du", "west") } else { ("web=ud", "east") };
-        book.all_report(said);
-        outage(&mut book, said, to, 1);
+        let (output, to) = if month % 2 == 0 { ("web=du", "west") } else { ("web=ud", "east") };
+        book.all_report(output);
+        outage(&mut book, output, to, 1);
         // The wait outlasts the cooldown and the budget window, and puts each outage in its own
         // month.
         book.pass(secs(30 * 24 * 3_600 + 12 * 3_600));
@@ -107,9 +107,9 @@ fn oldest_month_is_dropped_at_the_limit() {
 fn retried_failover_counts_as_one_outage() {
     let mut book = book_with_monthly_stats();
     book.all_report("web=du");
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
     let first = book.last("shop").expect("it was decided");
     book.advance(first, Event::Abandon);
     assert!(book.state(first).ended(), "{}", book.state(first));

@@ -149,9 +149,9 @@ fn older_ruleset_ignores_proposer_role_like_older_version() {
 fn proposal_does_not_block_failover_or_its_approval() {
     let mut book = book();
     let proposal = asked(propose(&mut book, "bot", "shop"));
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
     assert_eq!(book.ledger.switchovers()[&book.last("shop").unwrap()].kind, Kind::Automatic);
     assert_eq!(state(&book, proposal), "over");
 

@@ -9,12 +9,12 @@ use biplane_model::HealthState;
 use super::*;
 use crate::health::Verdict;
 
-fn voice(book: &TestLedger, question: QuestionId, observer: u64) -> HealthState {
-    book.ledger.voice(MemberId(observer), &service("web"), 0, Evidence::Ballots(question))
+fn voice(book: &TestLedger, round: QuestionId, observer: u64) -> HealthState {
+    book.ledger.voice(MemberId(observer), &service("web"), 0, Evidence::Ballots(round))
 }
 
-fn open(book: &TestLedger, question: QuestionId) -> bool {
-    book.ledger.questions()[&question].open
+fn open(book: &TestLedger, round: QuestionId) -> bool {
+    book.ledger.questions()[&round].open
 }
 
 #[test]
@@ -167,10 +167,10 @@ fn log_order_decides_race_between_freeze_and_decision() {
 
 #[test]
 fn decision_in_entry_that_closes_its_round_is_refused() {
-    let (mut book, question) = TestLedger::ready();
+    let (mut book, round) = TestLedger::ready();
     book.at += 5_000;
-    let applied = book.decide(question, "shop", "west");
-    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(question)]);
+    let applied = book.decide(round, "shop", "west");
+    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(round)]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Property tests: applying any log never panics and gives the same state on every member.
+//! Property tests: applying any log never panics and gives the same state on every controller.
 
 use biplane_model::DrillId;
 use proptest::prelude::*;
@@ -10,7 +10,7 @@ use crate::drill::DrillKind;
 fn command() -> impl Strategy<Value = Command> {
     let observer = 1..5u64;
     let word = (1..3u64, 0..60u64);
-    let said = prop::sample::select(vec![
+    let output = prop::sample::select(vec![
         "",
         "web=du",
         "web=uu",
@@ -35,9 +35,9 @@ fn command() -> impl Strategy<Value = Command> {
     ]);
     prop_oneof![
         1 => Just(Command::Tick {}),
-        3 => (observer.clone(), word.clone(), any::<bool>(), said.clone())
+        3 => (observer.clone(), word.clone(), any::<bool>(), output.clone())
             .prop_map(|(o, w, i, s)| report(o, w, i, s)),
-        6 => (0..60u64, observer.clone(), word, prop::bool::weighted(0.1), said)
+        6 => (0..60u64, observer.clone(), word, prop::bool::weighted(0.1), output)
             .prop_map(|(index, o, w, i, s)| ballot(QuestionId { term: 1, index }, o, w, i, s)),
         1 => (observer, 1..3u64).prop_map(|(o, i)| Command::ObserverLost {
             observer: MemberId(o),

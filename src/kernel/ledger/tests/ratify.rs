@@ -16,21 +16,21 @@ fn with_policy(change: impl FnOnce(&mut Policy)) -> (TestLedger, QuestionId) {
     let mut cluster = cluster();
     change(&mut cluster.groups.get_mut(&group("shop")).expect("a group").policy);
     let mut book = TestLedger::with(cluster);
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    (book, question)
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    (book, round)
 }
 
 #[test]
 fn failover_is_accepted_when_all_conditions_are_met() {
-    let (mut book, question) = TestLedger::ready();
-    let applied = book.decide(question, "shop", "west");
+    let (mut book, round) = TestLedger::ready();
+    let applied = book.decide(round, "shop", "west");
     assert!(refused(&applied).is_empty(), "{applied:?}");
     let id = book.last("shop").expect("a switchover");
     let made = &book.ledger.switchovers()[&id];
     assert_eq!(
         (made.kind, made.state, made.question),
-        (Kind::Automatic, State::Prechecking, Some(question))
+        (Kind::Automatic, State::Prechecking, Some(round))
     );
     assert_eq!(made.ballots.len(), 3);
     assert_eq!(book.on("shop"), "east", "the route changes at the step Route only");
@@ -54,20 +54,20 @@ fn stale_epoch_is_refused() {
 
 #[test]
 fn decision_on_closed_round_is_refused() {
-    let (mut book, question) = TestLedger::ready();
+    let (mut book, round) = TestLedger::ready();
     book.pass(secs(5));
-    let applied = book.decide(question, "shop", "west");
-    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(question)]);
+    let applied = book.decide(round, "shop", "west");
+    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(round)]);
 }
 
 #[test]
 fn decision_on_unknown_round_or_round_of_other_group_is_refused() {
-    let (mut book, question) = TestLedger::ready();
+    let (mut book, round) = TestLedger::ready();
     let other = book.ask("mail");
     book.all_vote(other, "web=du imap=du");
     let applied = book.decide(other, "shop", "west");
     assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(other)]);
-    let never = QuestionId { index: 999, ..question };
+    let never = QuestionId { index: 999, ..round };
     let applied = book.decide(never, "shop", "west");
     assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(never)]);
 }
@@ -84,52 +84,52 @@ fn round_for_other_configuration_version_is_not_opened() {
 
 #[test]
 fn decision_on_round_of_older_configuration_is_refused() {
-    let (mut book, question) = TestLedger::ready();
+    let (mut book, round) = TestLedger::ready();
     let state = String::from_utf8(book.ledger.to_bytes()).expect("JSON");
     let state = state.replace(r#""config_version":1"#, r#""config_version":2"#);
     book.ledger = Ledger::from_bytes(state.as_bytes()).expect("a snapshot");
-    let applied = book.decide(question, "shop", "west");
-    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(question)]);
+    let applied = book.decide(round, "shop", "west");
+    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(round)]);
 }
 
 #[test]
 fn freeze_blocks_failover_until_thawed() {
-    let (mut book, question) = TestLedger::ready();
+    let (mut book, round) = TestLedger::ready();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
-    let applied = book.decide(question, "shop", "west");
+    let applied = book.decide(round, "shop", "west");
     assert_eq!(only_hold(&applied), Hold::Frozen("release".into()));
     let thaw = book.freeze(false);
     book.log(vec![thaw]);
-    assert!(refused(&book.decide(question, "shop", "west")).is_empty());
+    assert!(refused(&book.decide(round, "shop", "west")).is_empty());
 }
 
 #[test]
 fn excluded_target_blocks_failover() {
-    let (mut book, question) = TestLedger::ready();
+    let (mut book, round) = TestLedger::ready();
     let drain = book.drain("west", true);
     book.log(vec![drain]);
-    let applied = book.decide(question, "shop", "west");
+    let applied = book.decide(round, "shop", "west");
     assert_eq!(only_hold(&applied), Hold::TargetDrained("works".into()));
 }
 
 #[test]
 fn cooldown_and_then_budget_block_failover() {
-    let (mut book, question) = TestLedger::ready();
-    let mut question = question;
+    let (mut book, round) = TestLedger::ready();
+    let mut round = round;
     let mut decided = 0;
     for (from, to) in [("east", "west"), ("west", "east")] {
-        assert!(refused(&book.decide(question, "shop", to)).is_empty(), "{from} → {to}");
+        assert!(refused(&book.decide(round, "shop", to)).is_empty(), "{from} → {to}");
         decided += 1;
         let id = book.last("shop").expect("a switchover");
         for event in [Event::Route, Event::Verify, Event::Verified] {
             assert!(refused(&book.advance(id, event)).is_empty(), "{event}");
         }
-        let said = if to == "west" { "web=ud" } else { "web=du" };
+        let output = if to == "west" { "web=ud" } else { "web=du" };
         book.pass(secs(5));
-        question = book.ask("shop");
-        book.all_vote(question, said);
-        let applied = book.decide(question, "shop", from);
+        round = book.ask("shop");
+        book.all_vote(round, output);
+        let applied = book.decide(round, "shop", from);
         let Hold::Dwell { left_ms } = (if decided == 1 {
             only_hold(&applied)
         } else {
@@ -142,10 +142,10 @@ fn cooldown_and_then_budget_block_failover() {
         };
         assert_eq!(left_ms, 5_000);
         book.pass(secs(5));
-        question = book.ask("shop");
-        book.all_vote(question, said);
+        round = book.ask("shop");
+        book.all_vote(round, output);
     }
-    let applied = book.decide(question, "shop", "west");
+    let applied = book.decide(round, "shop", "west");
     assert!(matches!(only_hold(&applied), Hold::Budget { used: 2, .. }), "{applied:?}");
 }
 
@@ -158,10 +158,10 @@ fn large_budget_is_enforced_exactly() {
     policy.budget = Some(Budget { switches, window: secs(3600) });
     let mut book = TestLedger::with(cluster);
     for turn in 0..=switches {
-        let (to, said) = if turn % 2 == 0 { ("west", "web=du") } else { ("east", "web=ud") };
-        let question = book.ask("shop");
-        book.all_vote(question, said);
-        let applied = book.decide(question, "shop", to);
+        let (to, output) = if turn % 2 == 0 { ("west", "web=du") } else { ("east", "web=ud") };
+        let round = book.ask("shop");
+        book.all_vote(round, output);
+        let applied = book.decide(round, "shop", to);
         if turn == switches {
             assert!(matches!(only_hold(&applied), Hold::Budget { used: 40, .. }), "{applied:?}");
             return;
@@ -179,17 +179,17 @@ fn large_budget_is_enforced_exactly() {
 fn flapping_target_blocks_failover_until_stable() {
     let mut book = TestLedger::new();
     book.all_report("web=uu");
-    for said in ["web=ud", "web=uu", "web=ud", "web=uu"] {
-        book.all_report(said);
+    for output in ["web=ud", "web=uu", "web=ud", "web=uu"] {
+        book.all_report(output);
     }
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    let applied = book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    let applied = book.decide(round, "shop", "west");
     assert_eq!(only_hold(&applied), Hold::TargetUnstable);
     book.pass(secs(60));
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    assert!(refused(&book.decide(question, "shop", "west")).is_empty());
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    assert!(refused(&book.decide(round, "shop", "west")).is_empty());
 }
 
 #[test]
@@ -221,28 +221,28 @@ fn down_votes_from_one_site_are_not_enough() {
     let third = cluster.members.get_mut(&MemberId(5)).expect("a member");
     third.site = SiteName::new("third").expect("a good name");
     let mut book = TestLedger::with(cluster);
-    let question = book.ask("shop");
+    let round = book.ask("shop");
     // Three of five observers are a majority, but all of them are at the target's site.
     for observer in [2, 3, 4] {
-        let said = book.ballot(question, observer, "web=du");
-        book.log(vec![said]);
+        let output = book.ballot(round, observer, "web=du");
+        book.log(vec![output]);
     }
-    let applied = book.decide(question, "shop", "west");
+    let applied = book.decide(round, "shop", "west");
     assert_eq!(only_hold(&applied), Hold::OneSiteVoted);
-    let said = book.ballot(question, 5, "web=du");
-    book.log(vec![said]);
-    assert!(refused(&book.decide(question, "shop", "west")).is_empty());
+    let output = book.ballot(round, 5, "web=du");
+    book.log(vec![output]);
+    assert!(refused(&book.decide(round, "shop", "west")).is_empty());
 }
 
 #[test]
 fn unhealthy_target_blocks_failover() {
-    for (said, hold) in
+    for (output, hold) in
         [("web=dd", Hold::BothDown), ("web=dg", Hold::TargetNotGood(Reason::default()))]
     {
         let mut book = TestLedger::new();
-        let question = book.ask("shop");
-        book.all_vote(question, said);
-        let applied = book.decide(question, "shop", "west");
+        let round = book.ask("shop");
+        book.all_vote(round, output);
+        let applied = book.decide(round, "shop", "west");
         let found = only_hold(&applied);
         assert_eq!(std::mem::discriminant(&found), std::mem::discriminant(&hold), "{found:?}");
     }
@@ -251,8 +251,8 @@ fn unhealthy_target_blocks_failover() {
 #[test]
 fn ask_and_observe_modes_block_automatic_failover() {
     for (mode, hold) in [(Mode::Ask, Hold::Asks), (Mode::Observe, Hold::Observed)] {
-        let (mut book, question) = with_policy(|policy| policy.mode = mode);
-        assert_eq!(only_hold(&book.decide(question, "shop", "west")), hold);
+        let (mut book, round) = with_policy(|policy| policy.mode = mode);
+        assert_eq!(only_hold(&book.decide(round, "shop", "west")), hold);
     }
 }
 
@@ -269,15 +269,15 @@ fn switchover_in_flight_blocks_second_move_in_same_command() {
 #[test]
 fn failover_needs_majority_of_configured_observers() {
     let mut book = TestLedger::new();
-    let question = book.ask("shop");
-    let said = book.ballot(question, 3, "web=du");
-    book.log(vec![said]);
-    let applied = book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    let output = book.ballot(round, 3, "web=du");
+    book.log(vec![output]);
+    let applied = book.decide(round, "shop", "west");
     let [RefusalReason::Held(holds)] = &refused(&applied)[..] else { panic!("{applied:?}") };
     assert_eq!(holds[0], Hold::NoData);
-    let said = book.ballot(question, 1, "web=uu");
-    book.log(vec![said]);
-    let applied = book.decide(question, "shop", "west");
+    let output = book.ballot(round, 1, "web=uu");
+    book.log(vec![output]);
+    let applied = book.decide(round, "shop", "west");
     let [RefusalReason::Held(holds)] = &refused(&applied)[..] else { panic!("{applied:?}") };
     assert_eq!(holds[0], Hold::Partial);
 }

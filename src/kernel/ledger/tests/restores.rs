@@ -16,12 +16,12 @@ use crate::zone::is_newer;
 pub(super) fn restore_of(backup: &Ledger, generation: u32) -> Restore {
     let config = backup.config().expect("configured");
     let ids = (first_member_id(backup, generation).0..).map(MemberId);
-    let members =
+    let controllers =
         ids.zip(config.members.values()).map(|(id, it)| (id, Member { id, ..it.clone() }));
     Restore {
         lineage: Lineage::new(generation, [7; 12]),
         name: config.name.clone(),
-        members: members.collect(),
+        members: controllers.collect(),
         text: "text".to_owned(),
         routes: BTreeMap::new(),
         keep_ruleset: false,
@@ -31,7 +31,8 @@ pub(super) fn restore_of(backup: &Ledger, generation: u32) -> Restore {
     }
 }
 
-/// Replaces the ledger with the restored state, read back from a snapshot as members would read it.
+/// Replaces the ledger with the restored state, read back from a snapshot as controllers would read
+/// it.
 fn go_on_restored(book: &mut TestLedger, restore: &Restore) -> AuditRecord {
     let (ledger, record) = restore.apply(&book.ledger).expect("it fits");
     book.ledger = Ledger::from_bytes(&ledger.pack()).expect("a snapshot");
@@ -117,8 +118,8 @@ fn restore_keeps_operator_decisions_and_ends_work_in_progress() {
     let line = record.line();
     assert!(line.is_sound() && *line.before == *old.audit().head);
     assert_eq!(new.audit().stands().head, line.head);
-    let told = Restored::in_audit_entry(&line.entry.expect("text")).expect("a restore");
-    assert_eq!((&told, told.from_index), (&*new.restores()[0], old.index()));
+    let reported = Restored::in_audit_entry(&line.entry.expect("text")).expect("a restore");
+    assert_eq!((&reported, reported.from_index), (&*new.restores()[0], old.index()));
     assert!(matches!(book.switch(Kind::Forced, "shop", "west"), Outcome::Switchover(..)));
 }
 
@@ -224,7 +225,7 @@ fn restored_exclusive_group_is_activated_only_after_certification_and_lease_expi
     assert_eq!(open(&mut book, fence, Proof::Waited), stale);
     assert_eq!(open(&mut book, stands, Proof::Accounted), unaccounted);
     assert_eq!(open(&mut book, stands, Proof::Waited), None);
-    let active = book.ledger.tenure(&group("shop")).and_then(|tenure| tenure.active());
+    let active = book.ledger.tenure(&group("shop")).and_then(|group_lease| group_lease.active());
     assert_eq!(active, Some((&plane("east"), Epoch { generation: 2, counter: 2 })));
 }
 
@@ -240,7 +241,7 @@ fn downgrade_restore_keeps_old_format_and_activates_no_plane() {
         assert!(!text.contains(newer), "{newer}");
     }
     assert!(ledger.switchovers().is_empty() && ledger.alarms_kept().open.is_empty());
-    assert_eq!(ledger.tenure(&group("shop")).and_then(|tenure| tenure.active()), None);
+    assert_eq!(ledger.tenure(&group("shop")).and_then(|lease| lease.active()), None);
 }
 
 #[test]

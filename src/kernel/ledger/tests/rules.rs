@@ -76,11 +76,11 @@ fn rule_does_not_block_failover_unless_group_yields() {
         let mut book = book_with_rule(at_most_one(&["mail"]), &["shop", "mail"]);
         let there = book.switch(Kind::Forced, first, "west");
         arrive(&mut book, &there);
-        let said = if then == "shop" { "web=du imap=uu" } else { "web=uu imap=du" };
-        book.all_report(said);
-        let question = book.ask(then);
-        book.all_vote(question, said);
-        let decided = book.decide(question, then, "west");
+        let output = if then == "shop" { "web=du imap=uu" } else { "web=uu imap=du" };
+        book.all_report(output);
+        let round = book.ask(then);
+        book.all_vote(round, output);
+        let decided = book.decide(round, then, "west");
         let refusal = format!("{:?}", refused(&decided));
         assert_eq!(refusal.contains("Rule("), held, "{refusal}");
         let asked = book.switch(Kind::Forced, then, "west");
@@ -144,15 +144,15 @@ fn dependent_groups_cannot_be_drilled_at_the_same_time() {
 
 #[test]
 fn failed_shared_dependency_blocks_failover() {
-    for (said, held) in [("web=du imap=dd", true), ("web=du imap=uu", false)] {
+    for (output, held) in [("web=du imap=dd", true), ("web=du imap=uu", false)] {
         let mut cluster = cluster();
         cluster.groups.get_mut(&group("shop")).unwrap().shared = vec![service("imap")];
         let mut book = TestLedger::with(cluster);
         book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
-        book.all_report(said);
-        let question = book.ask("shop");
-        book.all_vote(question, said);
-        let refusal = format!("{:?}", refused(&book.decide(question, "shop", "west")));
+        book.all_report(output);
+        let round = book.ask("shop");
+        book.all_vote(round, output);
+        let refusal = format!("{:?}", refused(&book.decide(round, "shop", "west")));
         assert_eq!(refusal.contains("SharedDown"), held, "{refusal}");
         assert_eq!(book.last("shop").is_none(), held, "{refusal}");
     }
@@ -259,13 +259,13 @@ fn paused_switchover_is_not_resumed_against_a_rule_or_by_one_person() {
 
 #[test]
 fn room_is_not_kept_for_a_preferred_group_that_cannot_move() {
-    for (said, is_held) in [("web=du imap=du", true), ("web=dd imap=du", false)] {
+    for (output, is_held) in [("web=du imap=du", true), ("web=dd imap=du", false)] {
         let mut book = book_with_rule(at_most_one(&["mail"]), &["shop", "mail"]);
         book.log(vec![Command::Raise { ruleset: RULESET }]);
-        book.all_report(said);
-        let question = ask_about_both(&mut book);
-        book.all_vote(question, said);
-        assert_eq!(!refused(&book.decide(question, "mail", "west")).is_empty(), is_held, "{said}");
+        book.all_report(output);
+        let round = ask_about_both(&mut book);
+        book.all_vote(round, output);
+        assert_eq!(!refused(&book.decide(round, "mail", "west")).is_empty(), is_held, "{output}");
     }
 }
 
@@ -276,8 +276,8 @@ fn overridden_rule_does_not_stop_the_switchover_before_users_move() {
     let mut command = book.switch_command(Kind::Planned, "shop", "west");
     command.overrides.insert(name());
     let outcome = book.settle(Command::Switch(command));
-    let question = book.ask("shop");
-    book.all_vote(question, "web=uu");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=uu");
     arrive(&mut book, &outcome);
     assert_eq!(book.on("shop"), "west");
 }

@@ -86,12 +86,12 @@ fn flapping_service_has_few_events_until_it_is_stable() {
         book.all_report("web=du");
         book.all_report("web=uu");
     }
-    let told = health(&book);
-    assert_eq!(told.len(), usize::from(limits::VERDICT_CHANGES_TOLD) + 1);
-    assert!(told[told.len() - 1].starts_with("web is flapping on east"), "{told:?}");
+    let reported = health(&book);
+    assert_eq!(reported.len(), usize::from(limits::VERDICT_CHANGES_TOLD) + 1);
+    assert!(reported[reported.len() - 1].starts_with("web is flapping on east"), "{reported:?}");
     book.pass(limits::VERDICT_STABLE);
     book.all_report("web=du");
-    assert_eq!(health(&book)[told.len()..], ["web is down on east"]);
+    assert_eq!(health(&book)[reported.len()..], ["web is down on east"]);
 }
 
 #[test]
@@ -105,9 +105,9 @@ fn plane_that_fails_with_many_services_has_one_event() {
     }
     let mut book = raised(many);
     book.all_report(&names.iter().map(|name| format!("{name}=du ")).collect::<String>());
-    let told =
+    let reported =
         "20 services changed to down on east: s10, s11, s12, s13, s14, s15, s16, s17 and 12 more";
-    assert_eq!(health(&book), [told]);
+    assert_eq!(health(&book), [reported]);
     let mut fewer = cluster();
     fewer.services.remove(&service("s10"));
     assert_eq!(book.configure(fewer), Outcome::Configured(2));

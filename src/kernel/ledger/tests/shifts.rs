@@ -1,6 +1,4 @@
 //! Tests of gradual shifts: stepping up, rolling back when the target is worse, and interruptions.
-//!
-//! A trial is a shift that only tests the other plane: its users return after the last step.
 
 use biplane_model::{ShiftId, Verdict};
 
@@ -186,12 +184,12 @@ fn freeze_suspends_shift_and_excluded_target_rolls_it_back() {
 fn failover_from_active_plane_interrupts_shift() {
     let mut book = TestLedger::practising();
     let id = start_shift(&mut book, "shop");
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
     assert_eq!(share_of(&book), ("east", 5), "nobody is sent to the dead plane meanwhile");
     let id_of = book.last("shop").expect("it was decided");
-    book.log(vec![advance(id_of, Event::Route, Some(question))]);
+    book.log(vec![advance(id_of, Event::Route, Some(round))]);
     assert_eq!(share_of(&book), ("west", 0));
     book.advance(id_of, Event::Verify);
     book.advance(id_of, Event::Verified);
@@ -283,8 +281,8 @@ fn concurrent_shifts_are_limited_per_group_and_in_total() {
     }
     let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
-    let said: Vec<String> = names.iter().map(|name| format!("{name}=uu")).collect();
-    book.all_report(&said.join(" "));
+    let output: Vec<String> = names.iter().map(|name| format!("{name}=uu")).collect();
+    book.all_report(&output.join(" "));
     for (count, name) in names.iter().enumerate() {
         let id = start_shift(&mut book, name);
         let begun = shifted(&book, id).verdict.is_none();

@@ -39,17 +39,17 @@ fn take_steps(book: &mut TestLedger, events: &[Event]) {
     }
 }
 
-fn confirm(book: &mut TestLedger, said: &str) -> QuestionId {
+fn confirm(book: &mut TestLedger, output: &str) -> QuestionId {
     book.pass(secs(6));
-    book.all_report(said);
-    let question = book.ask("shop");
-    book.all_vote(question, said);
-    question
+    book.all_report(output);
+    let round = book.ask("shop");
+    book.all_vote(round, output);
+    round
 }
 
-fn fail_over(book: &mut TestLedger, said: &str, to: &str) {
-    let question = confirm(book, said);
-    assert!(refused(&book.decide(question, "shop", to)).is_empty());
+fn fail_over(book: &mut TestLedger, output: &str, to: &str) {
+    let round = confirm(book, output);
+    assert!(refused(&book.decide(round, "shop", to)).is_empty());
     take_steps(book, &[Event::Route, Event::Verify, Event::Verified]);
 }
 
@@ -80,12 +80,12 @@ fn returns_after(book: &mut TestLedger, seconds: u64) -> ShiftId {
 
 #[test]
 fn either_plane_is_left_and_gets_its_share_back_in_steps() {
-    for (said, from, to, steps) in
+    for (output, from, to, steps) in
         [("web=ud", "west", "east", [3, 15, 30]), ("web=du", "east", "west", [93, 65, 30])]
     {
         let mut book = split();
         assert_eq!(on_west(&book), 30);
-        fail_over(&mut book, said, to);
+        fail_over(&mut book, output, to);
         assert_eq!(book.ledger.routes()["shop"].percent_on(&plane(to)), 100);
         assert_eq!(book.ledger.switchovers()[&book.last("shop").unwrap()].from, plane(from));
         assert_eq!(book.ledger.outages().next().map(|it| it.plane), Some(plane(from)));
@@ -101,15 +101,15 @@ fn either_plane_is_left_and_gets_its_share_back_in_steps() {
 #[test]
 fn share_is_not_moved_to_the_plane_that_failed_nor_in_a_freeze() {
     let mut book = split();
-    let question = confirm(&mut book, "web=ud");
-    assert_eq!(refused(&book.decide(question, "shop", "west")).len(), 1);
+    let round = confirm(&mut book, "web=ud");
+    assert_eq!(refused(&book.decide(round, "shop", "west")).len(), 1);
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
-    let decision = book.ledger.decision(&group("shop"), Evidence::Ballots(question));
+    let decision = book.ledger.decision(&group("shop"), Evidence::Ballots(round));
     assert!(
         matches!(decision, Some(Decision::Hold(holds)) if matches!(holds[..], [Hold::Frozen(_)]))
     );
-    assert_eq!(refused(&book.decide(question, "shop", "east")).len(), 1);
+    assert_eq!(refused(&book.decide(round, "shop", "east")).len(), 1);
 }
 
 #[test]
@@ -124,8 +124,8 @@ fn approval_for_one_direction_does_not_allow_the_other() {
     let approval = book.answer(book.ledger.groups()["shop"].ask.unwrap(), true);
     book.log(vec![approval]);
     let question = book.ask("shop");
-    for (said, decision) in [("web=du", Decision::Ask), ("web=ud", Decision::Switch)] {
-        book.all_vote(question, said);
+    for (output, decision) in [("web=du", Decision::Ask), ("web=ud", Decision::Switch)] {
+        book.all_vote(question, output);
         let votes = Evidence::Ballots(question);
         assert_eq!(book.ledger.decision(&group("shop"), votes), Some(decision));
     }

@@ -20,9 +20,9 @@ fn book_of(ruleset: u32, cluster: Cluster) -> TestLedger {
 /// Returns a ledger in which `shop` has failed over to west, is in its cooldown, and is frozen.
 fn failed_over(ruleset: u32, cluster: Cluster) -> TestLedger {
     let mut book = book_of(ruleset, cluster);
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    book.decide(question, "shop", "west");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
     let id = book.last("shop").unwrap();
     for event in [Event::Route, Event::Verify, Event::Verified] {
         assert!(refused(&book.advance(id, event)).is_empty());
@@ -374,7 +374,7 @@ fn failover_that_the_change_causes_counts_as_a_removal() {
     let tolerant = with(|shop| shop.out_when = OutWhen::AtLeast(2));
     let asks = with(|shop| shop.policy.mode = Mode::Ask);
     let strict_with_typo = Cluster { services: checking(8).services, ..strict.clone() };
-    for (old, said, new, fails_over) in [
+    for (old, output, new, fails_over) in [
         (&plain, "web=gu", &strict, true),
         (&tolerant, "web=du", &plain, true),
         (&asks, "web=du", &plain, true),
@@ -382,15 +382,15 @@ fn failover_that_the_change_causes_counts_as_a_removal() {
         (&plain, "web=gu", &strict_with_typo, false),
     ] {
         let mut book = book_of(RULESET, old.clone());
-        book.all_report(said);
+        book.all_report(output);
         let listed = |book: &TestLedger| {
             let removals = book.ledger.effects_of(book.ledger.config().unwrap(), new).removals;
             removals.iter().any(|line| line.starts_with("the use of east by group shop"))
         };
-        assert_eq!(listed(&book), fails_over, "{said}");
+        assert_eq!(listed(&book), fails_over, "{output}");
         apply(&mut book, new.clone());
-        assert_eq!(decision_after(&mut book, said) == Decision::Switch, fails_over, "{said}");
-        assert!(!listed(&book), "{said}: the same file causes nothing a second time");
+        assert_eq!(decision_after(&mut book, output) == Decision::Switch, fails_over, "{output}");
+        assert!(!listed(&book), "{output}: the same file causes nothing a second time");
     }
 }
 
@@ -451,8 +451,8 @@ pub(super) fn checking(port: u16) -> Cluster {
     cluster
 }
 
-fn decision_after(book: &mut TestLedger, said: &str) -> Decision {
-    book.all_report(said);
+fn decision_after(book: &mut TestLedger, output: &str) -> Decision {
+    book.all_report(output);
     book.ledger.decision(&group("shop"), Evidence::Reports).unwrap()
 }
 
@@ -466,9 +466,9 @@ fn changed_check_causes_no_failover_until_it_has_passed() {
         apply(&mut book, checking(typo));
         assert_eq!(decision_after(&mut book, "web=du"), Decision::Hold(held.clone()));
     }
-    let question = book.ask("shop");
-    book.all_vote(question, "web=du");
-    assert_eq!(refused(&book.decide(question, "shop", "west")), [&RefusalReason::Held(held)]);
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    assert_eq!(refused(&book.decide(round, "shop", "west")), [&RefusalReason::Held(held)]);
     apply(&mut book, checking(8080));
     assert_eq!(decision_after(&mut book, "web=uu"), Decision::Stay);
     assert!(book.ledger.settings.unproven().is_empty());
@@ -509,10 +509,10 @@ fn failing_service_that_becomes_critical_causes_no_failover() {
 fn file_has_former_members_only_if_it_names_controllers_that_have_left() {
     let with_ids = |ids: [u64; 3]| {
         let mut cluster = cluster();
-        let members = cluster.members.values().zip(ids);
-        let members =
-            members.map(|(it, id)| (MemberId(id), Member { id: MemberId(id), ..it.clone() }));
-        cluster.members = members.collect();
+        let controllers = cluster.members.values().zip(ids);
+        let controllers =
+            controllers.map(|(it, id)| (MemberId(id), Member { id: MemberId(id), ..it.clone() }));
+        cluster.members = controllers.collect();
         cluster
     };
     let mut book = book_of(RULESET, with_ids([1, 2, 5]));

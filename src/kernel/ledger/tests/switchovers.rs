@@ -65,10 +65,10 @@ fn planned_switchover_changes_route_only_if_open_round_confirms_healthy_target()
 
 #[test]
 fn failover_does_not_change_route_if_source_plane_has_recovered() {
-    let (mut book, question) = TestLedger::ready();
-    book.decide(question, "shop", "west");
+    let (mut book, round) = TestLedger::ready();
+    book.decide(round, "shop", "west");
     let id = book.last("shop").expect("a switchover");
-    book.all_vote(question, "web=uu");
+    book.all_vote(round, "web=uu");
     let applied = book.advance(id, Event::Route);
     assert!(matches!(refused(&applied)[..], [RefusalReason::Held(_)]), "{applied:?}");
     assert_eq!(book.on("shop"), "east");
@@ -76,12 +76,12 @@ fn failover_does_not_change_route_if_source_plane_has_recovered() {
 
 #[test]
 fn new_leader_cannot_route_on_votes_of_earlier_term() {
-    let (mut book, question) = TestLedger::ready();
-    book.decide(question, "shop", "west");
+    let (mut book, round) = TestLedger::ready();
+    book.decide(round, "shop", "west");
     let id = book.last("shop").expect("a switchover");
     book.term = 2;
-    let applied = book.log(vec![advance(id, Event::Route, Some(question))]);
-    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(question)]);
+    let applied = book.log(vec![advance(id, Event::Route, Some(round))]);
+    assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(round)]);
     let q = book.ask("shop");
     book.all_vote(q, "web=du");
     book.log(vec![advance(id, Event::Route, Some(q))]);
@@ -99,19 +99,19 @@ fn steps_of_an_unknown_switchover_are_refused() {
 
 #[test]
 fn serial_grows_by_one_with_each_entry_that_changes_its_zone() {
-    let (mut book, question) = TestLedger::ready();
+    let (mut book, round) = TestLedger::ready();
     let serials = |book: &TestLedger| {
         (book.ledger.serials()["shop.test"], book.ledger.serials()["mail.test"])
     };
     assert_eq!(serials(&book), (1, 1));
-    book.decide(question, "shop", "west");
+    book.decide(round, "shop", "west");
     let shop = book.last("shop").expect("a switchover");
     assert_eq!(serials(&book), (1, 1), "a decision alone changes no record");
     book.all_report("web=uu imap=uu");
     // A route change and its undo in one entry raise the serial only once.
     let there = Event::Route;
     let back = Event::Undo;
-    let steps = [there, Event::Verify, back].map(|event| advance(shop, event, Some(question)));
+    let steps = [there, Event::Verify, back].map(|event| advance(shop, event, Some(round)));
     let applied = book.log(steps.to_vec());
     assert!(refused(&applied).is_empty(), "{applied:?}");
     assert_eq!(serials(&book), (2, 1));
@@ -162,8 +162,9 @@ fn record_keeps_conditions_as_they_were_at_decision() {
     let moves = vec![book.to("shop", "west")];
     book.log(vec![Command::Decide { question, moves }]);
     let id = book.last("shop").expect("decided");
-    let guards = |book: &TestLedger| book.ledger.switchovers()[&id].guards.clone().expect("kept");
-    let then = guards(&book);
+    let conditions =
+        |book: &TestLedger| book.ledger.switchovers()[&id].guards.clone().expect("kept");
+    let then = conditions(&book);
     assert_eq!((then.ruleset, then.config, then.mode.as_str()), (GUARDS_SINCE, 1, "auto"));
     assert!(then.source_out && then.target_good && then.two_sites_voted, "{then:?}");
     assert!(!then.in_flight && !then.approved && !then.unstable, "{then:?}");
@@ -180,7 +181,7 @@ fn record_keeps_conditions_as_they_were_at_decision() {
     let drain = book.drain("west", true);
     book.log(vec![freeze, drain]);
     book.configure(wider());
-    assert_eq!(guards(&book), then);
+    assert_eq!(conditions(&book), then);
     let now = book.ledger.guards(&group("shop"), Evidence::Reports).expect("a known group");
     assert!(now.frozen.is_some() && now.dwell_left_ms > 0 && now.budget_used == 1, "{now:?}");
 

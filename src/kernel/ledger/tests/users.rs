@@ -49,9 +49,9 @@ fn decision(book: &TestLedger) -> Decision {
 
 /// Runs a confirmation round with these votes, and returns the holds of the decided move.
 fn decide(book: &mut TestLedger, votes: &str, to: &str) -> Vec<Hold> {
-    let question = book.ask("shop");
-    book.all_vote(question, votes);
-    match refused(&book.decide(question, "shop", to))[..] {
+    let round = book.ask("shop");
+    book.all_vote(round, votes);
+    match refused(&book.decide(round, "shop", to))[..] {
         [RefusalReason::Held(holds)] => holds.clone(),
         ref others => {
             assert!(others.is_empty(), "{others:?}");
@@ -71,11 +71,11 @@ fn failed_over() -> TestLedger {
     book
 }
 
-fn relieve(book: &TestLedger, members: u64) -> Command {
+fn relieve(book: &TestLedger, controllers: u64) -> Command {
     Command::Relieve(ReliefCommand {
         group: group("shop"),
         base: book.epoch("shop"),
-        members: (1..=members).map(MemberId).collect(),
+        members: (1..=controllers).map(MemberId).collect(),
         finding: "web takes 90 ms on east".into(),
         capacity_proven: true,
         drill: None,

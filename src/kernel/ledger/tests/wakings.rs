@@ -37,12 +37,12 @@ impl TestLedger {
     }
 
     /// Logs `said` as every observer's report, and as its vote in a confirmation round.
-    fn confirm(&mut self, said: &str) -> QuestionId {
-        self.all_report(said);
+    fn confirm(&mut self, output: &str) -> QuestionId {
+        self.all_report(output);
         self.ask("shop");
-        let question = self.ledger.groups()[&group("shop")].question.expect("a round is open");
-        self.all_vote(question, said);
-        question
+        let round = self.ledger.groups()[&group("shop")].question.expect("a round is open");
+        self.all_vote(round, output);
+        round
     }
 
     fn wake_hook_ends(&mut self, passed: bool) {
@@ -51,18 +51,18 @@ impl TestLedger {
     }
 
     /// Lets the hook pass, and the observers report `said` 20 s later.
-    fn wakes_up(&mut self, said: &str) {
+    fn wakes_up(&mut self, output: &str) {
         self.wake_hook_ends(true);
         self.pass(secs(20));
-        self.all_report(said);
+        self.all_report(output);
     }
 
     /// Fails east, wakes west, and completes the failover.
     fn fail_over_after_waking(&mut self) {
         self.confirm("web=dd");
         self.wakes_up("web=du");
-        let question = self.confirm("web=du");
-        assert!(refused(&self.decide(question, "shop", "west")).is_empty());
+        let round = self.confirm("web=du");
+        assert!(refused(&self.decide(round, "shop", "west")).is_empty());
         self.carry_out("web=du");
     }
 
@@ -117,14 +117,14 @@ fn hook_and_its_result_need_ruleset_12() {
 fn only_a_quorum_of_votes_begins_a_waking() {
     let mut book = TestLedger::sleeping(|_| {});
     book.all_report("web=dd");
-    let question = book.ask("shop");
+    let round = book.ask("shop");
     for (observer, woken) in [(1, false), (2, true)] {
-        let ballot = book.ballot(question, observer, "web=dd");
-        book.log(vec![ballot]);
+        let vote = book.ballot(round, observer, "web=dd");
+        book.log(vec![vote]);
         assert_eq!(book.is_woken(), woken);
     }
     assert_eq!(book.sleep_of("west"), Some(Sleep::Waking));
-    let applied = book.decide(question, "shop", "west");
+    let applied = book.decide(round, "shop", "west");
     let [RefusalReason::Held(holds)] = refused(&applied)[..] else { panic!("{applied:?}") };
     assert!(matches!(holds[..], [Hold::TargetAsleep(_)]), "{holds:?}");
     assert_eq!(Ledger::from_bytes(&book.ledger.to_bytes()), Ok(book.ledger));
@@ -144,7 +144,7 @@ fn failover_records_the_time_of_the_waking() {
 
 #[test]
 fn standby_is_not_woken_for_a_failover_that_may_not_happen() {
-    for (mode, frozen, drained, woken) in [
+    for (mode, frozen, excluded, woken) in [
         (Mode::Observe, false, false, false),
         (Mode::Auto, true, false, false),
         (Mode::Auto, false, true, false),
@@ -153,10 +153,10 @@ fn standby_is_not_woken_for_a_failover_that_may_not_happen() {
         (Mode::Ask, true, false, true),
     ] {
         let mut book = TestLedger::sleeping(|policy| policy.mode = mode);
-        let commands = vec![book.freeze(frozen), book.drain("west", drained)];
+        let commands = vec![book.freeze(frozen), book.drain("west", excluded)];
         book.log(commands);
         book.confirm("web=dd");
-        assert_eq!(book.is_woken(), woken, "{mode}, frozen {frozen}, drained {drained}");
+        assert_eq!(book.is_woken(), woken, "{mode}, frozen {frozen}, drained {excluded}");
         let commands = vec![book.freeze(false), book.drain("west", false)];
         book.log(commands);
         // A thaw discards the votes.
@@ -168,8 +168,8 @@ fn standby_is_not_woken_for_a_failover_that_may_not_happen() {
 #[test]
 fn healthy_standby_gets_the_hook_once_and_delays_no_failover() {
     let mut book = TestLedger::sleeping(|_| {});
-    let question = book.confirm("web=du");
-    let decision = book.ledger.decision(&group("shop"), Evidence::Ballots(question));
+    let round = book.confirm("web=du");
+    let decision = book.ledger.decision(&group("shop"), Evidence::Ballots(round));
     assert_eq!((decision, book.is_woken()), (Some(Decision::Switch), true));
     book.wake_hook_ends(true);
     book.confirm("web=du");
@@ -209,8 +209,8 @@ fn plane_that_failed_is_not_asleep_until_it_has_been_healthy_for_a_minute() {
 #[test]
 fn scaling_down_is_no_flapping() {
     let mut book = TestLedger::sleeping(|_| {});
-    for said in ["web=uu", "web=ud"].repeat(3) {
-        book.all_report(said);
+    for output in ["web=uu", "web=ud"].repeat(3) {
+        book.all_report(output);
     }
     assert!(!book.ledger.unstable(&group("shop"), &plane("west")));
 }
@@ -243,12 +243,12 @@ fn failing_hook_does_not_stop_a_switchover_to_a_healthy_plane() {
 #[test]
 fn waking_outlasts_old_votes_against_its_plane() {
     let mut book = TestLedger::sleeping(|_| {});
-    let question = book.confirm("web=ud");
+    let round = book.confirm("web=ud");
     book.plan_switch("west");
     book.wake_hook_ends(true);
     book.all_report("web=uu");
     assert!(book.is_woken());
-    book.all_vote(question, "web=uu");
+    book.all_vote(round, "web=uu");
     assert!(!book.is_woken());
 }
 

@@ -15,7 +15,7 @@ pub struct UpgradeCommand {
     /// The operator who made the request.
     pub by: String,
     pub ruleset: u32,
-    /// The members that were not consulted because they are lost.
+    /// The controllers that were not consulted because they are lost.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub lost: BTreeSet<MemberName>,
 }

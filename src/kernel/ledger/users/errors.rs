@@ -1,4 +1,4 @@
-//! Applies the gateways' evidence that a plane fails its users. Every member judges the logged
+//! Applies the gateways' evidence that a plane fails its users. Every controller judges the logged
 //! observations itself. The plane then counts as failed for a few seconds, and the usual
 //! confirmation round, guards and approval follow.
 

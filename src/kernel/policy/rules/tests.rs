@@ -52,15 +52,15 @@ fn against(
 fn each_kind_of_rule_says_what_a_move_would_break() {
     let full = at_most(1, &["a", "b"], &["b"]);
     assert_eq!(against(&full, "a", false, placed_on_west(&[])), None);
-    let told = against(&full, "a", false, placed_on_west(&["b"])).unwrap();
-    assert_eq!(told, "at most 1 of a, b may be on west, and b is");
+    let reported = against(&full, "a", false, placed_on_west(&["b"])).unwrap();
+    assert_eq!(reported, "at most 1 of a, b may be on west, and b is");
     // In a failover `a` moves anyway, but `b`, which yields, does not.
     assert_eq!(against(&full, "a", true, placed_on_west(&["b"])), None);
     assert!(against(&full, "b", true, placed_on_west(&["a"])).is_some());
     let stay = Rule { demand: Demand::AtLeast { count: 1 }, of: groups(&["a", "b"]), on: None };
     assert_eq!(against(&stay, "a", false, placed_on_west(&[])), None);
-    let told = against(&stay, "a", false, placed_on_west(&["b"])).unwrap();
-    assert_eq!(told, "0 of a, b would be left on east, and 1 have to stay");
+    let reported = against(&stay, "a", false, placed_on_west(&["b"])).unwrap();
+    assert_eq!(reported, "0 of a, b would be left on east, and 1 have to stay");
     assert_eq!(
         against(&stay, "a", true, placed_on_west(&["b"])),
         None,
@@ -106,8 +106,8 @@ fn rule_applies_only_to_its_plane_and_describes_violation() {
         "the way back is open"
     );
     assert_eq!(only_west.broken([&east, &west], placed_on_west(&[])), None);
-    let told = only_west.broken([&east, &west], placed_on_west(&["a"])).unwrap();
-    assert_eq!(told, "1 of a are on west, and at most 0 may be");
+    let reported = only_west.broken([&east, &west], placed_on_west(&["a"])).unwrap();
+    assert_eq!(reported, "1 of a are on west, and at most 0 may be");
     let stay = Rule {
         demand: Demand::AtLeast { count: 1 },
         of: groups(&["a", "b"]),
@@ -128,11 +128,11 @@ fn named(rules: Vec<Rule>) -> BTreeMap<RuleName, Rule> {
 #[test]
 fn trapping_rule_is_reported_with_example() {
     let planes = planes();
-    let told = |rules| traps(&named(rules), planes.each_ref());
-    assert_eq!(told(vec![at_most(1, &["a", "b"], &["b"]), gate(&["a"], &["b"])]), []);
-    let [full] = told(vec![at_most(1, &["a", "b"], &[])]).try_into().unwrap();
+    let reported = |rules| traps(&named(rules), planes.each_ref());
+    assert_eq!(reported(vec![at_most(1, &["a", "b"], &["b"]), gate(&["a"], &["b"])]), []);
+    let [full] = reported(vec![at_most(1, &["a", "b"], &[])]).try_into().unwrap();
     assert_eq!(full.what, "if east failed while a is on west, b could not leave it");
-    let [full] = told(vec![at_most(0, &["a"], &[])]).try_into().unwrap();
+    let [full] = reported(vec![at_most(0, &["a"], &[])]).try_into().unwrap();
     assert_eq!(full.what, "if east failed, a could not leave it");
     let round = vec![
         gate(&["a"], &["b"]),
@@ -140,7 +140,7 @@ fn trapping_rule_is_reported_with_example() {
         gate(&["c"], &["a"]),
         gate(&["d"], &["a"]),
     ];
-    let [round] = told(round).try_into().unwrap();
+    let [round] = reported(round).try_into().unwrap();
     assert!(round.what.starts_with("a, b, c would each go to"), "{round:?}");
 }
 

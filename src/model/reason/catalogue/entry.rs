@@ -1,7 +1,6 @@
 //! The type of a catalogue entry, and the macro that declares entries.
 //!
-//! A *reason* is an explanation in a record, event, refusal or alarm, stored as a kind with named
-//! fields. The catalogue has one entry for each kind.
+//! The catalogue has one entry for each kind.
 
 use smol_str::SmolStr;
 

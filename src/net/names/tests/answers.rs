@@ -118,20 +118,20 @@ async fn only_negative_answer_means_name_does_not_exist() {
     let names = etc.names(port);
     first.reply(|_, _| Reply::Error(Rcode::SERVFAIL));
     second.reply(|_, _| Reply::Error(Rcode::REFUSED));
-    let said = found(&names, "a.test").await;
-    assert_eq!(said, "unknown: 127.0.0.2 says SERVFAIL, 127.0.0.3 says REFUSED");
+    let output = found(&names, "a.test").await;
+    assert_eq!(output, "unknown: 127.0.0.2 says SERVFAIL, 127.0.0.3 says REFUSED");
     second.reply(|_, _| Reply::Error(Rcode::NXDOMAIN));
     assert_eq!(found(&names, "b.test").await, "no: there is no name b.test");
     first.reply(|_, _| Reply::Silence);
     second.reply(|_, _| Reply::Silence);
-    let said = found_within(&names, "c.test", Duration::from_millis(300)).await;
-    assert_eq!(said, "unknown: none answered in time");
-    let said = found(&names, "c.test").await;
-    assert!(said.contains("127.0.0.2 does not answer"), "{said}");
-    let said = found(&names, "a..b").await;
-    assert_eq!(said, "unknown: it cannot be a name");
-    let said = found(&Names::of_servers(&[]), "a.test").await;
-    assert_eq!(said, "unknown: there is none");
+    let output = found_within(&names, "c.test", Duration::from_millis(300)).await;
+    assert_eq!(output, "unknown: none answered in time");
+    let output = found(&names, "c.test").await;
+    assert!(output.contains("127.0.0.2 does not answer"), "{output}");
+    let output = found(&names, "a..b").await;
+    assert_eq!(output, "unknown: it cannot be a name");
+    let output = found(&Names::of_servers(&[]), "a.test").await;
+    assert_eq!(output, "unknown: there is none");
 }
 
 #[tokio::test]

@@ -15,8 +15,8 @@ async fn last_known_addresses_are_used_while_no_name_server_answers() {
         tokio::time::sleep(limits::TTL_LEAST + Duration::from_millis(100)).await;
         // A health check has little time, so it must not wait for a server that does not respond.
         for _ in 0..5 {
-            let said = found_within(&names, "web.test", Duration::from_millis(500)).await;
-            assert_eq!(said, "192.0.2.1");
+            let output = found_within(&names, "web.test", Duration::from_millis(500)).await;
+            assert_eq!(output, "192.0.2.1");
         }
     }
     let other = found_within(&names, "other.test", Duration::from_millis(500)).await;

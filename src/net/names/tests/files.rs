@@ -18,8 +18,8 @@ async fn hosts_file_takes_precedence_for_both_families() {
     for file in ["hosts", "resolv.conf"] {
         std::fs::remove_file(etc.path(file)).unwrap();
     }
-    let said = found(&etc.names(port), "web.test").await;
-    assert!(said.starts_with("unknown: 127.0.0.1: "), "{said}");
+    let output = found(&etc.names(port), "web.test").await;
+    assert!(output.starts_with("unknown: 127.0.0.1: "), "{output}");
 }
 
 #[tokio::test]
@@ -53,7 +53,7 @@ async fn lines_beyond_file_size_limit_are_ignored() {
         let text = "#".repeat(length - line.len() - 1) + "\n" + line;
         assert_eq!(text.len(), length);
         let etc = Etc::new(&text, "nameserver 127.0.0.9\n");
-        let said = found(&etc.names(1), "last.test").await;
-        assert_eq!(said == "192.0.2.1", whole, "{said}");
+        let output = found(&etc.names(1), "last.test").await;
+        assert_eq!(output == "192.0.2.1", whole, "{output}");
     }
 }

@@ -90,7 +90,7 @@ async fn check(
     findings.push(check_role(settings, entry, cluster.adopted, &database.state().await));
     let engine = settings.databases.get(group).and_then(|own| own.engine.as_ref());
     if let Some(EngineSettings::Patroni(patroni)) = engine {
-        findings.extend(check_other_members(patroni.api.len(), entry.keep));
+        findings.extend(check_other_controllers(patroni.api.len(), entry.keep));
     }
     match &database.engine {
         Some(engine) => findings.extend(engine.preflight(&topology).await),
@@ -155,10 +155,10 @@ fn check_role(
 
 /// The end of a lease proves nothing about Patroni members that outlive the agent's host. `keep` is
 /// whether a failover waits for a confirmation instead.
-fn check_other_members(members: usize, keep: bool) -> Option<Finding> {
+fn check_other_controllers(controllers: usize, keep: bool) -> Option<Finding> {
     let text = "if only this host fails, a leader on another member keeps writing after a failover";
     let advice = "give the group lease = { on_loss = \"keep\" }, as docs/guides/patroni.md shows";
-    (members > 1 && !keep).then(|| finding(Severity::Warning, text.to_owned(), advice))
+    (controllers > 1 && !keep).then(|| finding(Severity::Warning, text.to_owned(), advice))
 }
 
 fn check_hooks(database: &Database, group: &GroupName) -> Vec<Finding> {
@@ -207,8 +207,8 @@ mod tests {
 
     #[test]
     fn patroni_site_with_several_members_is_warned_of_a_lease_that_expires() {
-        assert!(check_other_members(2, false).is_some());
-        assert!(check_other_members(2, true).is_none());
-        assert!(check_other_members(1, false).is_none());
+        assert!(check_other_controllers(2, false).is_some());
+        assert!(check_other_controllers(2, true).is_none());
+        assert!(check_other_controllers(1, false).is_none());
     }
 }

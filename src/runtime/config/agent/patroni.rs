@@ -98,7 +98,7 @@ mod tests {
         let settings = parsed(keys).unwrap();
         assert_eq!((settings.api.len(), settings.port), (2, 5432));
         assert_eq!(settings.config, Some("/etc/patroni.yml".into()));
-        for (keys, says) in [
+        for (keys, expected) in [
             ("", "is missing"),
             ("api = ['a:8008']", "http://HOST:PORT"),
             ("api = ['http://a:8008', 'http://a:8009']", "twice"),
@@ -108,7 +108,7 @@ mod tests {
             ("api = ['http://a:8008']\nport = 0", "a port from 1"),
         ] {
             let faults = parsed(keys).unwrap_err();
-            assert!(faults.contains(says) && !faults.contains("secret"), "{faults}");
+            assert!(faults.contains(expected) && !faults.contains("secret"), "{faults}");
         }
     }
 }

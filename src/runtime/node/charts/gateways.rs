@@ -36,7 +36,7 @@ pub(super) struct Increase {
 /// The latest counts of one process.
 #[derive(Debug)]
 struct Counter {
-    heard: Moment,
+    last_report: Moment,
     /// The time that the latest report covers. `None` for the first one, whose counts are of
     /// unknown age.
     covers: Option<Duration>,
@@ -48,7 +48,7 @@ struct Counter {
 /// The processes that report under one name. There are two during an upgrade.
 #[derive(Debug)]
 struct Gateway {
-    heard: Moment,
+    last_report: Moment,
     processes: BTreeMap<Incarnation, Counter>,
 }
 
@@ -67,7 +67,7 @@ impl Gateways {
         process: &Process,
         counts: GroupCounts,
     ) -> Vec<Increase> {
-        let mut increases = self.on_heard(at, process);
+        let mut increases = self.on_process_report(at, process);
         increases.extend(self.on_counts(process, counts));
         increases
     }
@@ -82,7 +82,7 @@ impl Gateways {
         match (RelayedReportPart::decode(frame), self.relayed.remove(&from)) {
             (Some(RelayedReportPart::Sender { gateway, incarnation }), _) => {
                 let process = Process { gateway, incarnation };
-                let increases = self.on_heard(at, &process);
+                let increases = self.on_process_report(at, &process);
                 self.relayed.insert(from, process);
                 increases
             }
@@ -99,30 +99,32 @@ impl Gateways {
     /// requests are unknown, so the chart has a gap.
     pub(super) fn forget_silent(&mut self, now: Moment) {
         self.all.retain(|_, gateway| {
-            gateway.processes.retain(|_, counter| now.since(counter.heard) <= GATEWAY_LOST);
+            gateway.processes.retain(|_, counter| now.since(counter.last_report) <= GATEWAY_LOST);
             !gateway.processes.is_empty()
         });
     }
 
     /// Notes that a process has reported. Its groups were watched until now, with or without
     /// requests.
-    fn on_heard(&mut self, at: Moment, process: &Process) -> Vec<Increase> {
+    fn on_process_report(&mut self, at: Moment, process: &Process) -> Vec<Increase> {
         if self.all.len() >= GATEWAYS && !self.all.contains_key(&process.gateway) {
             return Vec::new();
         }
         let gateway = self.all.entry(process.gateway.clone());
-        let gateway = gateway.or_insert_with(|| Gateway { heard: at, processes: BTreeMap::new() });
-        let watched = at.since(std::mem::replace(&mut gateway.heard, at));
+        let gateway =
+            gateway.or_insert_with(|| Gateway { last_report: at, processes: BTreeMap::new() });
+        let watched = at.since(std::mem::replace(&mut gateway.last_report, at));
         let known = gateway.processes.get_mut(&process.incarnation);
-        let Some(counter) = known.filter(|counter| at.since(counter.heard) <= GATEWAY_LOST) else {
+        let Some(counter) = known.filter(|counter| at.since(counter.last_report) <= GATEWAY_LOST)
+        else {
             if gateway.processes.len() <= GATEWAY_TWINS {
                 let counts = GroupCounts::new();
-                let counter = Counter { heard: at, covers: None, crowded: false, counts };
+                let counter = Counter { last_report: at, covers: None, crowded: false, counts };
                 gateway.processes.insert(process.incarnation, counter);
             }
             return Vec::new();
         };
-        (counter.heard, counter.covers) = (at, Some(watched));
+        (counter.last_report, counter.covers) = (at, Some(watched));
         let increase = |group: &GroupName| Increase {
             gateway: process.gateway.clone(),
             group: group.clone(),
@@ -132,7 +134,7 @@ impl Gateways {
         counter.counts.keys().map(increase).collect()
     }
 
-    /// Takes the counts of the report that [`Self::on_heard`] has just noted.
+    /// Takes the counts of the report that [`Self::on_process_report`] has just noted.
     fn on_counts(&mut self, process: &Process, counts: GroupCounts) -> Vec<Increase> {
         let gateway = self.all.get_mut(&process.gateway);
         let Some(counter) = gateway.and_then(|it| it.processes.get_mut(&process.incarnation))

@@ -1,7 +1,5 @@
 //! Tests of three kernel runtimes with the real controller, mutual TLS and real time, but fake
 //! disks and planes.
-//!
-//! A view is the copy of its state that the kernel publishes.
 
 // Reuses the certificates of the transport's tests.
 #[path = "../../../io/transport/fixture.rs"]
@@ -104,19 +102,19 @@ impl World {
     async fn start(&mut self, id: u64) -> Shell {
         let me = MemberId(id);
         let index = usize::try_from(id).unwrap() - 1;
-        let member = &self.cluster.members[&me];
+        let controller = &self.cluster.members[&me];
         let listener = match self.listeners[index].take() {
             Some(listener) => listener,
-            None => TcpListener::bind(member.member_address.to_string()).await.unwrap(),
+            None => TcpListener::bind(controller.member_address.to_string()).await.unwrap(),
         };
         let tls = self.ca.tls(&name_of(id));
-        let peer = |(id, member): (&MemberId, &biplane_kernel::ledger::Member)| {
-            (*id, Peer { address: member.member_address.clone(), server_name: name_of(id.0) })
+        let peer = |(id, controller): (&MemberId, &biplane_kernel::ledger::Member)| {
+            (*id, Peer { address: controller.member_address.clone(), server_name: name_of(id.0) })
         };
         let settings = TransportSettings {
             me,
             cluster: "demo".to_owned(),
-            listen: member.member_address.socket().expect("an address"),
+            listen: controller.member_address.socket().expect("an address"),
             peers: self.cluster.members.iter().map(peer).collect(),
             tls,
             observers: Arc::new(|_| None),
@@ -166,7 +164,7 @@ impl World {
             audit: None,
         })
         .unwrap();
-        let dns = member.dns_address.as_ref().and_then(Address::socket).expect("it serves DNS");
+        let dns = controller.dns_address.as_ref().and_then(Address::socket).expect("it serves DNS");
         self.views.lock().unwrap().insert(dns, shell.view());
         shell
     }

@@ -27,19 +27,20 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
     Some(match words {
         ["read", name] => node(name).map(|who| Action::Ask { who, wish: ClientOperation::Read }),
         ["ask", name, rest @ ..] => {
-            let wish = read_wish(rest).unwrap_or_else(|| {
+            let operation = read_operation(rest).unwrap_or_else(|| {
                 Err(format!(
                     "`{}` cannot be asked for: switch, propose, freeze, thaw, drain, undrain, approve, deny, drill, evacuate, shift, retry, skip, abort, pause, resume, remove, rejoin, configure or read",
                     rest.join(" ")
                 ))
             });
-            both(node(name), wish).map(|(who, wish)| Action::Ask { who, wish })
+            both(node(name), operation).map(|(who, operation)| Action::Ask { who, wish: operation })
         }
-        _ => read_wish(words)?.map(|wish| Action::Ask { who: ProcessSelector::Follower, wish }),
+        _ => read_operation(words)?
+            .map(|operation| Action::Ask { who: ProcessSelector::Follower, wish: operation }),
     })
 }
 
-fn read_wish(words: &[&str]) -> Option<Result<ClientOperation, String>> {
+fn read_operation(words: &[&str]) -> Option<Result<ClientOperation, String>> {
     let (words, loss) = match words {
         [rest @ .., "losing", loss] => match loss.parse::<AcceptedLoss>() {
             Ok(loss) => (rest, Some(loss)),
@@ -146,8 +147,8 @@ fn drill(words: &[&str]) -> Result<ClientOperation, String> {
 }
 
 fn write(action: &Action) -> Option<String> {
-    let Action::Ask { who, wish } = action else { return None };
-    let wish = match wish {
+    let Action::Ask { who, wish: operation } = action else { return None };
+    let operation = match operation {
         // These requests come from verbs of their own.
         ClientOperation::Members(_)
         | ClientOperation::Certify { .. }
@@ -195,7 +196,7 @@ fn write(action: &Action) -> Option<String> {
             format!("{} {plane}", if *on { "drain" } else { "undrain" })
         }
     };
-    Some(format!("ask {} {wish}", who_word(*who)))
+    Some(format!("ask {} {operation}", who_word(*who)))
 }
 
 fn losing(loss: Option<AcceptedLoss>) -> String {

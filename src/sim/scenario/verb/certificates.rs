@@ -12,16 +12,16 @@ pub(super) const VERB: Verb = Verb {
 };
 
 fn read(words: &[&str]) -> Option<Result<Action, String>> {
-    let members =
+    let controllers =
         |word| if word == "all" { Ok(Hosts::All) } else { place(word).map(Hosts::Member) };
     let action = match (words, split_duration(words)) {
         (["rotate-ca"], _) => Ok(CertificateAction::Rotate),
         (_, (["renew", "certificates"], lifetime)) => lifetime.map(CertificateAction::Renew),
         (["copy", "ca", "to", "gateways"], _) => Ok(CertificateAction::CopyBundle(Hosts::Gateways)),
         (["copy", "ca", "to", "agents"], _) => Ok(CertificateAction::CopyBundle(Hosts::Agents)),
-        (["copy", "ca", "to", to], _) => members(*to).map(CertificateAction::CopyBundle),
+        (["copy", "ca", "to", to], _) => controllers(*to).map(CertificateAction::CopyBundle),
         (["copy", "certificate", "to", to], _) => {
-            members(*to).map(CertificateAction::CopyCertificate)
+            controllers(*to).map(CertificateAction::CopyCertificate)
         }
         _ => return None,
     };

@@ -1,4 +1,4 @@
-//! The verbs `cut` and `heal`: cut and restore links between members.
+//! The verbs `cut` and `heal`: cut and restore links between controllers.
 
 use super::Verb;
 use crate::action::{Action, Ways};

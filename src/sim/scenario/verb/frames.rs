@@ -1,5 +1,5 @@
-//! The verbs `hold`, `lose` and `double`: delay, drop or duplicate frames (messages between members
-//! or observers) of one kind or of all kinds.
+//! The verbs `hold`, `lose` and `double`: delay, drop or duplicate frames (messages between
+//! controllers or observers) of one kind or of all kinds.
 
 use super::Verb;
 use crate::action::{Action, Frames};

@@ -8,11 +8,11 @@ mod calm;
 mod certificates;
 mod clock;
 mod crash;
+mod crash_point;
 mod cut;
 mod database;
 mod device;
 mod disk;
-mod doom;
 mod frames;
 mod gateway;
 mod lifecycle;
@@ -44,7 +44,7 @@ pub(super) const VERBS: [Verb; 24] = [
     room::VERB,
     sight::VERB,
     crash::VERB,
-    doom::VERB,
+    crash_point::VERB,
     pause::VERB,
     cut::VERB,
     // Must precede `frames`, whose `lose KIND` would match `lose disk`.

@@ -1,8 +1,8 @@
 //! Themes about leases whose end the leader cannot observe: removed holders, fences that span a
 //! restart of all controllers, and two agents with one name.
 //!
-//! A theme is a situation that a generated run focuses on and repeats. A fence is the revocation of
-//! a plane's lease in the replicated log. A holder is an agent, which registers under a name.
+//! A theme is a situation that a generated run focuses on and repeats. A holder is an agent, which
+//! registers under a name.
 
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
 //! Themes about switchovers and what interferes with them: operators' changes, duplicate requests,
 //! unreachable public endpoints, safety rules and shared dependencies.
 //!
-//! A theme is a situation that a generated run focuses on and repeats. A safety rule limits which
-//! groups may be on a plane, or the order in which they move.
+//! A safety rule limits which groups may be on a plane, or the order in which they move.
 
 use std::time::Duration;
 
@@ -73,14 +72,14 @@ impl Script<'_> {
         let what = rng.below(4);
         let other = self.plane_name(1 - plane);
         let change = |plan: &mut Self, at, on: bool| {
-            let wish = match what {
+            let operation = match what {
                 0 => ClientOperation::Freeze { groups: shop(), on },
                 1 => ClientOperation::Drain { plane: other.clone(), on },
                 // Configuration 4 selects mode `ask`, and 5 a longer cooldown.
                 2 => ClientOperation::Configure(if on { 4 } else { 0 }),
                 _ => ClientOperation::Configure(if on { 5 } else { 0 }),
             };
-            plan.ask_leader(at, wish);
+            plan.ask_leader(at, operation);
         };
         let every = rng.between(40 * MS, 150 * MS);
         let mut when = at + rng.between(100 * MS, 400 * MS);
@@ -107,8 +106,8 @@ impl Script<'_> {
         self.ask_leader(at, drain(self, true));
         let group = group("shop");
         let to = Some(self.plane_name(plane));
-        let wish = ClientOperation::Switch { group, to, forced: false, loss: None };
-        self.ask(at + rng.between(100 * MS, 300 * MS), ProcessSelector::Follower, wish);
+        let operation = ClientOperation::Switch { group, to, forced: false, loss: None };
+        self.ask(at + rng.between(100 * MS, 300 * MS), ProcessSelector::Follower, operation);
         self.ask_leader(at + rng.between(400 * MS, 700 * MS), drain(self, false));
         self.put(at + 4 * SECOND, Action::Double { frames, twice: 0, within: 0 });
         rng.between(4_200 * MS, 6 * SECOND)
@@ -180,8 +179,8 @@ impl Script<'_> {
         rng.between(9 * SECOND, 11 * SECOND)
     }
 
-    /// Cuts the observer at the second plane's site off from all but that site's member, and then
-    /// fails a plane.
+    /// Cuts the observer at the second plane's site off from all but that site's controller, and
+    /// then fails a plane.
     pub(super) fn strike_isolated(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         self.put(at, Action::Retire { who: ProcessSelector::Leader, down: 200 * MS });
         let cut = at + 2 * SECOND;
@@ -196,7 +195,7 @@ impl Script<'_> {
 
     /// Crashes the leader while a finished switchover's `after` hook runs, or while notifications
     /// are pending.
-    pub(super) fn strike_told(&mut self, rng: &mut Rng, at: Micros) -> Micros {
+    pub(super) fn strike_after_end(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let hook = Hook::After;
         self.put(at - 10 * MS, Action::Program { hook, does: HookBehaviour::Hangs });
         self.put(at + 2 * SECOND, Action::Program { hook, does: HookBehaviour::Passes });

@@ -79,12 +79,12 @@ impl Script<'_> {
         for nth in 0..rng.between(1, 2) {
             let group = group("shop");
             let to = rng.chance(300).then(|| self.plane_name(rng.place(2)));
-            let wish = if rng.chance(500) {
+            let operation = if rng.chance(500) {
                 ClientOperation::ProposerAsks { group, to }
             } else {
                 ClientOperation::Propose { group, to }
             };
-            self.ask_leader(at + nth * 400 * MS, wish);
+            self.ask_leader(at + nth * 400 * MS, operation);
         }
         let answer = ClientOperation::Answer { approve: rng.chance(850), own: rng.chance(200) };
         self.ask_leader(answered, answer);

@@ -1,8 +1,7 @@
 //! Themes about operators: drills, gradual shifts, the two-person rule, schedules, and
 //! interventions in a switchover.
 //!
-//! A theme is a situation that a generated run focuses on and repeats. Under the two-person rule, a
-//! second operator must approve a manual switchover.
+//! Under the two-person rule, a second operator must approve a manual switchover.
 
 use std::time::Duration;
 
@@ -139,9 +138,9 @@ impl Script<'_> {
             }
             6 => self.switch(at),
             7 => {
-                let wish =
+                let operation =
                     ClientOperation::Switch { group: shop, to: None, forced: true, loss: None };
-                self.ask_leader(at, wish);
+                self.ask_leader(at, operation);
             }
             8 => {
                 let plane = rng.place(2);
@@ -156,13 +155,13 @@ impl Script<'_> {
 
     /// Runs a successful drill, and fails a plane shortly before or after the drill requirement
     /// expires.
-    pub(super) fn strike_licensed(&mut self, rng: &mut Rng, at: Micros) -> Micros {
-        let license = self.params.shape.arranged.license.unwrap_or_default();
-        let license = Micros::try_from(license.as_micros()).unwrap_or(SECOND);
+    pub(super) fn strike_drilled(&mut self, rng: &mut Rng, at: Micros) -> Micros {
+        let requirement = self.params.shape.arranged.license.unwrap_or_default();
+        let requirement = Micros::try_from(requirement.as_micros()).unwrap_or(SECOND);
         let kind = DrillKind::Switch;
         self.ask_leader(at, ClientOperation::Drill { group: group("shop"), kind, stay_ms: 0 });
         let over = at + 3 * SECOND;
-        let dies = over + rng.between(license / 2, license + 2 * SECOND);
+        let dies = over + rng.between(requirement / 2, requirement + 2 * SECOND);
         let lasts = rng.between(2 * SECOND, 4 * SECOND);
         self.put(dies, Action::Plane { plane: 0, service: None, state: ServiceState::Dead });
         self.put(dies + lasts, Action::Plane { plane: 0, service: None, state: ServiceState::Up });

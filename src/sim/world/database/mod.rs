@@ -198,7 +198,13 @@ impl Holders {
             }
             DatabaseEvent::PeerReplies { plane, life, reply } => {
                 if self.peers_linked(env.now) {
-                    self.tell_agent(env, gateways, plane, life, AgentInput::PeerReplied(reply));
+                    self.deliver_to_agent(
+                        env,
+                        gateways,
+                        plane,
+                        life,
+                        AgentInput::PeerReplied(reply),
+                    );
                 }
             }
         }

@@ -24,8 +24,8 @@ impl Holders {
     fn peer_delays(&mut self, env: &Env) -> Vec<Micros> {
         let linked = self.peers_linked(env.now);
         let Some(it) = self.database.as_mut().filter(|_| linked) else { return Vec::new() };
-        let weather = env.network.weather;
-        if weather.loss > 0 || weather.held > 0 {
+        let conditions = env.network.weather;
+        if conditions.loss > 0 || conditions.held > 0 {
             it.disturbed_until = it.disturbed_until.max(env.now);
         }
         let fate = env.network.fate(&mut it.rng);
@@ -62,9 +62,9 @@ impl Holders {
         life: u32,
         request: PeerRequest,
     ) {
-        let hears = self.peers_linked(env.now) && self.hosts[plane].is_awake();
+        let is_reachable = self.peers_linked(env.now) && self.hosts[plane].is_awake();
         let host = &mut self.hosts[plane];
-        let agent = host.machine.as_mut().filter(|_| hears);
+        let agent = host.machine.as_mut().filter(|_| is_reachable);
         let now = host.clock.read(env.now);
         let Some(reply) = agent.and_then(|agent| agent.answer_peer(request, now)) else { return };
         if reply.promised {

@@ -130,8 +130,8 @@ impl Holders {
             let rows = it.rows.iter().filter(|((of, _), row)| *of == drill && server.has(**row));
             let marks = rows.map(|((_, epoch), _)| *epoch).collect();
             let marked = AgentInput::Marked { group: group.clone(), marks };
-            self.tell_agent(env, gateways, plane, life, marked);
+            self.deliver_to_agent(env, gateways, plane, life, marked);
         }
-        self.tell_agent(env, gateways, plane, life, AgentInput::StateRead { group, state });
+        self.deliver_to_agent(env, gateways, plane, life, AgentInput::StateRead { group, state });
     }
 }

@@ -69,7 +69,7 @@ impl Holders {
             self.disturb_database(plane, env.now + down);
         }
         env.see(Class::DatabaseHandOver);
-        self.tell_agent(env, gateways, plane, life, AgentInput::HandOver);
+        self.deliver_to_agent(env, gateways, plane, life, AgentInput::HandOver);
     }
 
     /// If an agent that hands over may exit now, returns the time until its next process starts.
@@ -87,7 +87,7 @@ impl Holders {
     }
 
     /// Applies a fault of an agent or its host. The server's data outlives a new host.
-    pub(in crate::world) fn befall_database(
+    pub(in crate::world) fn start_database_trouble(
         &mut self,
         which: usize,
         trouble: AgentTrouble,

@@ -38,8 +38,8 @@ fn asked(cut: bool) -> World {
         let ways = Ways::Both;
         world.act_at(6 * SECOND, Action::CutOff { who, ways, span: None });
     }
-    for wish in [ClientOperation::Read, switch()] {
-        world.act_at(6 * SECOND + 1, Action::Ask { who: ProcessSelector::Leader, wish });
+    for operation in [ClientOperation::Read, switch()] {
+        world.act_at(6 * SECOND + 1, Action::Ask { who: ProcessSelector::Leader, wish: operation });
     }
     world.run_until(12 * SECOND, |_| {});
     assert_eq!(world.violation(), None);

@@ -1,7 +1,4 @@
 //! Tests of the oracles for operators' features, such as hooks, drills, shifts and notifications.
-//!
-//! A view is the state that a controller publishes. An effect is an external action of a
-//! controller, such as running a hook.
 
 use biplane_kernel::controller::{Effect, HookOrder};
 use biplane_kernel::drill::DrillKind;
@@ -189,13 +186,13 @@ fn detects_lost_notification() {
     let (target, _) = kept.told.first_key_value().expect("somebody is to be told");
     let waiting: Vec<EventId> = kept.notices.iter().map(|notice| notice.id).collect();
     let last = *waiting.last().expect("there is something to tell");
-    let told = changed(&view, |ledger| {
+    let reported = changed(&view, |ledger| {
         *only(&mut ledger["alarms"]["told"]) = serde_json::to_value(last).expect("an id");
     });
     let mut oracle = plain("delivered");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
     assert_violation(
-        oracle.published(&world.env.book, 0, 0, &told),
+        oracle.published(&world.env.book, 0, 0, &reported),
         "never received the notification",
     );
     let mut oracle = plain("delivered");
@@ -203,7 +200,7 @@ fn detects_lost_notification() {
     for notice in waiting {
         assert_eq!(oracle.notified(target, notice), Ok(()));
     }
-    assert_eq!(oracle.published(&world.env.book, 0, 0, &told), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &reported), Ok(()));
     let gone = changed(&view, |ledger| ledger["alarms"]["notices"] = serde_json::json!([]));
     let mut oracle = plain("delivered");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));

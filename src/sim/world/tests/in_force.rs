@@ -1,8 +1,7 @@
 //! Tests of the oracles that depend on the configuration in force, on Raft votes, or on published
 //! routes and external effects.
 //!
-//! A view is the state that a controller publishes. An effect is an external action of a
-//! controller, such as running a hook. In a turn, a controller handles one input.
+//! In a turn, a controller handles one input.
 
 use biplane_kernel::controller::Effect;
 use biplane_kernel::ledger::Mode;
@@ -205,13 +204,13 @@ fn detects_external_effect_not_justified_by_log() {
     assert_violation(performed(&knock), "no switchover with the front door");
     let (target, settings) = world.env.cluster.notify.iter().next().expect("somebody is told");
     let id = Some(EventId { index: 9_999, nth: 0 });
-    let told = |id| {
+    let reported = |id| {
         let target = target.clone();
         let settings = settings.clone();
         Effect::Notify { target, settings, id, body: String::new() }
     };
-    assert_violation(performed(&told(id)), "which is not in the ledger");
-    assert_eq!(performed(&told(None)), Ok(()));
+    assert_violation(performed(&reported(id)), "which is not in the ledger");
+    assert_eq!(performed(&reported(None)), Ok(()));
     // A view published in the same turn could justify the effect, but this one does not.
     let mut oracle = plain("intent");
     assert_eq!(oracle.performed(0, None, &ask), Ok(()));

@@ -139,21 +139,21 @@ fn accepts_linearizable_history_and_rejects_altered_ones() {
     let (world, mut oracle) = used();
     let history = &world.clients.history;
     assert!(history.iter().all(Op::settled), "{history:?}");
-    let mut told =
+    let mut reported =
         |history: &[Op]| oracle.ended(&world.env.book, &end_of(history, Vec::new(), true));
-    assert_eq!(told(history), Ok(()));
+    assert_eq!(reported(history), Ok(()));
     // The requests, in order: read, switch, read, freeze, read.
-    let with = |place: usize, heard: Option<&ClientResponse>| {
+    let with = |place: usize, received: Option<&ClientResponse>| {
         let mut history = history.clone();
-        history[place].heard = heard.cloned();
+        history[place].heard = received.cloned();
         history
     };
-    assert_violation(told(&with(4, history[2].heard.as_ref())), "explains request 4");
-    assert_violation(told(&with(2, history[0].heard.as_ref())), "explains");
-    assert_violation(told(&with(0, history[2].heard.as_ref())), "explains");
+    assert_violation(reported(&with(4, history[2].heard.as_ref())), "explains request 4");
+    assert_violation(reported(&with(2, history[0].heard.as_ref())), "explains");
+    assert_violation(reported(&with(0, history[2].heard.as_ref())), "explains");
     let made_up = ClientResponse::Accepted { switchover: "s7-0".to_owned() };
-    assert_violation(told(&with(1, Some(&made_up))), "no controller shows it");
-    assert_violation(told(&with(3, Some(&ClientResponse::Refused))), "explains request 4");
-    assert_eq!(told(&with(3, None)), Ok(()), "who heard nothing may have frozen it");
-    assert_eq!(told(&with(1, Some(&ClientResponse::Unknown))), Ok(()));
+    assert_violation(reported(&with(1, Some(&made_up))), "no controller shows it");
+    assert_violation(reported(&with(3, Some(&ClientResponse::Refused))), "explains request 4");
+    assert_eq!(reported(&with(3, None)), Ok(()), "who heard nothing may have frozen it");
+    assert_eq!(reported(&with(1, Some(&ClientResponse::Unknown))), Ok(()));
 }

@@ -124,8 +124,9 @@ fn device_fences_paused_agent_without_waiting_for_lease() {
     let agent = start(&world.file("agent-east.toml"));
     std::fs::write(world.file("east.agent"), format!("{}\n", agent.pid())).unwrap();
     world.wait_until_healthy(WEST);
-    let (code, said) = world.biplane(&["switch", "shop", "--to", "east", "--reason", "back home"]);
-    assert!(code == Some(0), "{said}");
+    let (code, output) =
+        world.biplane(&["switch", "shop", "--to", "east", "--reason", "back home"]);
+    assert!(code == Some(0), "{output}");
     storage.wait_for_writes("east");
     let (_, explained) = world.biplane(&["explain", "shop", "--details"]);
     assert!(explained.contains("ACTIVE  FENCED BY") && explained.contains("rack"), "{explained}");
@@ -145,10 +146,10 @@ fn on_loss_keep_blocks_failover_until_device_succeeds() {
     std::fs::write(world.file("manner"), "hangs").unwrap();
     until(LIMIT, || {
         let record = last(&world);
-        let said = |fencing: &Value| {
+        let output = |fencing: &Value| {
             fencing["said"].as_str().unwrap_or_default().contains("killed at its deadline")
         };
-        let killed = record["fencing"].as_array().is_some_and(|all| all.iter().any(said));
+        let killed = record["fencing"].as_array().is_some_and(|all| all.iter().any(output));
         if killed { Ok(()) } else { Err(format!("{record:#}")) }
     });
     assert_eq!(last(&world)["state"], "fencing");
@@ -179,8 +180,8 @@ fn failover_proceeds_after_two_operators_certify_fencing() {
     let night = Client::with_token(&world, &night);
     let certify =
         ["switch", "shop", "--certify-fenced", "east", "--reason", "unplugged", "--no-wait"];
-    let (code, said) = night.run(&certify);
-    assert!(code == Some(1) && said.contains("is not being fenced"), "{said}");
+    let (code, output) = night.run(&certify);
+    assert!(code == Some(1) && output.contains("is not being fenced"), "{output}");
     agents[0].kill();
     world.kill_plane(EAST);
     until(LIMIT, || match last(&world)["state"].as_str() {
@@ -189,11 +190,11 @@ fn failover_proceeds_after_two_operators_certify_fencing() {
     });
     // Simulate an operator unplugging the host.
     kill_writer(&world.file("east.pid"));
-    let (code, said) = night.run(&certify);
-    assert!(code == Some(0) && said.contains("biplane approve p"), "{said}");
-    let ask = said.split_whitespace().next().expect("an ask").trim_end_matches(':').to_owned();
-    let (code, said) = night.run(&["approve", &ask]);
-    assert!(code == Some(1) && said.contains("cannot also approve it"), "{said}");
+    let (code, output) = night.run(&certify);
+    assert!(code == Some(0) && output.contains("biplane approve p"), "{output}");
+    let ask = output.split_whitespace().next().expect("an ask").trim_end_matches(':').to_owned();
+    let (code, output) = night.run(&["approve", &ask]);
+    assert!(code == Some(1) && output.contains("cannot also approve it"), "{output}");
     let (_, pending) = world.biplane(&["pending"]);
     assert!(
         pending.contains("night confirms that the service has stopped on host-east"),
@@ -202,10 +203,10 @@ fn failover_proceeds_after_two_operators_certify_fencing() {
     std::thread::sleep(Duration::from_secs(1));
     assert_eq!(last(&world)["state"], "fencing", "one is not enough");
     // Approval by group name is refused, because the operator might mean an older request.
-    let (code, said) = world.biplane(&["approve", "shop", "--reason", "I saw it"]);
-    assert!(code == Some(1) && said.contains("biplane pending"), "{said}");
-    let (code, said) = world.biplane(&["approve", &ask, "--reason", "I saw it"]);
-    assert!(code == Some(0) && said.contains("the confirmation is now valid"), "{said}");
+    let (code, output) = world.biplane(&["approve", "shop", "--reason", "I saw it"]);
+    assert!(code == Some(1) && output.contains("biplane pending"), "{output}");
+    let (code, output) = world.biplane(&["approve", &ask, "--reason", "I saw it"]);
+    assert!(code == Some(0) && output.contains("the confirmation is now valid"), "{output}");
     storage.wait_for_writes("west");
     world.wait_for_users_on(WEST);
     let record = super::super::assert_last_was_failover(&world, 1);

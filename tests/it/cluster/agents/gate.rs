@@ -74,6 +74,6 @@ fn agent_exits_with_reason_if_packet_filter_setup_fails() {
     std::fs::write(world.file("fails"), "").unwrap();
     let mut agent = Running::biplane(&["agent", file.to_str().expect("ASCII")]);
     assert!(!agent.ended(LIMIT).success());
-    let said = agent.said.join("\n");
-    assert!(said.contains("no such table") && said.contains("CAP_NET_ADMIN"), "{said}");
+    let output = agent.said.join("\n");
+    assert!(output.contains("no such table") && output.contains("CAP_NET_ADMIN"), "{output}");
 }

@@ -44,14 +44,14 @@ impl ExampleDir {
     fn then(&self, script: &str) -> (Option<i32>, String) {
         let script = format!("cd try && export BIPLANE_DIR=$PWD/prod && {script}");
         let ended = self.sh(&script).output().expect("there is a shell");
-        let said = [ended.stdout, ended.stderr].concat();
-        (ended.status.code(), String::from_utf8_lossy(&said).into_owned())
+        let output = [ended.stdout, ended.stderr].concat();
+        (ended.status.code(), String::from_utf8_lossy(&output).into_owned())
     }
 
     fn says(&self, script: &str, words: &str) {
         until(LIMIT, || match self.then(script) {
-            (Some(0), said) if said.contains(words) => Ok(()),
-            (code, said) => Err(format!("{script}: {code:?}, no {words:?} in\n{said}")),
+            (Some(0), output) if output.contains(words) => Ok(()),
+            (code, output) => Err(format!("{script}: {code:?}, no {words:?} in\n{output}")),
         });
     }
 }
@@ -86,16 +86,16 @@ fn exclusive_group_example_behaves_as_the_guide_says() {
     // West's agent may start much later than east's. Until it is ready, a switch to west is
     // abandoned.
     until(LIMIT, || {
-        let (_, said) = example.then("biplane status --json");
-        let status: Value = serde_json::from_str(&said).map_err(|_| said.clone())?;
+        let (_, output) = example.then("biplane status --json");
+        let status: Value = serde_json::from_str(&output).map_err(|_| output.clone())?;
         let west = &status["groups"][0]["services"][0]["planes"]["west"];
-        if west["verdict"] == "up" { Ok(()) } else { Err(said) }
+        if west["verdict"] == "up" { Ok(()) } else { Err(output) }
     });
     let rest = commands("Some seconds later", "Of real hosts");
     let steps: Vec<&str> = rest.lines().collect();
     let [switch, kill, pending] = steps[..] else { panic!("{steps:?}") };
-    let (code, said) = example.then(switch);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = example.then(switch);
+    assert_eq!(code, Some(0), "{output}");
     example.says("kill -0 $(cat west.pid) && ! kill -0 $(cat east.pid) && echo one", "one");
     example.says("biplane status", "1 of job-west running");
     assert_eq!(example.then(kill).0, Some(0));

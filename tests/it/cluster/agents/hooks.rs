@@ -47,8 +47,9 @@ fn assert_orphaned_hook_is_killed(world: &World, storage: &Storage, kill_by: &st
     std::thread::sleep(Duration::from_millis(2_500));
     let trace = std::fs::read_to_string(world.file("trace")).unwrap_or_default();
     assert_eq!(trace, "", "by {kill_by}: an activate of an agent that was killed went on");
-    let said = next.wait_for_line("an earlier agent left this hook running: it was killed", LIMIT);
-    assert!(said.contains("activate"), "{said}");
+    let output =
+        next.wait_for_line("an earlier agent left this hook running: it was killed", LIMIT);
+    assert!(output.contains("activate"), "{output}");
     next.signal(rustix::process::Signal::TERM);
     assert!(next.ended(LIMIT).success());
 }

@@ -72,8 +72,8 @@ fn is_asked(world: &World, id: &str, times: usize) {
 fn lagging_target_needs_accepted_loss_and_late_start_gets_the_users() {
     let (world, storage, _agents) = cluster_with_lag("12s");
     let does = |args: &[&str]| {
-        let (exit, said) = world.biplane(args);
-        assert_eq!(exit, Some(0), "{args:?}: {said}");
+        let (exit, output) = world.biplane(args);
+        assert_eq!(exit, Some(0), "{args:?}: {output}");
     };
     // The lag is measured even before a switchover is requested.
     let wait_for_lag = |seconds: u32| {
@@ -89,18 +89,18 @@ fn lagging_target_needs_accepted_loss_and_late_start_gets_the_users() {
     };
     wait_for_lag(12);
     // The target cannot catch up with that much, so the source is not even stopped.
-    let (exit, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert!(exit != Some(0) && said.contains("west is 12s behind"), "{said}");
+    let (exit, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert!(exit != Some(0) && output.contains("west is 12s behind"), "{output}");
     fs::write(world.file("lag"), "2s").unwrap();
     wait_for_lag(2);
     // A planned switchover may lose no data, so it is undone and the source resumes.
-    let (exit, said) = world.biplane(&["switch", "shop", "--to", "west"]);
-    assert_eq!(exit, Some(1), "{said}");
+    let (exit, output) = world.biplane(&["switch", "shop", "--to", "west"]);
+    assert_eq!(exit, Some(1), "{output}");
     for words in [
         "ended undone: replication lag: after 1s the target is not caught up: it is 2s behind; max_lag is 1s: routed back to east",
         "biplane switch shop --to west --forced --accept-loss TIME",
     ] {
-        assert!(said.contains(words), "{words} is not in\n{said}");
+        assert!(output.contains(words), "{words} is not in\n{output}");
     }
     last_is(&world, "undone");
     storage.wait_for_writes("east");
@@ -111,8 +111,8 @@ fn lagging_target_needs_accepted_loss_and_late_start_gets_the_users() {
     let forced = last_is(&world, "fencing");
     is_asked(&world, id(&forced), 2);
     last_is(&world, "fencing");
-    let (exit, said) = world.biplane(&["switchover", "skip", id(&forced)]);
-    assert!(exit != Some(0) && said.contains("--accept-loss"), "{said}");
+    let (exit, output) = world.biplane(&["switchover", "skip", id(&forced)]);
+    assert!(exit != Some(0) && output.contains("--accept-loss"), "{output}");
     assert_eq!(storage.turns(), ["east"]);
     does(&["switchover", "skip", id(&forced), "--accept-loss", "2s"]);
     let done = last_is(&world, "done");

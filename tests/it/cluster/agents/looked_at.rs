@@ -24,11 +24,11 @@ fn amend(world: &World, plane: &str, top: &str, group: &str) {
     std::fs::write(&file, format!("{top}\n{}\n{group}\n", text.trim_end())).unwrap();
 }
 
-fn check_is(world: &World, said: Option<&str>) {
+fn check_is(world: &World, output: Option<&str>) {
     until(LIMIT, || {
         let status = status(world, "east");
         let check = status["groups"][0]["check"].as_str().map(str::to_owned);
-        if check.as_deref() == said { Ok(()) } else { Err(status.to_string()) }
+        if check.as_deref() == output { Ok(()) } else { Err(status.to_string()) }
     });
 }
 
@@ -67,8 +67,8 @@ fn failing_check_is_reported_and_stops_service_only_if_configured() {
     storage.wait_for_writes("east");
     std::fs::write(&sick, "").unwrap();
     until(LIMIT, || match may_act(&world, "east") {
-        told if told["phase"] == "stopped" => Ok(()),
-        told => Err(told.to_string()),
+        reported if reported["phase"] == "stopped" => Ok(()),
+        reported => Err(reported.to_string()),
     });
     check_is(&world, None);
     std::fs::remove_file(&sick).unwrap();
@@ -189,7 +189,7 @@ fn agent_sends_ready_watchdog_and_stopping_notifications() {
     let path = world.file("notify");
     let manager = UnixDatagram::bind(&path).unwrap();
     manager.set_read_timeout(Some(LIMIT)).unwrap();
-    let hear = || {
+    let receive = || {
         let mut text = [0; 64];
         let length = manager.recv(&mut text).unwrap();
         String::from_utf8_lossy(&text[..length]).trim().to_owned()
@@ -199,10 +199,10 @@ fn agent_sends_ready_watchdog_and_stopping_notifications() {
     command.args(["--parent", &std::process::id().to_string()]);
     command.env("NOTIFY_SOCKET", &path).env("WATCHDOG_USEC", "200000");
     let mut agent = Running::start(&mut command);
-    assert_eq!(hear(), "READY=1");
+    assert_eq!(receive(), "READY=1");
     let began = Instant::now();
     for _ in 0..10 {
-        assert_eq!(hear(), "WATCHDOG=1");
+        assert_eq!(receive(), "WATCHDOG=1");
     }
     assert!(began.elapsed() >= Duration::from_millis(400), "not without end");
     agent.signal(Signal::STOP);
@@ -211,9 +211,9 @@ fn agent_sends_ready_watchdog_and_stopping_notifications() {
     while manager.recv(&mut text).is_ok() {}
     agent.signal(Signal::CONT);
     manager.set_read_timeout(Some(LIMIT)).unwrap();
-    assert_eq!(hear(), "WATCHDOG=1");
+    assert_eq!(receive(), "WATCHDOG=1");
     agent.signal(Signal::TERM);
-    while hear() != "STOPPING=1" {}
+    while receive() != "STOPPING=1" {}
     assert!(agent.ended(LIMIT).success());
 }
 
@@ -223,8 +223,9 @@ fn switchover_skips_lease_wait_after_clean_agent_shutdown() {
     agents[0].signal(Signal::TERM);
     assert!(agents[0].ended(LIMIT).success());
     storage.assert_no_writes_for(Duration::from_millis(300));
-    let (code, said) = world.biplane(&["switch", "shop", "--to", "west", "--reason", "an upgrade"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) =
+        world.biplane(&["switch", "shop", "--to", "west", "--reason", "an upgrade"]);
+    assert_eq!(code, Some(0), "{output}");
     storage.wait_for_writes("west");
     let last = world.last_ended();
     let waited = step(&last, "fenced") - step(&last, "fencing");
@@ -244,10 +245,10 @@ fn may_act_script_runs_command_only_within_the_lease() {
         let ended = asks.output().unwrap();
         (ended.status, String::from_utf8_lossy(&ended.stdout).trim().to_owned())
     };
-    let (status, said) = runs("east", "echo $BIPLANE_EPOCH; exit 3");
-    assert_eq!((status.code(), said.as_str()), (Some(3), "1.1"));
-    let (status, said) = runs("west", "echo acts");
-    assert_eq!((status.code(), said.as_str()), (Some(75), ""));
+    let (status, output) = runs("east", "echo $BIPLANE_EPOCH; exit 3");
+    assert_eq!((status.code(), output.as_str()), (Some(3), "1.1"));
+    let (status, output) = runs("west", "echo acts");
+    assert_eq!((status.code(), output.as_str()), (Some(75), ""));
     let began = Instant::now();
     let (status, _) = runs("east", "exec sleep 60");
     assert!(!status.success() && began.elapsed() < Duration::from_secs(8), "{status:?}");

@@ -10,8 +10,8 @@ use super::{Storage, agent_file, exclusive, start, status};
 /// Waits until the output of `biplane status` contains `words`.
 fn status_says(world: &World, words: &str) {
     until(LIMIT, || match world.biplane(&["status"]) {
-        (Some(0), said) if said.contains(words) => Ok(()),
-        (_, said) => Err(format!("{words} is not in\n{said}")),
+        (Some(0), output) if output.contains(words) => Ok(()),
+        (_, output) => Err(format!("{words} is not in\n{output}")),
     });
 }
 
@@ -33,11 +33,11 @@ fn agent_setup_mistakes_are_reported_with_remedies() {
     fs::write(&bad, "bp_mistaken").unwrap();
     fs::write(&file, good.replacen("gateway.token", "bad.token", 1)).unwrap();
     let mut agent = start(&file);
-    let said = agent.wait_for_line("lost a controller: it answers 401", LIMIT);
-    assert!(said.contains(&format!("{} (`token` in agent.toml)", bad.display())), "{said}");
+    let output = agent.wait_for_line("lost a controller: it answers 401", LIMIT);
+    assert!(output.contains(&format!("{} (`token` in agent.toml)", bad.display())), "{output}");
     agent.kill();
-    let (exit, said) = Client::with_token(&world, "bp_mistaken").run(&["status"]);
-    assert!(exit == Some(1) && said.contains("/mine (`token` in "), "{said}");
+    let (exit, output) = Client::with_token(&world, "bp_mistaken").run(&["status"]);
+    assert!(exit == Some(1) && output.contains("/mine (`token` in "), "{output}");
 
     // Configure an unknown group, and a service that fails to start.
     let shell = "activate = [\"/bin/sh\", \"-c\", \"";

@@ -150,7 +150,7 @@ fn server_lists_tools_and_survives_bad_input_without_cluster() {
 fn assistant_reads_and_proposes_but_only_operator_approves() {
     let mut world = quiet_world();
     let (viewer, proposer) = (client(&world, "vic", "viewer"), client(&world, "bot", "proposer"));
-    let wish = json!({ "group": "shop", "reason": "--forced is no option here" });
+    let operation = json!({ "group": "shop", "reason": "--forced is no option here" });
 
     let mut session = Session::start(viewer.dir());
     let (text, plan) = session.succeeds("plan_switch", &json!({ "group": "shop" }));
@@ -158,7 +158,7 @@ fn assistant_reads_and_proposes_but_only_operator_approves() {
     assert_eq!((&plan["from"], &plan["to"]), (&json!("east"), &json!("west")));
     let (text, _) = session.succeeds("plan_switch", &json!({ "group": "shop", "to": "east" }));
     assert!(text.contains("obstacle: "), "an obstacle is an answer: {text}");
-    session.fails("propose_switch", &wish, "`vic` has the role viewer");
+    session.fails("propose_switch", &operation, "`vic` has the role viewer");
     long_output_is_cut(&world, &mut session);
     admin(&world, &["token", "revoke", "vic"]);
     until(LIMIT, || session.call("status", &json!({})).0.then_some(()).ok_or_else(String::new));
@@ -166,28 +166,28 @@ fn assistant_reads_and_proposes_but_only_operator_approves() {
     assert_eq!(session.end(), "");
 
     let mut session = Session::start(proposer.dir());
-    let (text, asked) = session.succeeds("propose_switch", &wish);
+    let (text, asked) = session.succeeds("propose_switch", &operation);
     let ask = asked["ask"].as_str().unwrap();
     assert_eq!(
         text,
         format!("{ask}: another person must approve it with `biplane approve {ask}`\n")
     );
-    assert_eq!(session.succeeds("propose_switch", &wish).1["ask"], ask);
+    assert_eq!(session.succeeds("propose_switch", &operation).1["ask"], ask);
     let pending = &session.succeeds("pending", &json!({})).1["pending"][0];
     assert!(
         pending["proposed_by"] == "bot" && pending["proposal"]["kind"] == "planned",
         "{pending}"
     );
-    let (code, said) = proposer.run(&["approve", ask]);
-    assert!(code == Some(1) && said.contains("`bot` has the role proposer"), "{said}");
+    let (code, output) = proposer.run(&["approve", ask]);
+    assert!(code == Some(1) && output.contains("`bot` has the role proposer"), "{output}");
     assert!(world.switchovers().is_empty());
     world.wait_for_users_on(EAST);
-    let (code, said) = world.biplane(&["approve", ask]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = world.biplane(&["approve", ask]);
+    assert_eq!(code, Some(0), "{output}");
     world.wait_for_users_on(WEST);
     let (text, record) = session.succeeds("explain", &json!({ "subject": "last" }));
     assert!(
-        record["by"] == "bot, approved by admin" && record["cause"] == wish["reason"],
+        record["by"] == "bot, approved by admin" && record["cause"] == operation["reason"],
         "{record}"
     );
     assert!(text.contains("bot, approved by admin"), "{text}");

@@ -83,8 +83,8 @@ fn expiring_credentials_and_rejected_files_raise_alarms_until_replaced() {
         "token host of agent agent-east expires in",
         "ends in the middle of a certificate",
     ];
-    let said = alarms_are(&world, &wanted);
-    assert!(texts.iter().all(|text| said.contains(text)), "{said}");
+    let output = alarms_are(&world, &wanted);
+    assert!(texts.iter().all(|text| output.contains(text)), "{output}");
 
     write(&world, &file, &whole);
     ann_logs_in(&world, (follower + 1) % NODES.len(), FAR);

@@ -28,8 +28,8 @@ fn config_check_warns_of_unusable_files_and_ignored_settings() {
     let receivers = "[notify.chat]\nwebhook = \"http://chat.example/\"\nformat = \"slack\"\n";
     fs::write(dir.join("cluster.toml"), read("cluster.toml") + receivers).unwrap();
     let (node, gateway, client) = ("a/node.toml", "gateway.toml", "client.toml");
-    let (code, said) = biplane(&dir, &["config", "check", "--strict", node, gateway, client]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, output) = biplane(&dir, &["config", "check", "--strict", node, gateway, client]);
+    assert_eq!(code, Some(0), "{output}");
 
     let with = |file: &str, more: &str| Some(read(file) + more);
     let console = "[console]\ncertificate = \"member.crt\"\nkey = \"member.key\"\n";
@@ -60,9 +60,9 @@ fn config_check_warns_of_unusable_files_and_ignored_settings() {
             Some(text) => fs::write(dir.join(file), text).unwrap(),
             None => fs::remove_file(dir.join(file)).unwrap(),
         }
-        let (code, said) = biplane(&dir, &["config", "check", "--strict", checked]);
-        assert!(code == Some(1) && said.contains(warning), "{warning}: {said}");
-        assert_eq!(biplane(&dir, &["config", "check", checked]).0, Some(0), "{said}");
+        let (code, output) = biplane(&dir, &["config", "check", "--strict", checked]);
+        assert!(code == Some(1) && output.contains(warning), "{warning}: {output}");
+        assert_eq!(biplane(&dir, &["config", "check", checked]).0, Some(0), "{output}");
         fs::write(dir.join(file), before).unwrap();
     }
 }
@@ -88,9 +88,9 @@ fn config_check_warns_of_a_data_directory_that_prevents_the_start() {
         fs::write(dir.join(format!("{name}.toml")), format!("{head}{text}")).unwrap();
     }
     let warns = |checked: &str| {
-        let (code, said) = biplane(&dir, &["config", "check", checked]);
-        assert_eq!(code, Some(0), "{said}");
-        said.contains("`data_dir`")
+        let (code, output) = biplane(&dir, &["config", "check", checked]);
+        assert_eq!(code, Some(0), "{output}");
+        output.contains("`data_dir`")
     };
     let observer = "probe/observer.toml";
     for (checked, damaged, fails) in [
@@ -142,8 +142,11 @@ fn warning_of_expiry_does_not_hide_an_error_at_the_start() {
     ] {
         fs::write(dir.join(file), text).unwrap();
     }
-    let (_, said) = biplane(&dir, &["config", "check", "a/node.toml"]);
-    assert!(said.contains("expires soon") && said.contains("has no controller `a`"), "{said}");
+    let (_, output) = biplane(&dir, &["config", "check", "a/node.toml"]);
+    assert!(
+        output.contains("expires soon") && output.contains("has no controller `a`"),
+        "{output}"
+    );
 }
 
 #[test]
@@ -158,6 +161,7 @@ fn restore_warns_if_the_authority_cuts_the_new_certificates_short() {
     let (ca, key) = expiring_authority();
     write(&world, "ca.crt", &ca);
     write(&world, "ca.key", &key);
-    let said = done(&world, &["restore", &backup, &out, "--authority", &dir, "--routes", "backup"]);
-    assert!(said.contains("warning: the authority is valid only until"), "{said}");
+    let output =
+        done(&world, &["restore", &backup, &out, "--authority", &dir, "--routes", "backup"]);
+    assert!(output.contains("warning: the authority is valid only until"), "{output}");
 }

@@ -176,7 +176,7 @@ fn wait_for_certificate_days(world: &World, count: usize, days: std::ops::RangeI
 
 /// Runs a command that must succeed.
 pub(super) fn done(world: &World, args: &[&str]) -> String {
-    let (code, said) = world.biplane(args);
-    assert_eq!(code, Some(0), "{args:?}: {said}");
-    said
+    let (code, output) = world.biplane(args);
+    assert_eq!(code, Some(0), "{args:?}: {output}");
+    output
 }

@@ -21,29 +21,29 @@ fn replacement_uses_certificate_of_outside_ca_and_its_chain_is_watched() {
     world.kill_node(2);
     let [out, signed] = ["new", "signed.crt"].map(|it| world.file(it).display().to_string());
     let replace = ["member", "replace", "c", "--no-wait", "--out", &out];
-    let (code, said) = world.biplane(&replace);
-    assert!(code == Some(1) && said.contains("--request"), "{said}");
+    let (code, output) = world.biplane(&replace);
+    assert!(code == Some(1) && output.contains("--request"), "{output}");
     until(LIMIT, || match world.biplane(&[&replace[..], &["--request"]].concat()) {
-        (Some(0), said) => Ok(said),
-        (_, said) => Err(said),
+        (Some(0), output) => Ok(output),
+        (_, output) => Err(output),
     });
     let request = read(&world, "new/member.csr");
     let replace = [&replace[..], &["--certificate", &signed]].concat();
 
     let stranger = Company::new("stranger", None, -1..3_650);
     write(&world, "signed.crt", &stranger.sign(&request, -1..365));
-    let (code, said) = world.biplane(&replace);
-    assert!(code == Some(1) && said.contains("no authority in"), "{said}");
+    let (code, output) = world.biplane(&replace);
+    assert!(code == Some(1) && output.contains("no authority in"), "{output}");
     write(&world, "both.crt", &(read(&world, "ca.crt") + &stranger.certificate));
     let both = world.file("both.crt").display().to_string();
-    let (code, said) = world.biplane(&[&replace[..], &["--ca", &both]].concat());
-    assert!(code == Some(1) && said.contains("do not share a CA"), "{said}");
+    let (code, output) = world.biplane(&[&replace[..], &["--ca", &both]].concat());
+    assert!(code == Some(1) && output.contains("do not share a CA"), "{output}");
 
     let ending = Company::new("issuing", Some(&root), -1..2);
     write(&world, "signed.crt", &ending.sign(&request, -1..365));
     until(LIMIT, || match world.biplane(&replace) {
-        (Some(0), said) => Ok(said),
-        (_, said) => Err(said),
+        (Some(0), output) => Ok(output),
+        (_, output) => Err(output),
     });
     fs::rename(world.file("c"), world.file("old")).unwrap();
     fs::rename(world.file("new"), world.file("c")).unwrap();
@@ -52,8 +52,8 @@ fn replacement_uses_certificate_of_outside_ca_and_its_chain_is_watched() {
         let changes = world.api().get("/v1/members/changes")?;
         if changes["replacement"].is_null() { Ok(()) } else { Err(changes.to_string()) }
     });
-    let said = alarms_are(&world, &["authority issuing"]);
-    assert!(said.contains("the certificate of c depends on it"), "{said}");
+    let output = alarms_are(&world, &["authority issuing"]);
+    assert!(output.contains("the certificate of c depends on it"), "{output}");
     wait_for_certificate_days(&world, 1, 1..=2);
 
     // A fresh certificate needs no alarm, however short its life.
@@ -95,8 +95,8 @@ fn certificates_of_console_and_listener_raise_alarms_until_renewed() {
     let from = SystemTime::now() + Duration::from_secs(15);
     install(&world, "shop", &company.server_from("shop.example.test", from));
     install(&world, "a/console", &company.server_from("console.example.test", from));
-    let said = alarms_are(&world, &["files of a", "files of gateway gateway-1"]);
-    assert!(said.contains("is not valid before"), "{said}");
+    let output = alarms_are(&world, &["files of a", "files of gateway gateway-1"]);
+    assert!(output.contains("is not valid before"), "{output}");
     std::thread::sleep(from.duration_since(SystemTime::now()).unwrap_or_default());
     alarms_are(&world, &[]);
 }

@@ -23,8 +23,8 @@ fn renew_revives_running_cluster_after_all_certificates_expired() {
     install(&world, "probe/observer", &ours.issue_observer("world", "probe", PAST).unwrap());
     world.start_observer("probe");
     world.observer("probe").wait_for_line("observer started", LIMIT);
-    let (code, said) = world.biplane(&["status"]);
-    assert!(code == Some(3) && said.contains("`biplane certificate renew`"), "{said}");
+    let (code, output) = world.biplane(&["status"]);
+    assert!(code == Some(3) && output.contains("`biplane certificate renew`"), "{output}");
 
     // Renewing two controllers restores the quorum. The others are renewed afterwards.
     let dir = world.cluster_dir();
@@ -52,10 +52,10 @@ fn renew_keeps_permissions_and_refuses_unknown_names_and_foreign_key() {
     assert_eq!((run("init prod").0, run("init other").0), (Some(0), Some(0)));
     let old = std::fs::read(file("prod/a/member.key")).unwrap();
 
-    let (code, said) = run("certificate renew a d --authority prod");
-    assert!(code == Some(1) && said.contains("no controller or observer `d`"), "{said}");
-    let (code, said) = run("certificate renew a --authority prod --out new --json");
-    assert!(code == Some(0) && said.contains("\"key\": \"new/a/member.key\""), "{said}");
+    let (code, output) = run("certificate renew a d --authority prod");
+    assert!(code == Some(1) && output.contains("no controller or observer `d`"), "{output}");
+    let (code, output) = run("certificate renew a --authority prod --out new --json");
+    assert!(code == Some(0) && output.contains("\"key\": \"new/a/member.key\""), "{output}");
     assert_eq!(mode("new/a/member.key"), 0o600);
     assert_eq!(std::fs::read(file("prod/a/member.key")).unwrap(), old);
 
@@ -66,10 +66,10 @@ fn renew_keeps_permissions_and_refuses_unknown_names_and_foreign_key() {
     assert_eq!(mode("prod/a/member.key"), 0o640);
 
     // A client may be named `renew`, like the subcommand.
-    let (code, said) = run("certificate renew --role viewer --cluster biplane --authority prod");
-    assert!(code == Some(0) && file("renew.crt").exists(), "{said}");
+    let (code, output) = run("certificate renew --role viewer --cluster biplane --authority prod");
+    assert!(code == Some(0) && file("renew.crt").exists(), "{output}");
 
     std::fs::copy(file("other/ca.key"), file("prod/ca.key")).unwrap();
-    let (code, said) = run("certificate renew --authority prod");
-    assert!(code == Some(1) && said.contains("ca.key belongs to no certificate"), "{said}");
+    let (code, output) = run("certificate renew --authority prod");
+    assert!(code == Some(1) && output.contains("ca.key belongs to no certificate"), "{output}");
 }

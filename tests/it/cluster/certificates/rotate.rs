@@ -67,7 +67,7 @@ fn passes(world: &World, name: &str) {
 fn passes_with(world: &World, name: &str, more: &[&str]) {
     until(2 * LIMIT, || match step(world, name, more) {
         (Some(0), _) => Ok(()),
-        (_, said) => Err(format!("{name}: {said}")),
+        (_, output) => Err(format!("{name}: {output}")),
     });
 }
 
@@ -76,11 +76,11 @@ fn passes_with(world: &World, name: &str, more: &[&str]) {
 fn assert_step_blocked_by(world: &World, name: &str, parties: &[&str], why: &str) {
     let before = (read(world, "safe/ca.crt"), read(world, "safe/ca.key"));
     until(LIMIT, || {
-        let (code, said) = step(world, name, &["--wait", "0"]);
-        assert_ne!(code, Some(0), "{said}");
-        let named = said.lines().filter(|line| line.starts_with("  ") && !line.contains("next:"));
-        let all = parties.iter().all(|party| said.contains(&format!("  {party} {why}")));
-        if code == Some(1) && all && named.count() == parties.len() { Ok(()) } else { Err(said) }
+        let (code, output) = step(world, name, &["--wait", "0"]);
+        assert_ne!(code, Some(0), "{output}");
+        let named = output.lines().filter(|line| line.starts_with("  ") && !line.contains("next:"));
+        let all = parties.iter().all(|party| output.contains(&format!("  {party} {why}")));
+        if code == Some(1) && all && named.count() == parties.len() { Ok(()) } else { Err(output) }
     });
     assert_eq!(before, (read(world, "safe/ca.crt"), read(world, "safe/ca.key")));
 }
@@ -105,11 +105,11 @@ fn all_trust_only_the_bundle(world: &World) {
     let bundle = Trust::read(&world.file("safe/ca.crt")).unwrap();
     let wanted = serde_json::to_value(bundle.fingerprints()).unwrap();
     until(LIMIT, || {
-        let (_, said) = world.biplane(&["certificate", "list", "--json"]);
-        let list: Value = serde_json::from_str(&said).map_err(|_| said.clone())?;
+        let (_, output) = world.biplane(&["certificate", "list", "--json"]);
+        let list: Value = serde_json::from_str(&output).map_err(|_| output.clone())?;
         let parties = list["parties"].as_array().ok_or("no parties")?;
         let ready = parties.iter().filter(|party| party["trusts"] == wanted);
-        if ready.count() == BUNDLES.len() { Ok(()) } else { Err(said) }
+        if ready.count() == BUNDLES.len() { Ok(()) } else { Err(output) }
     });
 }
 
@@ -130,14 +130,14 @@ fn rotation_steps_name_lagging_parties_and_retire_old_ca() {
     };
     let mut watch = until(LIMIT, || as_ann(&world));
 
-    let (code, said) = step(&world, "issue", &[]);
-    assert!(code == Some(1) && said.contains("is `prepare`"), "{said}");
+    let (code, output) = step(&world, "issue", &[]);
+    assert!(code == Some(1) && output.contains("is `prepare`"), "{output}");
     world.kill_observer("probe");
     until(LIMIT, || match done(&world, &["certificate", "list"]) {
-        said if said.lines().any(|line| line.contains("probe") && line.contains("unknown")) => {
+        output if output.lines().any(|line| line.contains("probe") && line.contains("unknown")) => {
             Ok(())
         }
-        said => Err(said),
+        output => Err(output),
     });
     assert_step_blocked_by(&world, "prepare", &["observer probe"], "has not reported");
     world.start_observer("probe");
@@ -145,8 +145,8 @@ fn rotation_steps_name_lagging_parties_and_retire_old_ca() {
     let prepared = read(&world, "safe/ca.crt");
     passes(&world, "prepare");
     assert_eq!(read(&world, "safe/ca.crt"), prepared, "a repeated step makes no third authority");
-    let (code, said) = step(&world, "finish", &[]);
-    assert!(code == Some(1) && said.contains("is `issue`"), "{said}");
+    let (code, output) = step(&world, "finish", &[]);
+    assert!(code == Some(1) && output.contains("is `issue`"), "{output}");
 
     assert_step_blocked_by(
         &world,
@@ -204,8 +204,8 @@ fn ca_with_lost_key_is_replaced_offline() {
     let old = text("ca.crt");
     let mut astray = std::process::Command::new(BIPLANE);
     astray.args(["certificate", "rotate-ca", "prepare"]).current_dir(home.path().join("prod/a"));
-    let said = String::from_utf8(astray.output().unwrap().stderr).unwrap();
-    assert!(said.contains("has neither ca.key nor cluster.toml"), "{said}");
+    let output = String::from_utf8(astray.output().unwrap().stderr).unwrap();
+    assert!(output.contains("has neither ca.key nor cluster.toml"), "{output}");
     std::fs::remove_file(home.path().join("prod/ca.key")).unwrap();
     for step in ["prepare", "issue", "issue", "finish"] {
         run(&format!("certificate rotate-ca {step} --offline --authority prod"));

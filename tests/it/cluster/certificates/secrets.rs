@@ -17,8 +17,8 @@ use super::{append, done, install, read, start_driver, write};
 /// Runs a command until it exits with `code`, and returns its output.
 fn until_exit(run: impl Fn() -> (Option<i32>, String), code: i32) -> String {
     until(LIMIT, || match run() {
-        (found, said) if found == Some(code) => Ok(said),
-        (_, said) => Err(said),
+        (found, output) if found == Some(code) => Ok(output),
+        (_, output) => Err(output),
     })
 }
 
@@ -41,8 +41,11 @@ fn token_file_is_reloaded_and_one_wrong_token_raises_no_alarm() {
         world.node_mut(node).wait_for_line("tokens reloaded", LIMIT);
     }
     append(&world, "a/tokens", "bob admin\n");
-    let said = alarms_are(&world, &["files of a"]);
-    assert!(said.contains("write NAME ROLE SHA256") && !said.contains("\"logins\""), "{said}");
+    let output = alarms_are(&world, &["files of a"]);
+    assert!(
+        output.contains("write NAME ROLE SHA256") && !output.contains("\"logins\""),
+        "{output}"
+    );
     assert_eq!(ann.run(&["status"]).0, Some(0), "the last good tokens stay in use");
 
     for node in NODES {
@@ -54,8 +57,8 @@ fn token_file_is_reloaded_and_one_wrong_token_raises_no_alarm() {
 /// Waits until the gateway's alarm about its files contains `text`, and returns all alarms.
 fn gateway_alarm_says(world: &World, text: &str) -> String {
     until(3 * LIMIT, || {
-        let said = alarms_are(world, &["files of gateway gateway-1"]);
-        if said.contains(text) { Ok(said) } else { Err(said) }
+        let output = alarms_are(world, &["files of gateway gateway-1"]);
+        if output.contains(text) { Ok(output) } else { Err(output) }
     })
 }
 
@@ -76,8 +79,8 @@ fn gateway_and_driver_keep_their_token_if_the_new_one_is_empty_or_refused() {
     let second = "kind = 'file'\ntemplate = 'plane.tmpl'\nfile = 'second.plane'";
     let mut driver = start_driver(&world, &[("second", second)]);
     write(&world, "driver.token", "bp_next");
-    let said = alarms_are(&world, &["files of the driver of lb-file"]);
-    assert!(said.contains("driver.token"), "{said}");
+    let output = alarms_are(&world, &["files of the driver of lb-file"]);
+    assert!(output.contains("driver.token"), "{output}");
     for node in NODES {
         append(
             &world,
@@ -98,8 +101,8 @@ fn gateway_alarm_does_not_quote_a_pasted_token() {
         (format!("host = \"bp_pasted\"\n{good}"), "line 1 of"),
     ] {
         write(&world, "gateway.toml", &bad);
-        let said = gateway_alarm_says(&world, text);
-        assert!(!said.contains("bp_pasted"), "{said}");
+        let output = gateway_alarm_says(&world, text);
+        assert!(!output.contains("bp_pasted"), "{output}");
         write(&world, "gateway.toml", &good);
         alarms_are(&world, &[]);
     }
@@ -160,22 +163,22 @@ fn receiver_is_added_and_changes_its_authority_without_a_restart() {
     write(&world, "next.toml", &text);
 
     let lacks = "this node has no secret for `pager`";
-    let said = done(&world, &["config", "apply", world.file("next.toml").to_str().unwrap()]);
-    assert!(said.contains(lacks) || said.contains("still check the receivers"), "{said}");
+    let output = done(&world, &["config", "apply", world.file("next.toml").to_str().unwrap()]);
+    assert!(output.contains(lacks) || output.contains("still check the receivers"), "{output}");
     until(LIMIT, || {
         let warnings = world.api().get("/v1/status")?["warnings"].to_string();
         if warnings.matches(lacks).count() == 1 { Ok(()) } else { Err(warnings) }
     });
     let test = || world.biplane(&["notify", "test", "pager"]);
-    let (code, said) = test();
+    let (code, output) = test();
     let lines = ["a: pager accepted", "b: pager accepted", lacks, "`pager` failed at c"];
-    assert!(code == Some(1) && lines.iter().all(|line| said.contains(line)), "{said}");
+    assert!(code == Some(1) && lines.iter().all(|line| output.contains(line)), "{output}");
     append(&world, "c/node.toml", table);
     until_exit(test, 0);
 
     install(&world, "receiver", &new.server("127.0.0.1", -1..90));
-    let (code, said) = test();
-    assert!(code == Some(1) && said.contains("failed at a, b, c"), "{said}");
+    let (code, output) = test();
+    assert!(code == Some(1) && output.contains("failed at a, b, c"), "{output}");
     write(&world, "receiver-ca.crt", &new.certificate);
     until_exit(test, 0);
 
@@ -221,9 +224,9 @@ fn expiring_authorities_raise_alarms(world: &World, lasting: &Company) {
     alarms_are(world, &["authority check", "authority receiver", "authority target"]);
 
     write(world, "cluster.toml", &read(world, "next.toml"));
-    let (_, said) = world.biplane(&["config", "check", &node, &driver]);
+    let (_, output) = world.biplane(&["config", "check", &node, &driver]);
     for user in users {
-        assert!(said.contains(&format!("{user}-ca.crt expires soon")), "{said}");
+        assert!(output.contains(&format!("{user}-ca.crt expires soon")), "{output}");
         write(world, &format!("{user}-ca.crt"), &lasting.certificate);
     }
     alarms_are(world, &[]);

@@ -17,14 +17,14 @@ fn cut_short(world: &World) -> String {
 }
 
 /// Joins the lines that a command has wrapped.
-fn unwrapped(said: &str) -> String {
-    said.split_whitespace().collect::<Vec<_>>().join(" ")
+fn unwrapped(output: &str) -> String {
+    output.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn wait_for_words(world: &World, args: &[&str], words: &str) {
     until(LIMIT, || {
-        let (_, said) = world.biplane(args);
-        if unwrapped(&said).contains(words) { Ok(()) } else { Err(said) }
+        let (_, output) = world.biplane(args);
+        if unwrapped(&output).contains(words) { Ok(()) } else { Err(output) }
     });
 }
 
@@ -38,10 +38,10 @@ fn undo_of_a_removal_resumes_an_exclusive_group_on_its_last_plane() {
     let on_east = read(&world, "east.hooks");
 
     let file = cut_short(&world);
-    let (code, said) = world.biplane(&["config", "apply", &file, "--no-removals"]);
-    assert_eq!((code, version(&world)), (Some(1), 1.into()), "{said}");
+    let (code, output) = world.biplane(&["config", "apply", &file, "--no-removals"]);
+    assert_eq!((code, version(&world)), (Some(1), 1.into()), "{output}");
     for ended in ["group shop: on west", "a release", "agents stop", "route shop", "zone world"] {
-        assert!(unwrapped(&said).contains(ended), "{ended}: {said}");
+        assert!(unwrapped(&output).contains(ended), "{ended}: {output}");
     }
     run_ok(&world, &["config", "apply", &file]);
     let undo = ["config", "apply", "--kept", "1"];
@@ -61,10 +61,10 @@ fn typo_in_an_endpoint_and_a_rename_move_no_users() {
     let first = in_force(&world);
     let cart = first.lines().skip_while(|line| *line != "[services.cart]").nth(1).unwrap();
     let typo = written(&world, &first, &[(cart, &cart.replacen("127.0.0.11", "127.0.0.13", 1))]);
-    let (code, said) = world.biplane(&["config", "apply", &typo, "--no-removals"]);
-    assert_eq!((code, version(&world)), (Some(1), 1.into()), "{said}");
-    let said = run_ok(&world, &["config", "apply", &typo]);
-    assert!(unwrapped(&said).contains("but not the new address 127.0.0.13"), "{said}");
+    let (code, output) = world.biplane(&["config", "apply", &typo, "--no-removals"]);
+    assert_eq!((code, version(&world)), (Some(1), 1.into()), "{output}");
+    let output = run_ok(&world, &["config", "apply", &typo]);
+    assert!(unwrapped(&output).contains("but not the new address 127.0.0.13"), "{output}");
     wait_for_words(&world, &["explain", "shop"], "have not passed on the active plane");
     world.wait_for_users_on(EAST);
     assert!(world.switchovers().is_empty());
@@ -79,13 +79,13 @@ fn typo_in_an_endpoint_and_a_rename_move_no_users() {
     let renamed = first.replace("group = \"shop\"", "group = \"store\"");
     let table = ("[groups.shop]", "[groups.store]\nrenamed_from = \"shop\"");
     let renamed = written(&world, &renamed, &[table]);
-    let said = run_ok(&world, &["config", "apply", &renamed, "--no-removals"]);
-    assert!(said.contains("shop is renamed to store, and stays on west"), "{said}");
+    let output = run_ok(&world, &["config", "apply", &renamed, "--no-removals"]);
+    assert!(output.contains("shop is renamed to store, and stays on west"), "{output}");
     world.wait_for_users_on(WEST);
     world.start_plane(EAST);
     until(LIMIT, || match world.biplane(&["switch", "store", "--to", "east"]) {
         (Some(0), _) => Ok(()),
-        (_, said) => Err(said),
+        (_, output) => Err(output),
     });
     world.wait_for_users_on(EAST);
     run_ok(&world, &["config", "apply", "--kept", "1", "--no-removals"]);
@@ -124,6 +124,6 @@ fn removal_at_a_terminal_needs_a_confirmation() {
 fn diff_warns_of_a_key_without_effect() {
     let world = World::steady();
     let idle = ("kind = \"http\"", "kind = \"http\"\ntls_verify = true");
-    let said = run_ok(&world, &["config", "diff", &written(&world, &in_force(&world), &[idle])]);
-    assert!(said.contains("tls_verify`: does nothing"), "{said}");
+    let output = run_ok(&world, &["config", "diff", &written(&world, &in_force(&world), &[idle])]);
+    assert!(output.contains("tls_verify`: does nothing"), "{output}");
 }

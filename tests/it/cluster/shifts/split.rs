@@ -187,9 +187,9 @@ fn wait_for_share_on_west(world: &World, percent: u64) {
 }
 
 fn succeeds(world: &World, args: &[&str]) -> String {
-    let (code, said) = world.biplane(args);
-    assert_eq!(code, Some(0), "{said}");
-    said
+    let (code, output) = world.biplane(args);
+    assert_eq!(code, Some(0), "{output}");
+    output
 }
 
 #[test]
@@ -214,11 +214,12 @@ fn each_plane_of_a_split_dies_in_turn_and_each_user_returns_to_the_same_plane() 
     let file = world.file("cluster.toml");
     let text = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, text.replacen("[groups.shop]\n", SPLIT, 1)).unwrap();
-    let said = until(LIMIT, || match world.biplane(&["config", "apply", file.to_str().unwrap()]) {
-        (Some(0), said) => Ok(said),
-        (_, said) => Err(said),
-    });
-    assert!(said.contains("--to-split"), "{said}");
+    let output =
+        until(LIMIT, || match world.biplane(&["config", "apply", file.to_str().unwrap()]) {
+            (Some(0), output) => Ok(output),
+            (_, output) => Err(output),
+        });
+    assert!(output.contains("--to-split"), "{output}");
     followers.wait_for("a new configuration moves nobody", all_on(EAST));
     assert_eq!(served_by(world.gateway(), 1, "tester"), Ok(EAST), "west does not serve yet");
 

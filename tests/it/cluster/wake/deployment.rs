@@ -64,8 +64,8 @@ fn run(dir: &Path, hook: &str, plane: &str, kind: &str, epoch: &str) -> Result<S
     let mut command = Command::new(SCRIPT);
     command.env_clear().env("PATH", "/usr/bin:/bin").envs(environment);
     let ended = command.arg(dir).args(["default/web", count]).output().unwrap();
-    let said = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
-    if ended.status.success() { Ok(said) } else { Err(said) }
+    let output = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
+    if ended.status.success() { Ok(output) } else { Err(output) }
 }
 
 fn assert_late_runs_change_nothing(api: &ApiServer, dir: &Path) {
@@ -84,8 +84,8 @@ fn assert_late_runs_change_nothing(api: &ApiServer, dir: &Path) {
         assert_eq!((ended.is_ok(), replicas(api)), (passes, count), "{hook} {epoch}: {ended:?}");
     }
     fs::write(dir.join("west.token"), "reader").unwrap();
-    let said = run(dir, "wake", "west", "planned", "2.1").unwrap_err();
-    assert!(said.contains("answers 403") && said.contains("forbidden"), "{said}");
+    let output = run(dir, "wake", "west", "planned", "2.1").unwrap_err();
+    assert!(output.contains("answers 403") && output.contains("forbidden"), "{output}");
 }
 
 #[test]
@@ -99,8 +99,9 @@ fn example_scales_a_deployment_up_for_a_drill_and_down_after_it() {
         let hooks = format!("wake = [{program}, \"3\"]\nafter = [{program}, \"0\"]");
         let mut world = sleeping(&hooks, |_| fs::read_to_string(SCRIPT).unwrap());
 
-        let (exit, said) = world.biplane(&["drill", "start", "shop", "--stay", "3s", "--no-wait"]);
-        assert_eq!(exit, Some(0), "{said}");
+        let (exit, output) =
+            world.biplane(&["drill", "start", "shop", "--stay", "3s", "--no-wait"]);
+        assert_eq!(exit, Some(0), "{output}");
         wait_for_replicas(&api, 3);
         world.seen_on(EAST).unwrap();
         world.start_plane(WEST);

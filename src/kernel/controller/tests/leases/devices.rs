@@ -1,9 +1,7 @@
 //! Tests of fencing devices with three controllers: when they are called, and which responses
 //! count.
 //!
-//! A *fencing device* cuts off a host whose agent has not confirmed its stop. A *fence* is the
-//! revocation of a plane's lease by a log entry. Instead of a device, two operators can *certify*
-//! that the plane has stopped.
+//! Instead of a device, two operators can *certify* that the plane has stopped.
 
 use biplane_model::{AskId, DeviceName};
 
@@ -15,10 +13,11 @@ const TIMEOUT: Duration = secs(4);
 impl Trio {
     /// Responds to the oldest pending device request.
     fn answer_device(&mut self, outcome: Result<&str, &str>) {
-        let (member, _, id, host) = self.devices_asked.remove(0);
-        let said = |said: &str| ReceiptOutcome::CutOff { host, said: said.to_owned() };
-        let outcome = outcome.map(said).map_err(str::to_owned);
-        self.inputs.push_back((member, Input::Receipt(Receipt { id: EffectId(id.0), outcome })));
+        let (controller, _, id, host) = self.devices_asked.remove(0);
+        let output = |output: &str| ReceiptOutcome::CutOff { host, said: output.to_owned() };
+        let outcome = outcome.map(output).map_err(str::to_owned);
+        self.inputs
+            .push_back((controller, Input::Receipt(Receipt { id: EffectId(id.0), outcome })));
     }
 }
 
@@ -120,8 +119,8 @@ fn host_with_target_agent_is_not_cut_off_and_alarms() {
     start_switch(&mut trio, "west", SwitchKind::Forced);
     trio.run_until("an alarm", |t| {
         let kept = t.view(1).ledger.alarms_kept().clone();
-        let told = kept.of_kind(AlarmKind::DeviceFailed).next();
-        told.is_some_and(|alarm| {
+        let reported = kept.of_kind(AlarmKind::DeviceFailed).next();
+        reported.is_some_and(|alarm| {
             alarm.condition.text.legacy().contains("an agent of plane west runs there")
         })
     });
@@ -202,8 +201,8 @@ fn device_response_after_deadline_does_not_count() {
     trio.answer_device(Ok("off"));
     trio.run(ms(200));
     assert_eq!(trio.last_state(), "fencing");
-    let said = record(&trio).fencing.pop().expect("it failed").said;
-    assert!(said.contains("after its deadline"), "{said}");
+    let output = record(&trio).fencing.pop().expect("it failed").said;
+    assert!(output.contains("after its deadline"), "{output}");
     // A request without a response is abandoned and repeated.
     trio.run_until("another request", |t| asked(t) > 0);
     let first = trio.devices_asked.remove(0);
@@ -224,7 +223,7 @@ fn device_response_to_deposed_leader_does_not_count() {
     let first = trio.leader().expect("a leader");
     let old = trio.devices_asked.remove(0);
     assert_eq!(old.0, first);
-    // Make the leader step down, so that another member takes over.
+    // Make the leader step down, so that another controller takes over.
     trio.inputs.push_back((first, Input::Stopping));
     trio.run_until("another leader", |t| t.leader().is_some_and(|leader| leader != first));
     trio.run_until("its request", |t| asked(t) > 0);
@@ -345,8 +344,8 @@ fn removed_groups_name_is_freed_after_fence_is_certified() {
     let text = "without".to_owned();
     let reason = String::new();
     let cluster = Arc::new(without);
-    let wish = ConfigRequest { text, cluster, base: None, dry_run: false, reason };
-    let taken = trio.ask_action(2, Action::Configure(Arc::new(wish)));
+    let operation = ConfigRequest { text, cluster, base: None, dry_run: false, reason };
+    let taken = trio.ask_action(2, Action::Configure(Arc::new(operation)));
     assert!(matches!(taken, Response::Configured { changed: true, .. }), "{taken:?}");
     trio.run(secs(10));
     let alarms = trio.view(1).alarms();

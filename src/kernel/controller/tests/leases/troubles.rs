@@ -66,10 +66,10 @@ fn service_stopped_by_agent_shows_as_inactive_and_alarms() {
     let lease = |trio: &Trio| trio.view(1).status(trio.now).groups[0].lease.clone().expect("one");
     assert!(lease(&trio).words().contains("1 of agent-e running"));
     report_unhealthy(&mut trio, &east, true);
-    let said = because(&trio);
+    let output = because(&trio);
     assert!(
-        said.starts_with("agent agent-e on host-1 has stopped shop, because its check failed"),
-        "{said}"
+        output.starts_with("agent agent-e on host-1 has stopped shop, because its check failed"),
+        "{output}"
     );
     assert!(lease(&trio).words().contains("0 of agent-e running"));
     assert_eq!(lease(&trio).holders[0].trouble.as_deref(), Some("stopped"));
@@ -152,10 +152,10 @@ fn name_of_running_agent_cannot_be_taken() {
     let host = |name: &str| HostName::new(name).expect("a good name");
     let copied = Agent::new("agent-e", 9, "west");
     let moved = Agent::new("agent-e", 10, "east");
-    // Every member refuses, not only the one at which the agent renews.
-    for member in [1, 2, 3] {
-        assert!(!copied.register_at(&mut trio, (member, host("host-1"))), "{member}");
-        assert!(!moved.register_at(&mut trio, (member, host("host-9"))), "{member}");
+    // Every controller refuses, not only the one at which the agent renews.
+    for controller in [1, 2, 3] {
+        assert!(!copied.register_at(&mut trio, (controller, host("host-1"))), "{controller}");
+        assert!(!moved.register_at(&mut trio, (controller, host("host-9"))), "{controller}");
     }
     live(&mut trio, &mut [&mut east, &mut west], 6);
     assert!(east.acts(trio.now));
@@ -170,18 +170,18 @@ fn name_of_running_agent_cannot_be_taken() {
     assert!(left.contains_key(&host("host-1")), "{left:?}");
     // The first removal only clears the old agent's record and leaves the new one registered.
     let name = east.holder.name.clone();
-    for (removed, seats) in [(false, 1), (true, 0)] {
+    for (removed, holders) in [(false, 1), (true, 0)] {
         let reply =
             trio.ask_action(3, Action::RemoveHolder { name: name.clone(), reason: String::new() });
         assert!(matches!(reply, Response::Done), "{reply:?}");
         let view = trio.view(3);
-        let tenure = view.ledger.tenure(&group("shop")).expect("it is exclusive");
+        let lease = view.ledger.tenure(&group("shop")).expect("it is exclusive");
         let live = |standing| standing == crate::lease::RegistrationState::Live {};
-        let of = tenure
+        let of = lease
             .seats()
             .iter()
-            .filter(|(seat, known)| seat.holder.name == name && live(known.standing));
-        assert_eq!(of.count(), seats, "{removed}");
+            .filter(|(holder, known)| holder.holder.name == name && live(known.standing));
+        assert_eq!(of.count(), holders, "{removed}");
     }
 }
 

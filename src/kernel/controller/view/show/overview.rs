@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use biplane_model::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
 
 use crate::controller::drill::next::next_drill;
-use crate::controller::lease::heard::HolderLiveness;
+use crate::controller::lease::contacts::HolderLiveness;
 use crate::controller::paths::readiness::Inspector;
 use crate::controller::view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
@@ -36,7 +36,7 @@ impl View {
             reasons: status.reasons,
             planes: status.planes,
             members: (status.members.into_iter())
-                .map(|member| MemberStatus { clock_ms: None, lag: None, ..member })
+                .map(|controller| MemberStatus { clock_ms: None, lag: None, ..controller })
                 .collect(),
             gateways: Vec::new(),
             counts: Counts::default(),
@@ -200,13 +200,13 @@ impl OverviewBuilder<'_> {
         if let Some(errors) = ledger.user_errors(name) {
             bad[self.config.plane_index(&errors.plane)?] = true;
         }
-        let idle = ledger.tenure(name).is_some_and(|tenure| {
-            let heard = &self.view.holders;
+        let idle = ledger.tenure(name).is_some_and(|lease| {
+            let contacts = &self.view.holders;
             let since = self.view.started;
             let now = self.now;
-            let runs = tenure.active().is_some_and(|(on, epoch)| tenure.acting(on, epoch).1 > 0);
+            let runs = lease.active().is_some_and(|(on, epoch)| lease.acting(on, epoch).1 > 0);
             !runs
-                || HolderLiveness { heard, since, now }
+                || HolderLiveness { contacts, since, now }
                     .trouble_on_active_plane(ledger, name)
                     .is_some()
         });
@@ -282,9 +282,11 @@ impl OverviewBuilder<'_> {
         let since = if verdict == Verdict::Up { times.max() } else { times.min() };
         let worst = with(verdict).next().filter(|_| verdict != Verdict::Up);
         let against = |service| {
-            let said = (self.config.all_observers())
+            let reported = (self.config.all_observers())
                 .map(|(id, ..)| ledger.voice(id, service, plane, Evidence::Reports));
-            said.filter(|said| matches!(said, HealthState::Down | HealthState::Degraded)).count()
+            reported
+                .filter(|reported| matches!(reported, HealthState::Down | HealthState::Degraded))
+                .count()
         };
         Some(PlaneHealth {
             verdict: verdict.to_string(),

@@ -7,7 +7,7 @@ use biplane_model::{
 };
 
 use crate::controller::compare::advice;
-use crate::controller::view::guards::guard_statuses;
+use crate::controller::view::conditions::condition_statuses;
 use crate::controller::view::published::View;
 use crate::controller::{
     DecisionRecord, FencingRecord, HandoverRecord, HookRecord, ImpactRecord, LagStatus, StepRecord,
@@ -64,12 +64,16 @@ impl View {
             ballots: s
                 .ballots
                 .iter()
-                .map(|(member, states)| (self.member_name(*member), by_service(states)))
+                .map(|(controller, states)| (self.controller_name(*controller), by_service(states)))
                 .collect(),
             decided: DecisionRecord {
-                ruleset: s.guards.as_ref().map(|guards| guards.ruleset),
-                config_version: s.guards.as_ref().map(|guards| guards.config),
-                guards: s.guards.as_ref().map(|guards| guard_statuses(guards)).unwrap_or_default(),
+                ruleset: s.guards.as_ref().map(|conditions| conditions.ruleset),
+                config_version: s.guards.as_ref().map(|conditions| conditions.config),
+                guards: s
+                    .guards
+                    .as_ref()
+                    .map(|conditions| condition_statuses(conditions))
+                    .unwrap_or_default(),
             },
             handover: self.handover(s),
             drill: s.drill,

@@ -66,8 +66,8 @@ impl TestLedger {
     fn hand_over(&mut self) -> Epoch {
         let id = self.last("shop").expect("a switchover");
         let (from, _) = self.lease();
-        let question = self.ask("shop");
-        self.all_vote(question, "web=uu stats=uu");
+        let round = self.ask("shop");
+        self.all_vote(round, "web=uu stats=uu");
         assert_eq!(refused(&self.step(id, Event::Fence, None)), [] as [&RefusalReason; 0]);
         let fence = self.ledger.index();
         self.after_fence(fence, server(&from, DatabaseRole::Stopped, 100));

@@ -66,11 +66,11 @@ impl TestLedger {
     }
 
     /// Holds a confirmation round, and proposes the failover.
-    fn fail_over(&mut self, said: &str) {
+    fn fail_over(&mut self, output: &str) {
         self.ask("shop");
-        let question = self.ledger.groups()[&group("shop")].question.expect("a round is open");
-        self.all_vote(question, said);
-        self.decide(question, "shop", "west");
+        let round = self.ledger.groups()[&group("shop")].question.expect("a round is open");
+        self.all_vote(round, output);
+        self.decide(round, "shop", "west");
     }
 
     fn shift_of(&self, id: DrillId) -> Option<ShiftId> {

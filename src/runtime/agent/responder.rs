@@ -1,0 +1,144 @@
+//! Answers the queries that applications and operators send to an agent.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+use biplane_io::agent::{
+    AgentStatus, AgentStatusSource, GroupStatus, MayAct, PeerKey, Ready, Signed,
+};
+use biplane_io::packet_filter::KernelGate;
+use biplane_io::telemetry::Metrics;
+use biplane_io::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING, AGENT_DATABASE_ROLE};
+use biplane_kernel::lease::{Agent, Phase};
+use biplane_model::{DatabaseRole, GroupName, HolderName, PlaneName, whole_ms};
+
+use super::database::{Databases, answer_peer};
+use super::hooks::HookRunner;
+use super::unheld::UnholdableGroups;
+use super::watchdog::AgentWatchdog;
+use super::{guard, locked};
+use crate::clock::Clock;
+use crate::holder_client::{LastRequestError, OccupiedGroups};
+use crate::packet_filter as kernel_gate;
+
+/// The source of an agent's responses. Each response uses a fresh clock reading.
+#[derive(Debug)]
+pub(super) struct AgentResponder {
+    pub(super) machine: Arc<Mutex<Agent>>,
+    pub(super) name: HolderName,
+    pub(super) plane: PlaneName,
+    pub(super) hooks: Arc<HookRunner>,
+    pub(super) data_dir: PathBuf,
+    pub(super) databases: Databases,
+    /// The key of an agent that has a database.
+    pub(super) key: Option<Arc<PeerKey>>,
+    pub(super) occupied: OccupiedGroups,
+    pub(super) watchdog: Arc<AgentWatchdog>,
+    pub(super) gate: Option<KernelGate>,
+    pub(super) unheld: Arc<UnholdableGroups>,
+    pub(super) last_error: LastRequestError,
+    pub(super) metrics: Option<Metrics>,
+}
+
+impl AgentResponder {
+    /// Returns why the agent cannot hold the group's lease, if it cannot.
+    fn obstacle(&self, group: &GroupName) -> Option<String> {
+        self.unheld.why(group).or_else(|| locked(&self.occupied).get(group).cloned())
+    }
+
+    fn permission(&self, machine: &Agent, group: &GroupName, phase: Phase) -> MayAct {
+        let now = Clock.now();
+        let right = machine.right(group, now);
+        MayAct {
+            group: group.clone(),
+            plane: self.plane.clone(),
+            may_act: right.is_some(),
+            epoch: right.map(|right| right.epoch),
+            for_ms: right.map(|right| whole_ms(right.until.since(now))),
+            phase: phase.as_str().to_owned(),
+        }
+    }
+}
+
+impl AgentStatusSource for AgentResponder {
+    fn may_act(&self, group: &GroupName) -> Option<MayAct> {
+        let machine = locked(&self.machine);
+        let (_, phase) = machine.phases().find(|(name, _)| *name == group)?;
+        Some(self.permission(&machine, group, phase))
+    }
+
+    fn ready(&self, group: &GroupName) -> Option<Ready> {
+        let (ready, acts) = {
+            let machine = locked(&self.machine);
+            let acts = machine.right(group, Clock.now()).is_some();
+            (machine.readiness(group, Clock.now())?, acts)
+        };
+        // Report a missing hook program while this agent is on standby. Otherwise it would be
+        // noticed only during a switchover, after the other plane has stopped the service.
+        let missing = self.hooks.missing(group).filter(|_| !acts);
+        let why = match ready {
+            Ok(()) => {
+                missing.or_else(|| locked(&self.occupied).get(group).cloned().filter(|_| !acts))
+            }
+            Err(why) => self.obstacle(group).or(missing).or_else(|| Some(why.to_owned())),
+        };
+        let group = group.clone();
+        let plane = self.plane.clone();
+        Some(Ready { group, plane, ready: why.is_none(), why })
+    }
+
+    fn all(&self) -> Vec<MayAct> {
+        let machine = locked(&self.machine);
+        machine.phases().map(|(group, phase)| self.permission(&machine, group, phase)).collect()
+    }
+
+    fn status(&self) -> AgentStatus {
+        let guard = (!self.databases.is_empty()).then(|| guard::runs(&self.data_dir));
+        let machine = locked(&self.machine);
+        let group = |(group, phase)| GroupStatus {
+            may: self.permission(&machine, group, phase),
+            problem: self.obstacle(group).or_else(|| self.hooks.missing(group)),
+            check: machine.is_well(group).map(|well| if well { "well" } else { "failing" }),
+            watched: machine.is_watched(group),
+            kernel_gate: self
+                .gate
+                .as_ref()
+                .and_then(|gate| Some(gate.status(&(group.clone(), self.plane.clone()))?.as_str())),
+            database: machine.database_state(group).cloned(),
+        };
+        AgentStatus {
+            name: self.name.clone(),
+            plane: self.plane.clone(),
+            problem: locked(&self.last_error).clone(),
+            kill_hooks_by: self.hooks.kill_by(),
+            watchdog: self.watchdog.status(),
+            guard,
+            groups: machine.phases().map(group).collect(),
+        }
+    }
+
+    fn metrics(&self) -> String {
+        let Some(metrics) = &self.metrics else { return String::new() };
+        let bool = |value| f64::from(u8::from(value));
+        for GroupStatus { may, check, database, .. } in self.status().groups {
+            let group = may.group.to_string();
+            if let Some(state) = database {
+                for role in DatabaseRole::ALL {
+                    metrics::gauge!(AGENT_DATABASE_ROLE, "group" => group.clone(), "role" => role.as_str())
+                        .set(bool(role == state.role));
+                }
+            }
+            metrics::gauge!(AGENT_ACTING, "group" => group.clone()).set(bool(may.may_act));
+            metrics::gauge!(AGENT_CHECK_FAILING, "group" => group)
+                .set(bool(check == Some("failing")));
+        }
+        if let Some(gate) = &self.gate {
+            kernel_gate::observe(gate);
+        }
+        metrics.render()
+    }
+
+    fn peer(&self, request: &Signed) -> Option<Signed> {
+        answer_peer(&self.machine, &self.databases, self.key.as_ref()?, request)
+    }
+}
