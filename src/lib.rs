@@ -27,11 +27,14 @@
 //! assert!(scenario.run(false).passed());
 //! ```
 //!
+//! These keep their shape. A new option comes as a new type or method, and a new type is
+//! `#[non_exhaustive]`. A response may gain a field or a variant, which the changelog then names, so
+//! write `..` and `_` in patterns.
+//!
 //! # Internal
 //!
-//! Everything else is public only so that Biplane's own crates and tests can use it, and its
-//! signatures and fields change between versions. A renamed item keeps its former path as a hidden
-//! alias. Depend on `biplane`, not on the `biplane-*` crates, which have no such aliases.
+//! Everything else is public because earlier versions have made it so. Its paths stay, but its
+//! signatures and fields change between versions. Depend on `biplane`, not on the `biplane-*` crates, whose paths change too.
 //!
 //! - [`kernel`] makes all decisions. It is deterministic: time and effects are values.
 //! - [`edge`] does the I/O: sockets, disks and processes.
@@ -40,7 +43,7 @@
 //! - [`twin`] replays a controller's journal.
 //! - [`cli`] is the command line.
 //!
-//! `docs/architecture.md` describes these layers.
+//! `docs/architecture.md` describes the crates behind these paths.
 
 mod facade;
 

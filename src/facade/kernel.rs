@@ -363,7 +363,7 @@ pub mod domain {
     }
 
     #[doc(hidden)]
-    pub use self::sorted::{Order, SortedMap, SortedSet};
+    pub use self::sorted::{MapTakeIf, Order, SetTakeIf, SortedMap, SortedSet};
 
     #[doc(hidden)]
     pub mod sorted {
@@ -397,6 +397,30 @@ pub mod domain {
         impl<T> Order<T> for [T] {
             fn order_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering) {
                 self.sort_by(compare);
+            }
+        }
+
+        #[deprecated(note = "use `BTreeMap::extract_if`")]
+        pub trait MapTakeIf<K, V> {
+            #[must_use]
+            fn take_if(&mut self, take: impl FnMut(&K, &mut V) -> bool) -> Self;
+        }
+
+        impl<K: Ord, V> MapTakeIf<K, V> for BTreeMap<K, V> {
+            fn take_if(&mut self, take: impl FnMut(&K, &mut V) -> bool) -> Self {
+                self.extract_if(.., take).collect()
+            }
+        }
+
+        #[deprecated(note = "use `BTreeSet::extract_if`")]
+        pub trait SetTakeIf<T> {
+            #[must_use]
+            fn take_if(&mut self, take: impl FnMut(&T) -> bool) -> Self;
+        }
+
+        impl<T: Ord> SetTakeIf<T> for BTreeSet<T> {
+            fn take_if(&mut self, take: impl FnMut(&T) -> bool) -> Self {
+                self.extract_if(.., take).collect()
             }
         }
 

@@ -23,6 +23,7 @@ mod drivers;
 mod exits;
 mod faults;
 mod hostile;
+mod library;
 mod manual;
 mod peers;
 mod picture;

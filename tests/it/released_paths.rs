@@ -36,6 +36,16 @@ fn order_is_a_stable_sort() {
     assert_eq!(pairs, [(1, 'b'), (1, 'z'), (2, 'a')]);
 }
 
+#[test]
+fn take_if_splits_maps_and_sets() {
+    use biplane::kernel::domain::{MapTakeIf as _, SetTakeIf as _, SortedSet};
+
+    let mut map = SortedMap::from([(1, 'a'), (2, 'b')]);
+    assert_eq!((map.take_if(|key, _| *key == 2), map), ([(2, 'b')].into(), [(1, 'a')].into()));
+    let mut set = SortedSet::from([1, 2]);
+    assert_eq!((set.take_if(|item| *item == 2), set), ([2].into(), [1].into()));
+}
+
 #[tokio::test]
 async fn task_wrappers_return_results() {
     assert_eq!(task::spawn(task::boxed(async { 7 })).await.unwrap(), 7);
