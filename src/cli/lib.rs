@@ -1,4 +1,4 @@
-//! The command-line interface (layer F9 in `docs/architecture.md`). Each subcommand has its own
+//! The command-line interface. Each subcommand has its own
 //! module.
 
 #![allow(

@@ -10,6 +10,7 @@ mod freezes;
 mod hooks;
 mod records;
 mod rules;
+mod rulesets;
 mod split;
 
 use std::time::Duration;
@@ -207,7 +208,7 @@ fn witnesses_serve_nothing_and_cannot_be_the_only_members() {
     let checked = check(&with_witnesses(&["c"])).unwrap();
     assert_eq!(checked.warnings, Vec::<String>::new());
     let cluster = checked.cluster;
-    let serving: Vec<&str> = cluster.serving().map(|member| member.name.as_str()).collect();
+    let serving: Vec<&str> = cluster.serving().map(|controller| controller.name.as_str()).collect();
     assert_eq!((serving, cluster.voters().len()), (vec!["a", "b"], 3));
     assert_eq!(cluster.needs_ruleset(), 3, "older members would misread it");
     let alone = check(&with_witnesses(&["b", "c"])).unwrap();

@@ -1,4 +1,4 @@
-//! Database engines (layer F5 in `docs/architecture.md`). An engine carries out an agent's steps on
+//! Database engines. An engine carries out an agent's steps on
 //! one server: it reads the state, stops writes, promotes and follows. When a step runs is decided
 //! by the agent's state machine, `biplane_kernel::lease::Agent`.
 

@@ -161,6 +161,7 @@ async fn copy(
     let right = &*right;
     let allows = || right.allows(&shared.clock);
     let passing = match right {
+        // Splicing would move bytes without a look at the lease.
         Permission::Lease(_) => Passing::Guarded(&allows),
         Permission::Shared { .. } => Passing::Free(&shared.pipes),
     };
@@ -174,6 +175,7 @@ async fn copy(
     let mut young = pin!(Some(sleep(limits::KEEP_ALIVE_FROM)));
     let mut handshake_waits = true;
     poll_fn(|context| {
+        // Most connections end soon, so only those that last pay for setting up keep-alive.
         if young.as_mut().as_pin_mut().is_some_and(|young| young.poll(context).is_ready()) {
             young.set(None);
             upstream::keep_alive(stream);
@@ -190,6 +192,8 @@ async fn copy(
             handshake_waits = false;
             counter.iter_mut().for_each(Counter::asks);
         });
+        // The client has sent nothing that could carry the handshake's last packet, and a server
+        // that speaks first waits for it.
         if std::mem::take(&mut handshake_waits) {
             upstream::complete_handshake(stream);
         }

@@ -126,6 +126,8 @@ fn replay_segment(
     build: &str,
     listener: &mut dyn Listener,
 ) -> Option<SegmentEndState> {
+    // A panic, from a damaged file or from the bug that is being replayed, belongs into the report,
+    // and must not hide the later segments.
     let opened = catch_unwind(AssertUnwindSafe(|| open(path)));
     let segment = match opened {
         Ok(Ok(segment)) => segment,

@@ -21,7 +21,7 @@ pub(super) trait Listener {
     fn gives(&mut self, _output: &Output) {}
 
     /// Called for each event that the kernel logs.
-    fn on_logged(&mut self, _told: ReplayedEvent<'_>) {}
+    fn on_logged(&mut self, _event: ReplayedEvent<'_>) {}
 
     /// Called after the kernel has handled an input, if its outputs matched the recording.
     fn turned(&mut self, _kernel: &Controller) {}

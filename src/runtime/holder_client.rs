@@ -140,9 +140,9 @@ impl HolderClient {
 
     fn record_outcome(&self, plane: &PlaneName, error: Option<&ApiError>) {
         let why = error.map(ToString::to_string);
-        let mut unheard = self.last_error.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = std::mem::replace(&mut *unheard, why);
-        drop(unheard);
+        let mut last_error = self.last_error.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = std::mem::replace(&mut *last_error, why);
+        drop(last_error);
         match error {
             // An unreachable controller may be back soon, but a refusal needs an operator.
             Some(error @ ApiError::Problem(problem))

@@ -1,4 +1,4 @@
-//! The runtime (layer F7 in `docs/architecture.md`), which runs the kernel on tokio with real
+//! The runtime, which runs the kernel on tokio with real
 //! clocks and I/O.
 
 #![allow(

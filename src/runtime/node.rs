@@ -170,7 +170,7 @@ pub struct Node {
     _follower: Option<AbortOnDropHandle<()>>,
     /// The background tasks: the cache of host names, the watch for overload, and those of
     /// `start_background_tasks`.
-    _keeps: Vec<AbortOnDropHandle<()>>,
+    _tasks: Vec<AbortOnDropHandle<()>>,
     _probe_threads: Threads,
     /// Tracks which client uses which certificate or token.
     parties: Arc<Parties>,
@@ -226,6 +226,7 @@ async fn run_until_stopped(
     let _secrets = AbortOnDropHandle::new(tokio::spawn(secrets));
     let reloaded = Reloaded::of(&parts);
     let node = match Node::start(parts).await {
+        // A supervisor restarts the process at once, and would fill the log while the disk is full.
         Err(NodeError::Store(error)) if error.is_full() => {
             tracing::error!("{error}");
             let _ = stop.run_until_cancelled(tokio::time::sleep(FULL_PAUSE)).await;
@@ -272,41 +273,44 @@ impl Node {
         let me = controller.id;
         let (store, recovered, founders) = open_store(&parts).await?;
         let joins = founders.is_empty();
+        // DNS listens before the kernel has a state. Its zones are awaited, so resolvers get
+        // SERVFAIL and turn to another controller.
         let published = Arc::new(ArcSwap::from_pointee(Published {
             cut_off_since: Some(Instant::now()),
             awaited: parts.cluster.zones.keys().cloned().collect(),
             ..Published::default()
         }));
         let dns = start_dns(&parts, Arc::clone(&published))?;
-        let desk = Arc::new(ZonePublisher::new(me, Arc::clone(&published)));
+        let zones = Arc::new(ZonePublisher::new(me, Arc::clone(&published)));
         let in_force: ActiveConfig = Arc::default();
         let (transport, incoming) =
             start_transport(&parts, store.lineage()?, Arc::clone(&in_force)).await?;
         let (results, probed) = mpsc::channel(PROBED);
         let names = Names::of_system();
         let settings = parts.probes.clone();
-        let keeps = tokio::spawn(names.clone().keep_in(parts.data_dir.clone()));
+        let name_store = tokio::spawn(names.clone().keep_in(parts.data_dir.clone()));
         let probe_threads = Threads::for_probes().map_err(ShellError::Thread)?;
         let runner = {
+            // The runner spawns its tasks on the runtime that is current when it is created.
             let _runtime = probe_threads.handle().enter();
             ProbeRunner::new(settings, move || clock.now(), results, names.clone())
         };
         let tools = tools(&parts, &runner, &names);
         let backlog = runner.backlog();
         let incarnation = recovered.incarnation;
-        let (told_full, full) = watch::channel(false);
+        let (report_full, full) = watch::channel(false);
         let store = WatchedStore::new(store, &parts.data_dir)?;
         let store_check = store.check();
         let shell = Shell::start(ShellParts {
             boot: boot(&parts, recovered, founders),
             clock,
-            write: writer(store, told_full),
+            write: writer(store, report_full),
             transport,
             incoming,
             prober: Box::new(move |order| runner.start(order)),
             probed,
             tools: tools.clone(),
-            publish: publisher(Arc::clone(&desk), in_force, parts.transfers.clone()),
+            publish: publisher(Arc::clone(&zones), in_force, parts.transfers.clone()),
             metrics: parts.metrics.clone(),
             audit: (parts.audit_mib > 0).then(|| (parts.data_dir.clone(), parts.audit_mib << 20)),
             journal: JournalSettings::new(&parts.data_dir, parts.journal_mib),
@@ -318,12 +322,12 @@ impl Node {
             clones: shell.transport().clones(),
             parties: Arc::clone(&parties),
         };
-        let beside = start_background_tasks(&parts, &shell, tools.clone(), identity, joins);
+        let background = start_background_tasks(&parts, &shell, tools.clone(), identity, joins);
         let overload = tokio::spawn(overload::watch(shell.inbox(), backlog));
-        let keeps = beside.chain([keeps, overload].map(AbortOnDropHandle::new)).collect();
+        let tasks = background.chain([name_store, overload].map(AbortOnDropHandle::new)).collect();
         let stop = CancellationToken::new();
         let follower = Follower {
-            desk: Arc::clone(&desk),
+            desk: Arc::clone(&zones),
             inbox: shell.inbox(),
             tls: parts.certificates.follow.clone(),
             names: names.clone(),
@@ -332,13 +336,14 @@ impl Node {
         let serve = async {
             let pull = node_pull::start(&parts, &shell, names.clone())?;
             let backend = NodeBackend {
-                desk: Some(desk),
+                desk: Some(zones),
                 parties: Some(Arc::clone(&parties)),
                 tools: Some(tools),
                 ..shell.backend()
             };
             Ok((pull, start_api(&parts, &shell, backend, names, stop.clone()).await?))
         };
+        // The kernel's thread runs by now, so a listener that cannot be bound must stop it.
         let (pull, api) = match serve.await {
             Ok(started) => started,
             Err(error) => {
@@ -359,7 +364,7 @@ impl Node {
             parties,
             full,
             _follower: follower,
-            _keeps: keeps,
+            _tasks: tasks,
             _probe_threads: probe_threads,
         };
         node.log_started(&controller, &parts.cluster, incarnation);
@@ -568,15 +573,15 @@ fn asker() -> AskDns {
 
 /// Returns the function that publishes views. It runs on the kernel's thread and must not block.
 fn publisher(
-    desk: Arc<ZonePublisher>,
+    zones: Arc<ZonePublisher>,
     in_force: ActiveConfig,
     transfers: Option<Arc<Transfers>>,
 ) -> Publish {
     Box::new(move |view| {
         in_force.store(view.cluster.clone());
         match &transfers {
-            Some(transfers) => transfers.commit(&view.zones, || desk.show(view)),
-            None => desk.show(view),
+            Some(transfers) => transfers.commit(&view.zones, || zones.show(view)),
+            None => zones.show(view),
         }
     })
 }

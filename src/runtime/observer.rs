@@ -93,8 +93,8 @@ async fn run_until_stopped(
         ..ProbeSettings::default()
     };
     let names = Names::of_system();
-    let keeps = tokio::spawn(names.clone().keep_in(settings.data_dir.clone()));
-    let _keeps = AbortOnDropHandle::new(keeps);
+    let name_store = tokio::spawn(names.clone().keep_in(settings.data_dir.clone()));
+    let _name_store = AbortOnDropHandle::new(name_store);
     let runner = ProbeRunner::new(probes, move || Clock.now(), results, names);
     tracing::info!(
         observer = %name,

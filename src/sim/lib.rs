@@ -1,4 +1,4 @@
-//! The deterministic simulator (layer F7 in `docs/architecture.md`). It runs the real kernel from
+//! The deterministic simulator. It runs the real kernel from
 //! one seed, on a single thread with one event queue and virtual time. The network, disks, clocks,
 //! planes, gateways and clients are fakes, and oracles check the kernel against the ground truth.
 //!

@@ -92,14 +92,14 @@ fn described(parties: &[Party]) -> String {
     let mut table = Table::new(&["KIND", "NAME", "SIGNED BY", "TRUSTS", "EXPIRES"]);
     let mut faults = String::new();
     for Party { kind, name, age_ms, trusts, signer, expires, fault } in parties {
-        let or_if_heard = |word: &str| if age_ms.is_some() { word } else { "unknown" }.to_owned();
+        let if_in_contact = |word: &str| if age_ms.is_some() { word } else { "unknown" }.to_owned();
         table.row([
             kind.to_string(),
             name.clone(),
-            signer.as_ref().map_or_else(|| or_if_heard("(token)"), ToString::to_string),
+            signer.as_ref().map_or_else(|| if_in_contact("(token)"), ToString::to_string),
             trusts.as_deref().map_or_else(|| "unknown".to_owned(), listed),
             expires.map_or_else(
-                || or_if_heard("never"),
+                || if_in_contact("never"),
                 |at| at.to_string().chars().take(10).collect(),
             ),
         ]);

@@ -119,6 +119,7 @@ impl RouteArgs {
             let newest =
                 seen().flatten().fold(&own, |best, it| if it.1 > best.1 { it } else { best });
             let plane = chosen.get(&group).cloned().or_else(|| match self.routes? {
+                // If users have moved since the backup, its route would send them back unasked.
                 Source::Backup => (newest.0 == own.0).then(|| own.0.clone()),
                 Source::Newest => Some(newest.0.clone()),
             });

@@ -71,6 +71,8 @@ impl Outgoing {
         let host = host_of(target.authority, &headers, version);
         let user = User::of(&headers, session);
         let hop = headers::remove_hop_by_hop(&mut headers);
+        // An invalid request is built all the same, so that it is answered and logged like any
+        // other.
         let invalid = if head.method == Method::CONNECT {
             Some(Failure::Connect)
         } else if hop.coding != Coding::Usual {
@@ -87,6 +89,7 @@ impl Outgoing {
             Upload::new(body, version, awaits, session.begin())
         });
         if hop.trailers {
+            // `TE` is hop-by-hop, but gRPC servers demand it.
             headers.insert(TE, HeaderValue::from_static("trailers"));
         }
         let protocol = hop.upgrade.filter(|it| !headers::tunnels_http(it));
@@ -95,6 +98,7 @@ impl Outgoing {
             session.flags.stays_with_hyper.set(true);
         }
         let kind = if version == Version::HTTP_2 {
+            // The plane may speak HTTP/1, which allows each of these headers only once.
             headers::join_cookies(&mut headers);
             headers::deduplicate_length(&mut headers);
             if grpc::is_grpc(&headers) { Kind::Grpc } else { Kind::Plain }

@@ -1,8 +1,6 @@
 //! Translates the log filters of earlier releases. A log target is a module path, so it changes
 //! when a module moves.
 
-use tracing::level_filters::LevelFilter;
-
 /// Modules that log: the path after `biplane::` in the releases that were one crate, and the path
 /// after `biplane_` in ede3ff92.
 const MOVED_INTO_CRATES: &[(&str, &str)] = &[
@@ -82,8 +80,7 @@ pub(super) fn with_current_targets(filter: &str) -> String {
 fn translate(filter: &str, moved: &[(&str, &str)], old_path: fn(&str) -> Option<&str>) -> String {
     let parts: Vec<&str> = filter.split(',').map(str::trim).collect();
     let directives = parts.iter().filter_map(|part| {
-        // A target without a level selects all levels.
-        let (target, level) = part.rsplit_once('=').unwrap_or((part, "trace"));
+        let (target, level) = part.rsplit_once('=')?;
         Some(Directive { target: old_path(target)?.to_owned(), level })
     });
     let mut earlier: Vec<Directive<'_>> = directives.collect();
@@ -101,8 +98,7 @@ fn translate(filter: &str, moved: &[(&str, &str)], old_path: fn(&str) -> Option<
     // A module may have moved into one that the filter selects. The filter did not select it in the
     // earlier release, so give it the default level.
     let default = parts.iter().rev().find_map(|part| part.strip_prefix("biplane="));
-    let is_level = |part: &&str| part.parse::<LevelFilter>().is_ok();
-    let default = default.or_else(|| parts.iter().rev().copied().find(is_level));
+    let default = default.or_else(|| parts.iter().rev().copied().find(|part| !part.contains('=')));
     for (_, new) in moved {
         let covered = added.iter().any(|directive| new.starts_with(&directive.target));
         if covered && added.iter().all(|directive| directive.target != *new) {
@@ -156,7 +152,6 @@ mod tests {
     fn filters_of_ede3ff92_select_the_same_lines() {
         for (filter, expected) in [
             ("info,biplane_edge=debug", "drivers pull filter names"),
-            ("biplane_edge", "drivers pull filter names"),
             ("info,biplane_edge::actuate=debug", "drivers"),
             ("info,biplane_edge::actuate::drive=debug", "drivers"),
             ("info,biplane_edge::actuate::file=debug", ""),

@@ -478,7 +478,7 @@ async fn observer_connection_is_two_way_until_observer_is_removed() {
 #[tokio::test]
 async fn observer_with_member_or_other_observer_certificate_is_refused() {
     for (shows, why) in [("node-2", "not that of an observer"), ("probe-2", "of member 102")] {
-        let (node, visits, _told) =
+        let (node, visits, _incoming) =
             member_and_observer(shows, Arc::new(AtomicBool::new(true))).await;
         let refusals = &node.transport.shared.refusals;
         until(why, || refusals.reasons().iter().any(|output| output.contains(why))).await;

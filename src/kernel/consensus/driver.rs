@@ -368,7 +368,7 @@ impl Consensus {
         let entries = ready.take_entries();
         self.raw.mut_store().append(&entries);
         batch.entries = entries.iter().map(from_entry).collect();
-        let unsaid = mutants::active(Mutant::M9CommitNotPersisted) && !ready.must_sync();
+        let skips_hard_state = mutants::active(Mutant::M9CommitNotPersisted) && !ready.must_sync();
         if let Some(state) = ready.hs() {
             let mut state = HardState { term: state.term, vote: state.vote, commit: state.commit };
             self.raw.mut_store().set_hard_state(state);
@@ -378,7 +378,7 @@ impl Consensus {
             if mutants::active(Mutant::M2TermNotPersisted) {
                 state.term = self.raw.store().last().1;
             }
-            batch.hard_state = (!unsaid).then_some(state);
+            batch.hard_state = (!skips_hard_state).then_some(state);
         }
         if !batch.is_empty() {
             self.batches += 1;

@@ -1,4 +1,4 @@
-//! The controller: the state machine of one member (layer F4 in `docs/architecture.md`).
+//! The controller: the state machine of one member.
 //!
 //! Call `handle(now, input)`, then `poll()` until it returns `None`. The last output is
 //! [`Output::WaitUntil`]. The `on_*` files handle the inputs. After each input, one *turn* runs the

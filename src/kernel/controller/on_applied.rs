@@ -179,6 +179,7 @@ impl Controller {
                 let text = format!("observer {observer} is unreachable: its votes do not count");
                 self.out.event(Level::Warn, "observer", None, text);
                 self.briefs.brief_reported(&self.cx.ledger, *observer);
+                // This controller is evidently alive, and a report makes its votes count again.
                 if *observer == self.cx.me {
                     self.soft.local.announce();
                 }

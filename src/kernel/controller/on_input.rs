@@ -382,6 +382,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::RemoveGateway { request, .. }
             | Command::Certify { request, .. }
             | Command::Token { request, .. } => request.member == from,
+            // Only the leader issues these, from its own state.
             Command::Configure(_)
             | Command::ConfigText { .. }
             | Command::Members(MemberCommand::Step { .. } | MemberCommand::Release { .. })

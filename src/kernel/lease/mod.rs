@@ -1,4 +1,4 @@
-//! Leases (layer F1 in `docs/architecture.md`). A lease lets one plane run an exclusive group at an
+//! Leases. A lease lets one plane run an exclusive group at an
 //! epoch, and two planes never have one at the same time.
 //!
 //! A *holder* (an agent or a gateway) renews its lease periodically. It must have stopped the

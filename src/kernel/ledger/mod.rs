@@ -1,4 +1,4 @@
-//! The ledger (layer F3 in `docs/architecture.md`): the replicated state, built by applying the
+//! The ledger: the replicated state, built by applying the
 //! commands of the log in order.
 //!
 //! `command` defines the commands and `envelope` their encoding. `apply` and `dispatch` apply them

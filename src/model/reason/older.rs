@@ -2,6 +2,8 @@
 //! kind. No other code matches text that people read. The patterns are the catalogue's legacy
 //! sentences, which never change.
 
+use std::collections::BTreeMap;
+
 use smol_str::SmolStr;
 
 use super::value::Reason;
@@ -21,12 +23,13 @@ pub(super) fn mentions(template: &'static str, text: &str) -> bool {
 fn fields(template: &'static str, text: &str) -> Option<Vec<(SmolStr, Reason)>> {
     let mut pieces = template.split(['{', '}']);
     let mut rest = text.strip_prefix(pieces.next()?)?;
-    let mut fields = Vec::new();
+    // A template may name a field twice.
+    let mut fields = BTreeMap::new();
     while let (Some(field), Some(words)) = (pieces.next(), pieces.next()) {
         let (value, after) = if words.is_empty() { (rest, "") } else { rest.split_once(words)? };
         let name = field.split_once(':').map_or(field, |(name, _style)| name);
-        fields.push((SmolStr::new_static(name), value.into()));
+        fields.entry(SmolStr::new_static(name)).or_insert_with(|| value.into());
         rest = after;
     }
-    Some(fields)
+    Some(fields.into_iter().collect())
 }

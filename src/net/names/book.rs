@@ -109,7 +109,7 @@ impl AddressCache {
         if let Some(last) = last.as_ref().filter(|_| entry.setup == setup) {
             let fresh = last.age < entry.good_for;
             let since_failed = entry.failed.map(|at| now.duration_since(at));
-            if fresh || since_failed.is_some_and(|since| since < limits::SILENCE) {
+            if fresh || since_failed.is_some_and(|since| since < limits::STALE_ONLY_PERIOD) {
                 // Refresh in the background after half of the TTL, so that later callers need not
                 // wait.
                 let due = 2 * last.age >= entry.good_for

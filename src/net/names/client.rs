@@ -65,7 +65,7 @@ impl Client {
         let config = ResolverConfig::from_parts(None, Vec::new(), vec![name_server]);
 
         let mut options = ResolverOpts::default();
-        options.timeout = limits::SERVER;
+        options.timeout = limits::SERVER_TIMEOUT;
         options.attempts = 0;
         // Some servers and firewalls reject queries with EDNS.
         options.edns0 = false;
@@ -89,7 +89,7 @@ impl Client {
             Err(error) => return self.classify(error),
         };
         // Hickory's timeout applies to each step of a CNAME chain, not to the whole lookup.
-        match timeout(limits::SERVER, resolver.lookup(name, record)).await {
+        match timeout(limits::SERVER_TIMEOUT, resolver.lookup(name, record)).await {
             Ok(Ok(lookup)) => addresses(&lookup),
             Ok(Err(error)) => self.classify(&error),
             Err(_) => self.classify(&NetError::Timeout),

@@ -44,7 +44,7 @@ fn has_ipv6(addresses: &str) -> bool {
 }
 
 /// Tries the addresses in order until an attempt succeeds or `deadline` passes. The next attempt
-/// begins [`limits::ATTEMPT`] after the last one, sooner when time is short, and at once when one
+/// begins [`limits::ATTEMPT_DELAY`] after the last one, sooner when time is short, and at once when one
 /// has failed. Earlier attempts continue in parallel; dropping the future cancels them all.
 ///
 /// # Errors
@@ -64,7 +64,7 @@ where
     }
     let most = 2 * u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
     let share = deadline.saturating_duration_since(Instant::now()) / most;
-    let pause = share.clamp(limits::ATTEMPT_LEAST, limits::ATTEMPT);
+    let pause = share.clamp(limits::ATTEMPT_DELAY_MIN, limits::ATTEMPT_DELAY);
     let mut waiting = addresses.iter();
     let mut under_way = FuturesUnordered::new();
     let mut next = Instant::now();

@@ -172,7 +172,7 @@ impl Watched {
             return None;
         }
         let age = found.modified().ok().and_then(|at| SystemTime::now().duration_since(at).ok());
-        let is_written = age.is_some_and(|age| age < limits::WRITING);
+        let is_written = age.is_some_and(|age| age < limits::FILE_SETTLE_TIME);
         if is_written && self.read != Read::Never {
             return None;
         }

@@ -25,7 +25,7 @@ pub async fn knock(
     endpoint: &Endpoint,
     within: Duration,
 ) -> Result<IpAddr, Unconnected> {
-    let addresses = names.addresses(endpoint, Instant::now() + limits::SERVER).await?;
+    let addresses = names.addresses(endpoint, Instant::now() + limits::SERVER_TIMEOUT).await?;
     Ok(knock_at(&addresses, Instant::now() + within).await?)
 }
 

@@ -21,19 +21,19 @@ pub const TTL_MOST: Duration = Duration::from_secs(10);
 /// Shortest time for which addresses are used without a new query, even if their TTL is shorter.
 pub const TTL_LEAST: Duration = Duration::from_secs(1);
 /// A name server that has not answered within this time counts as silent.
-pub const SERVER: Duration = Duration::from_secs(2);
+pub const SERVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time after which the next name server is queried too if one has not answered.
-pub const NEXT_SERVER: Duration = Duration::from_millis(250);
+pub const NEXT_SERVER_DELAY: Duration = Duration::from_millis(250);
 /// Time for which a silent name server is queried only after the others. Afterwards it is tried
 /// again together with them.
 pub const SILENT_SERVER_RETRY: Duration = Duration::from_secs(10);
 /// Time to wait for the IPv6 addresses once the IPv4 addresses are known (RFC 8305, section 3).
-pub const OTHER_FAMILY: Duration = Duration::from_millis(50);
+pub const OTHER_FAMILY_WAIT: Duration = Duration::from_millis(50);
 /// Time for which late IPv6 addresses are still cached for the next connection.
-pub const OTHER_FAMILY_LATE: Duration = Duration::from_millis(500);
+pub const OTHER_FAMILY_LATE_WAIT: Duration = Duration::from_millis(500);
 /// Time after an unanswered query in which the last known addresses are used at once. No connection
 /// waits for the next query.
-pub const SILENCE: Duration = Duration::from_secs(5);
+pub const STALE_ONLY_PERIOD: Duration = Duration::from_secs(5);
 /// Shortest time before a name without an answer is queried again, while older addresses are known.
 pub const RETRY: Duration = Duration::from_secs(1);
 /// Shortest interval between two writes of the known addresses to disk.
@@ -43,8 +43,8 @@ pub const STALE_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Shortest interval between two checks whether `/etc/hosts` or `/etc/resolv.conf` has changed.
 pub const FILE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// A file that changed more recently than this may be incomplete. It is read at the next check.
-pub const WRITING: Duration = Duration::from_millis(100);
+pub const FILE_SETTLE_TIME: Duration = Duration::from_millis(100);
 /// Time after which a further address is tried, or sooner when time is short (RFC 8305, section 5).
-pub const ATTEMPT: Duration = Duration::from_millis(250);
+pub const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 /// Shortest time before a further address is tried, unless the last one has failed.
-pub const ATTEMPT_LEAST: Duration = Duration::from_millis(10);
+pub const ATTEMPT_DELAY_MIN: Duration = Duration::from_millis(10);

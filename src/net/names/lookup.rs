@@ -95,13 +95,13 @@ async fn both(
     let six = std::pin::pin!(six);
     match select(four, six).await {
         Either::Left((found @ ServerReply::Found(..), mut six)) => {
-            if let Ok(six) = timeout(limits::OTHER_FAMILY, &mut six).await {
+            if let Ok(six) = timeout(limits::OTHER_FAMILY_WAIT, &mut six).await {
                 return joined(found, Some(six));
             }
             if let CandidateResult::Found(found) = joined(found.clone(), None) {
                 early(found);
             }
-            joined(found, timeout(limits::OTHER_FAMILY_LATE, six).await.ok())
+            joined(found, timeout(limits::OTHER_FAMILY_LATE_WAIT, six).await.ok())
         }
         // NXDOMAIN applies to every record type (RFC 8020).
         Either::Left((no @ ServerReply::No { whole: true, .. }, _)) => joined(no, None),

@@ -85,11 +85,11 @@ impl Servers {
             let waiting = round.waiting();
             if let Some(rank) = waiting.filter(|_| next <= Instant::now()) {
                 under_way.push(ask(rank, &round.asked(rank)));
-                next = Instant::now() + limits::NEXT_SERVER;
+                next = Instant::now() + limits::NEXT_SERVER_DELAY;
                 continue;
             }
             let wake = waiting.map(|_| next).into_iter().chain(round.silent_deadline()).min();
-            let wake = wake.unwrap_or_else(|| Instant::now() + limits::SERVER);
+            let wake = wake.unwrap_or_else(|| Instant::now() + limits::SERVER_TIMEOUT);
             tokio::select! {
                 biased;
                 Some((rank, reply)) = under_way.next(), if !under_way.is_empty() => {
@@ -175,12 +175,15 @@ impl Round {
         let above = 0..self.no()?;
         let awaited =
             above.filter(|rank| self.servers[*rank].1 && !self.replies.contains_key(rank));
-        awaited.filter_map(|rank| self.asked.get(&rank)).map(|at| *at + limits::NEXT_SERVER).max()
+        awaited
+            .filter_map(|rank| self.asked.get(&rank))
+            .map(|at| *at + limits::NEXT_SERVER_DELAY)
+            .max()
     }
 
     fn settled(&self) -> Option<ServerReply> {
         let over = |rank: usize| match self.asked.get(&rank) {
-            Some(at) => !self.thorough || *at + limits::NEXT_SERVER <= Instant::now(),
+            Some(at) => !self.thorough || *at + limits::NEXT_SERVER_DELAY <= Instant::now(),
             None => !self.thorough,
         };
         let has_no = self.no().is_some();

@@ -16,7 +16,7 @@ pub(super) async fn ask(name: &str) -> Option<ResolvedAddresses> {
     if !has_others(&text) {
         return None;
     }
-    let found = timeout(limits::SERVER, lookup_host((name, 0))).await.ok()?.ok()?;
+    let found = timeout(limits::SERVER_TIMEOUT, lookup_host((name, 0))).await.ok()?.ok()?;
     let (v4, v6): (Vec<IpAddr>, Vec<IpAddr>) =
         found.map(|address: SocketAddr| address.ip()).partition(IpAddr::is_ipv4);
     let any = !v4.is_empty() || !v6.is_empty();

@@ -89,7 +89,7 @@ impl GatewayLeases {
         let (into, inputs) = mpsc::channel(AGENT_INPUTS);
         let sides = BTreeMap::new();
         let tasks = TaskTracker::new();
-        let unheard = LastRequestError::default();
+        let last_error = LastRequestError::default();
         let gate = gate.map(|settings| kernel_gate::new_gate(settings, &holder));
         let time_limit = HolderClient::default_retry_after();
         let requests = Mutex::default();
@@ -100,7 +100,7 @@ impl GatewayLeases {
             after,
             gateway: true,
             gate,
-            last_error: unheard,
+            last_error,
             occupied: Arc::default(),
             retry_after_ms: time_limit,
             requests,

@@ -111,11 +111,12 @@ impl Shell {
         let ShellParts { tools, publish, metrics, journal, audit, .. } = parts;
         let request_timeout = boot.cluster.timing.request_timeout;
         let started = clock.now();
+        // Starting the kernel consumes `boot`, and a replay must start from the same.
         let kept = journal.is_some().then(|| boot.clone());
         let controller = Controller::start(started, boot).map_err(ShellError::Contradiction)?;
-        let (scribe, journal) = match journal.zip(kept) {
+        let (recorder, journal) = match journal.zip(kept) {
             Some((settings, boot)) => JournalThread::start(settings, started, boot)
-                .map(|(scribe, thread)| (Some(scribe), Some(thread)))?,
+                .map(|(recorder, thread)| (Some(recorder), Some(thread)))?,
             None => (None, None),
         };
         let data_dir = audit.as_ref().map(|(dir, _)| dir.clone());
@@ -131,7 +132,7 @@ impl Shell {
         let views = view.clone();
         tools.time.set(TimeSource::new(move || super::backend::cluster_time(&views, clock)));
         let (queue, persist) = PersistThread::start(inbox.clone(), write)?;
-        let hands = NodeOutputs {
+        let outputs = NodeOutputs {
             persist: queue,
             transport: Arc::clone(&transport),
             prober,
@@ -144,7 +145,7 @@ impl Shell {
         };
         let charts = Charts::default();
         let controller = charts.record(controller, view.clone(), clock)?;
-        let kernel = KernelThread::start(inbox.clone(), clock, controller, hands, scribe)?;
+        let kernel = KernelThread::start(inbox.clone(), clock, controller, outputs, recorder)?;
 
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();

@@ -58,6 +58,7 @@ async fn follow(
         };
         let answers = join_all(zones.map(ask)).await;
         let behind = answers.iter().any(|(_, behind, _)| *behind);
+        // Every secondary is behind for a moment after a change, so only a lasting lag counts.
         behind_since = behind.then(|| behind_since.unwrap_or_else(Instant::now));
         let stale = behind_since.is_some_and(|since| since.elapsed() >= SECONDARY_STALE);
         let notify_fault = transfers.notify_fault(secondary);
@@ -85,6 +86,7 @@ async fn follow(
         let changed = |view: &Option<Arc<View>>| {
             view.as_ref().is_some_and(|view| *view.ledger.serials() != serials)
         };
+        // A new serial ends the pause. A closed channel would end it at once, in a busy loop.
         if timeout(pause, views.wait_for(changed)).await.is_ok_and(|changed| changed.is_err()) {
             sleep(pause).await;
         }

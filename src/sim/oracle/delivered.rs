@@ -51,8 +51,8 @@ impl Oracle for Delivered {
                 ));
             }
         }
-        let Some(all_told) = kept.told.values().min() else { return Ok(()) };
-        self.waiting.retain(|notice| notice > all_told);
+        let Some(delivered_to_all) = kept.told.values().min() else { return Ok(()) };
+        self.waiting.retain(|notice| notice > delivered_to_all);
         let waits = |id: &&EventId| kept.notices.binary_search_by_key(*id, |it| it.id).is_ok();
         match self.waiting.iter().find(|notice| !waits(notice)) {
             Some(lost) => {

@@ -58,11 +58,11 @@ fn limit_of(ledger: &Ledger, s: &Switchover) -> Option<Duration> {
         }
         (State::Fencing | State::Undoing, Some(lease)) => {
             let mut alarms = ledger.alarms_kept().open.values().map(|alarm| &alarm.condition);
-            let is_told =
+            let is_reported =
                 alarms.any(|it| it.kind == AlarmKind::Stuck && it.group.as_ref() == Some(&s.group));
             let database = ledger.database(&s.group).map(|(settings, _)| settings.within);
             let catch_up = database.or_else(|| Some(group.hooks.replication.as_ref()?.within));
-            (!is_told).then(|| lease.wait() + votes + catch_up.unwrap_or_default())
+            (!is_reported).then(|| lease.wait() + votes + catch_up.unwrap_or_default())
         }
         (State::Activating, _) => Some(group.exclusive?.start),
         (State::Verifying, _) => Some(config.timing.verify_timeout),

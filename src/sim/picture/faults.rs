@@ -141,14 +141,14 @@ impl Recorder {
         let cut = |other: &usize| {
             (network.is_cut(*other, controller), network.is_cut(controller, *other))
         };
-        let (all_deaf, all_mute) = others
+        let (none_receives, none_sends) = others
             .iter()
             .map(cut)
             .fold((!others.is_empty(), !others.is_empty()), |(no_inbound, mute), cut| {
                 (no_inbound && cut.0, mute && cut.1)
             });
         let mut words = Vec::new();
-        match (all_deaf, all_mute) {
+        match (none_receives, none_sends) {
             (true, true) => words.push("is cut off from all others".to_owned()),
             (true, false) => words.push("receives no messages".to_owned()),
             (false, true) => words.push("cannot send to any other".to_owned()),
@@ -157,7 +157,7 @@ impl Recorder {
         // A direction that is cut to all controllers is not listed again for each one.
         let left = |other: &usize| {
             let (no_inbound, mute) = cut(other);
-            (no_inbound && !all_deaf, mute && !all_mute)
+            (no_inbound && !none_receives, mute && !none_sends)
         };
         self.some_links(&others, left, &mut words);
         // Standalone observers have links only to controllers.

@@ -51,20 +51,23 @@ struct Moments {
 impl Moments {
     /// Returns the moments of the operation that `action` may start.
     fn of(action: &Action, shape: &Shape) -> Option<Self> {
-        use ClientOperation as Wish;
+        use ClientOperation as Operation;
         let entered = Trigger::Entered;
         let own = match action {
-            Action::Ask { wish: Wish::Switch { .. }, .. } => Vec::new(),
-            Action::Ask { wish: Wish::Propose { .. } | Wish::ProposerAsks { .. }, .. } => {
+            Action::Ask { wish: Operation::Switch { .. }, .. } => Vec::new(),
+            Action::Ask {
+                wish: Operation::Propose { .. } | Operation::ProposerAsks { .. },
+                ..
+            } => {
                 vec![entered(Phase::Asked)]
             }
-            Action::Ask { wish: Wish::Drill { .. }, .. } => {
+            Action::Ask { wish: Operation::Drill { .. }, .. } => {
                 drill::State::ALL.map(Phase::Drill).map(entered).into()
             }
-            Action::Ask { wish: Wish::Shift { .. }, .. } => {
+            Action::Ask { wish: Operation::Shift { .. }, .. } => {
                 shift::State::ALL.map(Phase::Shift).map(entered).into()
             }
-            Action::Ask { wish: Wish::Evacuate(_), .. } => vec![entered(Phase::Evacuating)],
+            Action::Ask { wish: Operation::Evacuate(_), .. } => vec![entered(Phase::Evacuating)],
             Action::Plane { state: ServiceState::Dead | ServiceState::Hang, .. } => {
                 let asks = [entered(Phase::Asked), entered(Phase::Approved)];
                 let asks = asks.into_iter().filter(|_| shape.mode != Shape::default().mode);
@@ -171,7 +174,7 @@ fn duration(rng: &mut Rng) -> Micros {
 
 /// Draws a request of an operator, for an operation that leads to the plane `to`.
 fn request(rng: &mut Rng, plan: &Plan, to: usize) -> Disturbance {
-    use ClientOperation as Wish;
+    use ClientOperation as Operation;
     let who = if rng.chance(800) { ProcessSelector::Leader } else { ProcessSelector::Follower };
     let ask = |operation| Action::Ask { who, wish: operation };
     let lasts = duration(rng);
@@ -179,8 +182,8 @@ fn request(rng: &mut Rng, plan: &Plan, to: usize) -> Disturbance {
     let group = group(if shape.two_groups && rng.chance(300) { "mail" } else { "shop" });
     // Mostly the target, and sometimes the plane that the users leave.
     let plane = plane(PLANES[if rng.chance(700) { to } else { 1 - to }]);
-    let drain = |on| ask(Wish::Drain { plane: plane.clone(), on });
-    let freeze = |on| ask(Wish::Freeze { groups: vec![group.clone()], on });
+    let drain = |on| ask(Operation::Drain { plane: plane.clone(), on });
+    let freeze = |on| ask(Operation::Freeze { groups: vec![group.clone()], on });
     let replaces = plan.actions.iter().any(|(_, action)| matches!(action, Action::Member(_)));
     if replaces && rng.chance(400) {
         let step = *rng.pick(&[MemberAction::Cancel, MemberAction::Promote, MemberAction::Mend]);
@@ -189,21 +192,21 @@ fn request(rng: &mut Rng, plan: &Plan, to: usize) -> Disturbance {
     let operation = match rng.below(20) {
         0..2 => return vec![(0, drain(true)), (lasts, drain(false))],
         2..4 => return vec![(0, freeze(true)), (lasts, freeze(false))],
-        4 => return vec![(0, ask(Wish::Evacuate(plane.clone()))), (lasts, drain(false))],
+        4 => return vec![(0, ask(Operation::Evacuate(plane.clone()))), (lasts, drain(false))],
         5..10 => intervene(rng),
         10..13 => {
             let to = rng.chance(700).then_some(plane);
-            Wish::Switch { group, to, forced: rng.chance(400), loss: None }
+            Operation::Switch { group, to, forced: rng.chance(400), loss: None }
         }
-        13 => Wish::Configure(rng.below(OTHERS)),
-        14 => Wish::Answer { approve: rng.chance(700), own: rng.chance(300) },
-        15 => Wish::AbortDrill,
-        16 => Wish::Steer(*rng.pick(&ShiftControl::ALL)),
-        17 => Wish::Propose { group, to: Some(plane) },
-        18 => Wish::Shift { group, bake_ms: rng.between(300, 1_500) },
+        13 => Operation::Configure(rng.below(OTHERS)),
+        14 => Operation::Answer { approve: rng.chance(700), own: rng.chance(300) },
+        15 => Operation::AbortDrill,
+        16 => Operation::Steer(*rng.pick(&ShiftControl::ALL)),
+        17 => Operation::Propose { group, to: Some(plane) },
+        18 => Operation::Shift { group, bake_ms: rng.between(300, 1_500) },
         _ => {
             let kind = *rng.pick(&[DrillKind::Switch, DrillKind::Outage, DrillKind::Controllers]);
-            Wish::Drill { group, kind, stay_ms: rng.between(0, 2_000) }
+            Operation::Drill { group, kind, stay_ms: rng.between(0, 2_000) }
         }
     };
     vec![(0, ask(operation))]

@@ -180,14 +180,14 @@ impl<'a> Run<'a> {
             Trial::Outage => self.judge_outages(world, &mut complaints),
             Trial::Approval => {
                 // The plane stays dead, so an unanswered request can only have ended by expiring.
-                let unheard = |group: &&GroupName| {
+                let is_unanswered = |group: &&GroupName| {
                     self.home(group) == self.dies
                         && !self.yields(group)
                         && (asks(world, group)
                             .any(|ask| matches!(ask.state, AskState::Over { .. }))
                             || !self.followed(world, group, self.dies, (self.from, self.end)))
                 };
-                let groups = self.with_mode(Mode::Ask).filter(unheard);
+                let groups = self.with_mode(Mode::Ask).filter(is_unanswered);
                 complaints.extend(groups.cloned().map(Complaint::Unheard));
             }
         }

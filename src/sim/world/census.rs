@@ -86,12 +86,12 @@ fn report(world: &World, node: usize, party: usize) -> Party {
         let visit = visit.filter(|visit| visit.life == processes.life_at(node));
         visit.map(|visit| ((world.env.now - visit.at) / MS, &visit.files))
     };
-    let unheard = Party::unheard(kind, &certificates.parties[party].name);
-    let Some((age_ms, files)) = last_contact else { return unheard };
+    let unknown = Party::unheard(kind, &certificates.parties[party].name);
+    let Some((age_ms, files)) = last_contact else { return unknown };
     Party {
         age_ms: Some(age_ms),
         trusts: Some(fingerprints(&files.bundle)),
         signer: files.certificate.map(|certificate| fingerprint(certificate.signer)),
-        ..unheard
+        ..unknown
     }
 }

@@ -57,11 +57,11 @@ impl IdleActions {
     pub(super) fn finish(&mut self, processes: &mut Processes) {
         self.spare(processes);
         let asked = std::mem::take(&mut self.frame_faults);
-        let befallen = std::mem::take(&mut self.frames_struck);
+        let struck = std::mem::take(&mut self.frames_struck);
         let idle = asked.into_iter().filter(|action| match action {
             Action::Hold { frames, .. }
             | Action::Lose { frames, .. }
-            | Action::Double { frames, .. } => !befallen.contains(frames),
+            | Action::Double { frames, .. } => !struck.contains(frames),
             _ => false,
         });
         self.in_vain.extend(idle.map(|action| (action, "no such frame travelled")));

@@ -7,6 +7,7 @@ mod logout;
 mod outages;
 pub(crate) mod page;
 mod picture;
+mod reworded;
 mod server;
 mod views;
 
@@ -46,19 +47,19 @@ pub(crate) fn cluster(text: String) -> String {
 
 /// Runs a command as the admin, asserts that it succeeds, and returns its output.
 pub(crate) fn run(world: &World, words: &[&str]) -> String {
-    let (code, said) = world.biplane(words);
-    assert_eq!(code, Some(0), "{words:?}: {said}");
-    said
+    let (code, output) = world.biplane(words);
+    assert_eq!(code, Some(0), "{words:?}: {output}");
+    output
 }
 
 /// Creates a token, and waits until every running controller knows it. Any successful read shows
 /// that, because a read includes all changes that were acknowledged before it.
 pub(crate) fn token(world: &World, name: &str, more: &[&str]) -> String {
-    let said = run(world, &[&["token", "create", name, "--role"], more].concat());
+    let output = run(world, &[&["token", "create", name, "--role"], more].concat());
     for node in world.running_nodes() {
         until(LIMIT, || world.api_of(node).get("/v1/tokens"));
     }
-    said.split_whitespace().find(|word| word.starts_with("bp_")).expect("a token").to_owned()
+    output.split_whitespace().find(|word| word.starts_with("bp_")).expect("a token").to_owned()
 }
 
 /// Returns the admin token that `biplane init` wrote.

@@ -65,6 +65,34 @@ fn kernel_has_no_clock_randomness_async_io_floats_or_hash_order() {
 }
 
 #[test]
+fn facade_names_every_item_that_it_offers() {
+    let facade = sources("src/facade");
+    assert!(facade.len() > 5, "the facade was not found");
+    let lines = facade.iter().flat_map(|source| source.code().split(';').map(str::trim));
+    let globs = lines.filter(|line| line.contains("use biplane_") && line.contains('*'));
+    assert_no_faults(globs.map(|line| format!("list the items by name: {line}")).collect());
+}
+
+#[test]
+fn simulator_depends_on_no_socket_gateway_or_database_code() {
+    let mut needed = std::collections::BTreeSet::new();
+    let mut open = vec!["sim".to_owned()];
+    while let Some(name) = open.pop() {
+        let manifest = root().join("src").join(&name).join("Cargo.toml");
+        let manifest: toml::Table = std::fs::read_to_string(manifest).unwrap().parse().unwrap();
+        for dependency in manifest["dependencies"].as_table().unwrap().keys() {
+            assert!(
+                !["tokio", "hyper", "socket2"].contains(&&**dependency),
+                "{name}: {dependency}"
+            );
+            open.extend(dependency.strip_prefix("biplane-").map(str::to_owned));
+        }
+        needed.insert(name);
+    }
+    assert_eq!(Vec::from_iter(needed), ["config", "files", "kernel", "model", "sim", "storage"]);
+}
+
+#[test]
 fn files_have_headers_and_meaningful_names() {
     let all = sources("src").into_iter().chain(sources("tests"));
     assert_no_faults(all.flat_map(|source| source.shape_faults()).collect());

@@ -70,7 +70,7 @@ async fn announcing_bulk_frame_over_limit_ends_connection() {
 
 #[tokio::test]
 async fn oversized_observer_frame_is_neither_sent_nor_accepted() {
-    let (mut node, visits, _told) =
+    let (mut node, visits, _incoming) =
         member_and_observer("probe-1", Arc::new(AtomicBool::new(true))).await;
     let longest = Bytes::from(vec![7; MAX_OBSERVER_FRAME]);
     // Frames are dropped until the observer is connected, so keep sending.

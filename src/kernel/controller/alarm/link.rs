@@ -20,10 +20,10 @@ fn controller<'a>(cx: &'a Context, condition: &Condition) -> Option<&'a Member> 
     let failed_site = site_of_plane.or_else(|| ledger.site_behind(condition));
     config.serving().min_by_key(|controller| {
         let state = ledger.observers().get(&controller.id);
-        let unheard = state.is_none_or(|state| state.lost || state.isolated);
+        let is_lost = state.is_none_or(|state| state.lost || state.isolated);
         let apart = ledger.alarms_kept().about(AlarmKind::MemberApart, controller.name.as_str());
         let other = controller.id != cx.me;
-        (other && (unheard || apart.is_some()), Some(&controller.site) == failed_site, other)
+        (other && (is_lost || apart.is_some()), Some(&controller.site) == failed_site, other)
     })
 }
 

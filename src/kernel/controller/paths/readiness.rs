@@ -641,10 +641,10 @@ fn strays(survey: &Survey<'_>) -> Vec<Finding> {
     let mut findings = survey.without_route();
     let alarms = survey.ledger.alarms_kept();
     let lost = alarms.of_kind(AlarmKind::GatewayLost);
-    let unheard =
+    let silent =
         lost.filter(|alarm| !survey.gateways.contains_key(alarm.condition.subject.as_str()));
     findings
-        .extend(unheard.map(|alarm| Finding::unproven(Gateway, alarm.condition.text.clone(), "")));
+        .extend(silent.map(|alarm| Finding::unproven(Gateway, alarm.condition.text.clone(), "")));
     findings.extend(alarms.of_kind(AlarmKind::Logins).take(1).map(|alarm| {
         let advice =
             "if a gateway, driver or agent has a wrong token, it will not follow a failover";

@@ -115,6 +115,7 @@ impl Controller {
     /// into commands.
     fn answer_reads(&mut self, ids: &[RequestId]) {
         let leader_at = self.leader_at();
+        // A view is expensive to build, so all reads of this round share one.
         let mut view: Option<Arc<View>> = None;
         for id in ids {
             let Some(action) = self.requests.action(*id) else { continue };

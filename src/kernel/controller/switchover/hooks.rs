@@ -104,9 +104,9 @@ impl RunningHooks {
         let measured = cx.ledger.database(group).is_some()
             || self.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
         let behind = measured && cx.ledger.caught_up(switchover).is_err();
-        let unsaid = cx.ledger.tenure(group).is_some_and(|lease| lease.keeps())
+        let awaits_stop_report = cx.ledger.tenure(group).is_some_and(|lease| lease.keeps())
             && waits.fence_proof(cx, group).is_err();
-        let way_out = if unsaid {
+        let way_out = if awaits_stop_report {
             reasons::advice_certify_fence(&group)
         } else if behind && cx.ledger.database(group).is_some() {
             // Without a guarantee the bound is unknown, or grows while the operator types.

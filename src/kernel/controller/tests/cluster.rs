@@ -77,7 +77,7 @@ pub(super) struct Trio {
     /// The number of upcoming effect receipts to drop.
     pub(super) lost_receipts: usize,
     /// Whether effects fail with "no answer", including the DNS queries of a verification.
-    pub(super) deaf_dns: bool,
+    pub(super) silent_dns: bool,
     /// How long a probe takes.
     pub(super) probe_duration: fn(&Endpoint) -> Duration,
     /// The switchover hooks that were run, in order. Their results are set in `hook_results`; the
@@ -117,7 +117,7 @@ impl Trio {
             stalled: None,
             stalled_receipts: Vec::new(),
             lost_receipts: 0,
-            deaf_dns: false,
+            silent_dns: false,
             probe_duration: |_| Duration::ZERO,
             ran: std::cell::RefCell::default(),
             lags_asked: Vec::new(),
@@ -330,7 +330,8 @@ impl Trio {
             self.lost_receipts -= 1;
             return;
         }
-        let outcome = if self.deaf_dns { Err("no answer".to_owned()) } else { self.perform(&what) };
+        let outcome =
+            if self.silent_dns { Err("no answer".to_owned()) } else { self.perform(&what) };
         let receipt = Receipt { id: effect, outcome };
         self.inputs.push_back((id, Input::Receipt(receipt)));
     }

@@ -310,7 +310,7 @@ fn operator_can_skip_verification() {
     let mut trio = Trio::new(Mode::Ask);
     trio.run_until("the configuration", Trio::configured);
     trio.run(secs(2));
-    trio.deaf_dns = true;
+    trio.silent_dns = true;
     start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the verification", |t| t.last_state() == "verifying");
     assert!(matches!(intervene(&mut trio, Intervention::Skip, None), Response::Done));

@@ -61,7 +61,7 @@ fn node_without_quorum_shows_cut_off_time_and_lost_members() {
 #[test]
 fn stuck_switchover_is_shown_until_next_switch() {
     let mut trio = Trio::steady(Mode::Ask);
-    trio.deaf_dns = true;
+    trio.silent_dns = true;
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(3));
     trio.ask(1, switch("shop", Some("west"), SwitchKind::Planned));
@@ -71,7 +71,7 @@ fn stuck_switchover_is_shown_until_next_switch() {
     assert_eq!(shown.groups[0].switchover.as_ref(), Some(&id));
     let warning = shown.warnings.join("");
     assert!(warning.contains(&id) && warning.contains("is stuck"), "{warning}");
-    trio.deaf_dns = false;
+    trio.silent_dns = false;
     trio.set_plane("east", true);
     trio.run(Duration::from_secs(3));
     trio.ask(1, switch("shop", Some("east"), SwitchKind::Planned));
@@ -84,7 +84,7 @@ fn stuck_switchover_is_shown_until_next_switch() {
 #[test]
 fn undone_switch_records_reason() {
     let mut trio = Trio::steady(Mode::Ask);
-    trio.deaf_dns = true;
+    trio.silent_dns = true;
     trio.ask(1, switch("shop", Some("west"), SwitchKind::Planned));
     trio.run_until("undone", |t| t.last_state() == "undone");
     let outcome = trio.view(1).switchovers().next().expect("there is one").outcome;

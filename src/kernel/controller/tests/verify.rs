@@ -44,7 +44,7 @@ fn dns_queries_with_lost_receipts_are_retried_and_free_slots() {
 fn unconfirmed_route_is_undone_if_source_is_up_else_stuck() {
     for (east_up, end, there) in [(true, "undone", "east"), (false, "stuck", "west")] {
         let mut trio = with_long_verify_timeout(Mode::Ask);
-        trio.deaf_dns = true;
+        trio.silent_dns = true;
         trio.set_plane("east", east_up);
         trio.run(Duration::from_secs(3));
         go_west(&mut trio);

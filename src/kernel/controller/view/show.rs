@@ -89,7 +89,10 @@ impl View {
                 "ask another controller, and check whether large packets from the leader reach this one (`ping -M do -s \
                  1400`): gateways and agents do not use it until it has caught up".into()
             } else {
-                reasons::no_quorum()
+                reasons::no_quorum(
+                    &"no switchover is possible; DNS and gateways keep the last routes. A majority of the controllers must \
+                      run and reach each other",
+                )
             };
             let earlier = self.warnings.iter().map(|text| text.reason());
             let structured: Vec<Reason> = earlier.chain([warning.clone()]).collect();

@@ -76,6 +76,7 @@ impl Ledger {
         obstacles
             .extend(self.followers_not_up(group, &facts.target_name).iter().map(Field::reason));
         let mut holds = crate::policy::drill_holds(&facts, kind.tests_policy());
+        // A standby that is scaled down is unhealthy until the drill wakes it.
         if self.wake_hook(group).is_some() {
             holds.retain(|hold| !hold.is_about_target_health());
         }

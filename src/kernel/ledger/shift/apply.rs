@@ -87,6 +87,7 @@ pub(crate) fn begin_shift(
         reasons: Reasons::default(),
     };
     let shifts = Arc::make_mut(&mut ledger.shifts.shifts);
+    // A refused shift has a record too, which says why.
     shifts.kept.insert(id, Arc::new(shift));
     if obstacles.is_empty() {
         shifts.live.insert(group.clone(), id);

@@ -237,11 +237,11 @@ pub(super) fn take_step(
             check_target(ledger, &switchover, question)?;
             check_holds(ledger.against_opening(&switchover))?;
             ledger.caught_up(&switchover)?;
-            let unsaid = missing_stop_reports(ledger, group, proof);
+            let unreported = missing_stop_reports(ledger, group, proof);
             let data = ledger.data_loss(group, to);
             let epoch = open_plane(ledger, entry, group, to, proof)?;
             ledger.switchovers.change(id, |s| {
-                s.skipped.extend(unsaid);
+                s.skipped.extend(unreported);
                 s.handover.data = data;
             });
             // Do not update the health votes here: the record keeps those that decided the

@@ -7,9 +7,7 @@ catalogue! {
     advice_list(list) = "GET {list} lists them all";
     advice_read_stale() = "ask another node, or add ?stale=true for this node's last known state";
     no_credentials() = "there is no Authorization header";
-    no_quorum() =
-        "no quorum: no switchover is possible; DNS and gateways keep the last routes. A majority of the controllers \
-         must run and reach each other";
+    no_quorum(effect) = "no quorum: {effect}";
     no_such_path(path) = "there is nothing at {path}";
     too_many_logins(from, why) = "too many failed logins from {from}; the last one: {why}";
 }

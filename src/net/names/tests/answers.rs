@@ -95,7 +95,7 @@ async fn silent_name_server_is_queried_last_until_it_recovers() {
     let etc = Etc::new("", &nameservers(2));
     let names = etc.names(port);
     assert_eq!(found(&names, "a.test").await, "192.0.2.2");
-    sleep(limits::SERVER + Duration::from_millis(500)).await;
+    sleep(limits::SERVER_TIMEOUT + Duration::from_millis(500)).await;
     let mut spared = 0;
     for name in ["b1.test", "b2.test", "b3.test", "b4.test"] {
         assert_eq!(found(&names, name).await, "192.0.2.2");

@@ -61,7 +61,10 @@ async fn next_attempt_is_delayed_only_by_silent_address() {
         _ => Err(io::Error::from(Errno::CONNREFUSED)),
     };
     let took = race(&addresses, began + PATIENCE, attempt).await.unwrap();
-    assert!(took >= limits::ATTEMPT - Duration::from_millis(5) && took < PATIENCE / 2, "{took:?}");
+    assert!(
+        took >= limits::ATTEMPT_DELAY - Duration::from_millis(5) && took < PATIENCE / 2,
+        "{took:?}"
+    );
 }
 
 #[tokio::test]

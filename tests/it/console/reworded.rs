@@ -1,0 +1,83 @@
+//! Checks that the wording of reasons decides nothing: with other words, the command line gives the
+//! same advice and exit codes, and the console the same buttons.
+
+use std::process::Command;
+
+use super::page::{DESKTOP, Page};
+use super::{admin, cluster, run};
+use crate::process::{BIPLANE, until};
+use crate::world::{EAST, LIMIT, NODES, World};
+
+/// What an operator is offered during an outage.
+#[derive(Debug, PartialEq)]
+struct Offered {
+    /// The exit code of each command, and its last line with advice.
+    advice: Vec<(Option<i32>, String)>,
+    /// The buttons of each view.
+    buttons: Vec<Vec<String>>,
+}
+
+fn biplane(reworded: bool) -> Command {
+    let mut command = Command::new(BIPLANE);
+    command.env("BIPLANE_REWORD", if reworded { "1" } else { "" });
+    command
+}
+
+/// Loses east while `cart` is on west, `shop` needs approval, and a safety rule holds `pay`.
+fn outage(reworded: bool) -> World {
+    let rule = "[rules.together]\ngate = [\"shop\"]\nof = [\"pay\"]\n";
+    let mut world = World::steady_of(|text| cluster(text) + rule);
+    for node in 0..NODES.len() {
+        world.kill_node(node);
+        world.start_node_by(node, biplane(reworded));
+    }
+    world.wait_until_healthy(EAST);
+    run(&world, &["switch", "cart"]);
+    world.kill_plane(EAST);
+    until(3 * LIMIT, || {
+        let [shop, pay] = ["shop", "pay"].map(|it| world.api().get(&format!("/v1/groups/{it}")));
+        let (shop, pay) = (shop?, pay?);
+        let because = pay["because"].as_str().unwrap_or_default();
+        let is_held =
+            because.starts_with(if reworded { "RULE_`together`" } else { "rule `together`" });
+        if shop["ask"].is_string() && is_held { Ok(()) } else { Err(format!("{shop} {pay}")) }
+    });
+    world
+}
+
+fn offered(reworded: bool) -> Offered {
+    let world = outage(reworded);
+    let advice = |(words, start): (&[&str], &str)| {
+        let ended = biplane(reworded).args(words).env("BIPLANE_DIR", world.cluster_dir()).output();
+        let ended = ended.unwrap();
+        let text = String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap();
+        let found = text.lines().find_map(|line| line.find(start).map(|at| &line[at..]));
+        let line = found.unwrap_or_else(|| panic!("{words:?} does not advise `{start}`: {text}"));
+        // The id of a switchover differs between clusters.
+        (ended.status.code(), line.replace(|it: char| it.is_ascii_digit(), ""))
+    };
+    let commands: [(&[&str], &str); 4] = [
+        (&["switch", "cart", "--to", "east"], "to switch without the prechecks"),
+        (&["explain", "pay"], "wait until the rule allows it"),
+        (&["drill", "plan", "pay"], "to ignore a rule"),
+        (&["explain", "shpo"], "did you mean `shop`? `biplane status`"),
+    ];
+    let advice = commands.map(advice).into();
+
+    let mut page = Page::open(DESKTOP);
+    page.log_in(world.api_address(0), &admin(&world));
+    let views = [("", "Approve"), ("group/pay", "Freeze"), ("group/shop", "Freeze")];
+    let buttons = views.map(|(address, text)| {
+        page.view(address, text);
+        page.enabled_actions()
+    });
+    Offered { advice, buttons: buttons.into() }
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn rewording_changes_no_advice_exit_code_or_button() {
+    let usual = offered(false);
+    assert!(usual.buttons.iter().all(|buttons| !buttons.is_empty()), "{usual:?}");
+    assert_eq!(offered(true), usual);
+}
