@@ -150,12 +150,17 @@ impl Problem {
 
     /// Returns `detail` in a form whose kind can be asked for.
     pub fn cause(&self) -> Reason {
-        self.reasons.as_deref().unwrap_or(&Reasons::default()).reason("detail", &self.detail)
+        self.reason_of("detail", &self.detail)
     }
 
     /// Returns `next` in a form whose kind can be asked for.
     pub fn advice(&self) -> Reason {
-        self.reasons.as_deref().unwrap_or(&Reasons::default()).reason("next", &self.next)
+        self.reason_of("next", &self.next)
+    }
+
+    fn reason_of(&self, field: &str, text: &str) -> Reason {
+        let none = Reasons::default();
+        self.reasons.as_deref().unwrap_or(&none).reason(field, text)
     }
 
     /// Creates the problem for a write whose outcome is unknown. The URL `settle` tells the outcome

@@ -79,14 +79,14 @@ impl Drop for Queued<'_> {
 }
 
 #[derive(Debug)]
-pub(super) struct Budget {
+pub(super) struct RequestBudget {
     buckets: Mutex<Buckets>,
     queues: [Queue; 3],
     /// Held by the first routine request that waits for changes, so that reads can pass it.
     changes_head: tokio::sync::Mutex<()>,
 }
 
-impl Budget {
+impl RequestBudget {
     pub(super) fn new(rates: Rates) -> Self {
         let full = |rate| Bucket { rate, full_at: Instant::now() };
         let buckets = Buckets {
@@ -165,8 +165,11 @@ mod tests {
 
     #[tokio::test]
     async fn write_overtakes_reads_that_waited_longer() {
-        let budget =
-            Budget::new(Rates { requests: FAST, routine_requests: FAST, routine_changes: FAST });
+        let budget = RequestBudget::new(Rates {
+            requests: FAST,
+            routine_requests: FAST,
+            routine_changes: FAST,
+        });
         budget.exhaust();
         let order = Mutex::new(Vec::new());
         let request = async |priority| {
@@ -179,8 +182,11 @@ mod tests {
 
     #[tokio::test]
     async fn routine_requests_have_their_own_limit_and_delay_no_write() {
-        let budget =
-            Budget::new(Rates { requests: FAST, routine_requests: SLOW, routine_changes: SLOW });
+        let budget = RequestBudget::new(Rates {
+            requests: FAST,
+            routine_requests: SLOW,
+            routine_changes: SLOW,
+        });
         let admitted = |priority, changes| budget.admit(priority, changes).now_or_never().is_some();
         budget.admit(Priority::Routine, 2).await;
         assert!(!admitted(Priority::Routine, 1), "the changes are used up");

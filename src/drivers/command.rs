@@ -39,7 +39,9 @@ pub(super) async fn run(words: &[String], input: &[u8]) -> Result<FinishedProgra
 
 /// Like `run` without input, but the program inherits the driver's environment, as AWS's
 /// `credential_process` expects. Only the socket for notifying systemd is left out.
-pub(super) async fn run_in_own_environment(words: &[String]) -> Result<FinishedProgram, Failure> {
+pub(super) async fn run_with_inherited_environment(
+    words: &[String],
+) -> Result<FinishedProgram, Failure> {
     let variables = std::env::vars_os().filter(|(name, _)| name != "NOTIFY_SOCKET").collect();
     run_with(words, &[], variables).await
 }

@@ -63,7 +63,7 @@ pub(super) struct Replicas {
 
 impl Replicas {
     /// Makes one call for each server at once, and returns the results in the servers' order. After
-    /// each success, the others get at most the time that `patience` returns for it.
+    /// each success, the others get at most the time that `time_limit` returns for it.
     async fn gather<T>(
         &self,
         calls: Vec<Reply<'_, T>>,

@@ -54,7 +54,7 @@ type Record<'a> = (&'a str, Class, u32, Rtype, Vec<u8>);
 
 /// A record of a known name. The data of a CNAME is uncompressed and in lower case.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Held {
+struct ZoneRecord {
     rtype: Rtype,
     ttl: u32,
     data: Vec<u8>,
@@ -83,9 +83,9 @@ impl Rfc2136 {
     }
 
     /// Returns the records that the name should have.
-    fn records(&self, wanted: &Wanted) -> Result<BTreeSet<Held>, Failure> {
+    fn records(&self, wanted: &Wanted) -> Result<BTreeSet<ZoneRecord>, Failure> {
         let records = &self.settings.records;
-        let held = |(rtype, data)| Held { rtype, ttl: records.ttl, data };
+        let held = |(rtype, data)| ZoneRecord { rtype, ttl: records.ttl, data };
         match records.of(wanted, &wanted.plane)? {
             Destination::Ips(ips) => Ok(ips.into_iter().map(data_of).map(held).collect()),
             Destination::Cname(host) => Ok([held(cname_of(&host)?)].into()),
@@ -106,8 +106,8 @@ impl Rfc2136 {
         let place = records.stamp_name();
         let stamp = match &session.query(&place, Rtype::TXT).await?[..] {
             [] => Ok(None),
-            [Held { rtype: Rtype::CNAME, .. }] => return Err(Failure::of_cname(&place)),
-            [Held { data, .. }] => {
+            [ZoneRecord { rtype: Rtype::CNAME, .. }] => return Err(Failure::of_cname(&place)),
+            [ZoneRecord { data, .. }] => {
                 let text = String::from_utf8_lossy(data.get(1..).unwrap_or_default()).into_owned();
                 Stamp::parse(&text, &place).map(|stamp| Some((stamp, text)))
             }
@@ -145,7 +145,7 @@ impl Rfc2136 {
         let delete = |(name, rtype)| (name, Class::ANY, 0, rtype, Vec::new());
         let mut updates: Vec<Record<'_>> = sets.into_iter().map(delete).collect();
         updates.push((place, Class::IN, records.ttl, Rtype::TXT, txt(&wanted.stamp().to_string())));
-        for Held { rtype, ttl, data } in self.records(wanted)? {
+        for ZoneRecord { rtype, ttl, data } in self.records(wanted)? {
             updates.push((name, Class::IN, ttl, rtype, data));
         }
         let adds_cname = records.of(wanted, &wanted.plane)?.is_cname();
@@ -198,14 +198,14 @@ impl Target for Rfc2136 {
 
 impl Session<'_> {
     /// Returns the CNAME of the target's name, or else its addresses.
-    async fn records(&mut self) -> Result<BTreeSet<Held>, Failure> {
+    async fn records(&mut self) -> Result<BTreeSet<ZoneRecord>, Failure> {
         let records = &self.settings.records;
         // A query for an address shows a CNAME too, but the server then follows it, which may fail.
         let cname = records.has_cname().then_some(Rtype::CNAME);
         let mut found = BTreeSet::new();
         for rtype in cname.into_iter().chain([Rtype::A, Rtype::AAAA]) {
             found.extend(self.query(&records.name, rtype).await?);
-            if found.iter().any(|it: &Held| it.rtype == Rtype::CNAME) {
+            if found.iter().any(|it: &ZoneRecord| it.rtype == Rtype::CNAME) {
                 break;
             }
         }
@@ -231,7 +231,7 @@ impl Session<'_> {
     }
 
     /// Returns the records of this type, or the name's CNAME if it has one.
-    async fn query(&mut self, name: &str, rtype: Rtype) -> Result<Vec<Held>, Failure> {
+    async fn query(&mut self, name: &str, rtype: Rtype) -> Result<Vec<ZoneRecord>, Failure> {
         let (server, zone) = (self.server, &self.settings.zone);
         let asked = dns_name(name)?;
         let mut question = MessageBuilder::new_vec().question();
@@ -251,12 +251,16 @@ impl Session<'_> {
             let ttl = record.ttl().as_secs();
             if let Some(cname) = record.to_record::<Cname<ParsedName<_>>>().map_err(malformed)? {
                 let data = cname.data().cname().to_vec().as_slice().to_ascii_lowercase();
-                found = vec![Held { rtype: Rtype::CNAME, ttl, data }];
+                found = vec![ZoneRecord { rtype: Rtype::CNAME, ttl, data }];
                 break;
             }
             let record = record.to_record::<UnknownRecordData<_>>().map_err(malformed)?;
             let record = record.filter(|it| it.rtype() == rtype);
-            found.extend(record.map(|it| Held { rtype, ttl, data: it.data().data().to_vec() }));
+            found.extend(record.map(|it| ZoneRecord {
+                rtype,
+                ttl,
+                data: it.data().data().to_vec(),
+            }));
         }
         if found.iter().any(|it| it.rtype == Rtype::CNAME) && self.is_unused(name).await? {
             found.clear();

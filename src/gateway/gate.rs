@@ -22,14 +22,14 @@ pub(super) struct Gate {
     turns: watch::Sender<u64>,
     inside: watch::Sender<usize>,
     /// The number of connections admitted while the group was shared. They need no lease.
-    guests: watch::Sender<usize>,
+    shared_passes: watch::Sender<usize>,
 }
 
 impl Gate {
     fn new() -> Self {
         let turns = watch::Sender::new(0);
         let inside = watch::Sender::new(0);
-        Self { until: AtomicU64::new(0), turns, inside, guests: watch::Sender::new(0) }
+        Self { until: AtomicU64::new(0), turns, inside, shared_passes: watch::Sender::new(0) }
     }
 
     /// Returns whether traffic may pass at `now`.
@@ -61,23 +61,24 @@ impl Gate {
         });
     }
 
-    /// Waits until all passes are dropped. With `guests`, which is for a group that has become
+    /// Waits until all passes are dropped. With `shared_passes`, which is for a group that has become
     /// exclusive, also waits for the connections admitted while it was shared.
-    pub(super) async fn empty(&self, guests: bool) {
+    pub(super) async fn empty(&self, shared_passes: bool) {
         // Waiting cannot fail, because the senders live as long as the gate.
         let _ = self.inside.subscribe().wait_for(|inside| *inside == 0).await;
-        if guests {
-            let _ = self.guests.subscribe().wait_for(|guests| *guests == 0).await;
+        if shared_passes {
+            let _ =
+                self.shared_passes.subscribe().wait_for(|shared_passes| *shared_passes == 0).await;
         }
     }
 
     /// Registers a connection of a shared group.
     pub(super) fn enter_shared(self: Arc<Self>) -> SharedPass {
-        self.guests.send_modify(|guests| *guests += 1);
+        self.shared_passes.send_modify(|shared_passes| *shared_passes += 1);
         SharedPass(self)
     }
 
-    /// Admits a connection if the gate is open or opens within `patience`.
+    /// Admits a connection if the gate is open or opens within `time_limit`.
     pub(super) async fn enter(self: &Arc<Self>, time_limit: Duration) -> Option<Pass> {
         let mut turns = self.turns.subscribe();
         let opened = turns.wait_for(|turn| Self::opens(*turn));
@@ -96,7 +97,9 @@ pub(super) struct SharedPass(Arc<Gate>);
 
 impl Drop for SharedPass {
     fn drop(&mut self) {
-        self.0.guests.send_modify(|guests| *guests = guests.saturating_sub(1));
+        self.0
+            .shared_passes
+            .send_modify(|shared_passes| *shared_passes = shared_passes.saturating_sub(1));
     }
 }
 
@@ -175,10 +178,10 @@ mod tests {
         drop(pass);
         tokio::time::timeout(SOON, gate.empty(true)).await.expect("nobody is inside");
         // A connection admitted while the group was shared counts once the group is exclusive.
-        let guest = Arc::clone(&gate).enter_shared();
+        let pass = Arc::clone(&gate).enter_shared();
         tokio::time::timeout(SOON, gate.empty(false)).await.expect("guests may stay");
         assert!(tokio::time::timeout(SOON, gate.empty(true)).await.is_err(), "a guest is there");
-        drop(guest);
+        drop(pass);
         assert!(gate.enter(SOON).await.is_none());
         tokio::time::timeout(SOON, gate.empty(true))
             .await

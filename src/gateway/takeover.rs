@@ -269,7 +269,7 @@ mod tests {
     async fn sockets_are_handed_over_without_closing_port() {
         let (_temp, dir) = long();
         assert!(Predecessor::ask(&dir, &name("g1")).expect("nobody is no fault").is_none());
-        let desk = TakeoverListener::open(&dir).expect("a socket");
+        let listener = TakeoverListener::open(&dir).expect("a socket");
         let socket = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = socket.local_addr().expect("an address");
         let next = tokio::task::spawn_blocking(move || {
@@ -279,7 +279,7 @@ mod tests {
             former.ready().expect("it lets go");
             sockets
         });
-        let stream = desk.next().await.expect("somebody asks");
+        let stream = listener.next().await.expect("somebody asks");
         let former = tokio::task::spawn_blocking(move || {
             let successor = hand_over(stream, &name("g1"), &[socket]).expect("it is ready");
             assert_eq!(successor.pid, std::process::id());
@@ -289,15 +289,15 @@ mod tests {
         let sockets = next.await.expect("no panic");
         std::net::TcpStream::connect(address).expect("the port is open all the time");
         drop(sockets);
-        desk.close();
+        listener.close();
     }
 
     #[tokio::test]
     async fn takeover_by_differently_named_gateway_is_refused() {
         let (_temp, dir) = long();
-        let desk = TakeoverListener::open(&dir).expect("a socket");
+        let listener = TakeoverListener::open(&dir).expect("a socket");
         let ask = tokio::task::spawn_blocking(move || Predecessor::ask(&dir, &name("g2")));
-        let stream = desk.next().await.expect("somebody asks");
+        let stream = listener.next().await.expect("somebody asks");
         let none: [TcpListener; 0] = [];
         assert!(hand_over(stream, &name("g1"), &none).is_err());
         let why = ask.await.expect("no panic").expect_err("it is refused").to_string();

@@ -87,7 +87,7 @@ pub(super) fn keep_alive(socket: &impl AsFd) {
 }
 
 /// Makes TCP give up on a suspect peer that acknowledges nothing for [`limits::SUSPECT_SILENCE`], or
-/// returns to the patience of [`keep_alive`].
+/// returns to the time limit of [`keep_alive`].
 pub(super) fn set_suspect(stream: &TcpStream, suspect: bool) {
     let socket = socket2::SockRef::from(stream);
     let _ = socket.set_tcp_user_timeout(suspect.then_some(limits::SUSPECT_SILENCE));

@@ -26,7 +26,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// A kernel with a journal. Its writes complete at once, and its peers send garbage.
 struct JournaledKernel {
     kernel: Controller,
-    scribe: JournalRecorder,
+    recorder: JournalRecorder,
     thread: JournalThread,
     now: Moment,
     inputs: u64,
@@ -56,10 +56,10 @@ impl JournaledKernel {
         let now = Moment::from_micros(1_000_000);
         let retry = Duration::from_millis(1);
         let settings = JournalSettings { dir: dir.to_owned(), limit, retry };
-        let (scribe, thread) = JournalThread::start(settings, now, boot.clone()).unwrap();
+        let (recorder, thread) = JournalThread::start(settings, now, boot.clone()).unwrap();
         let kernel = Controller::start(now, boot).unwrap();
         let receipts = VecDeque::new();
-        let mut life = Self { kernel, scribe, thread, now, inputs: 0, receipts };
+        let mut life = Self { kernel, recorder, thread, now, inputs: 0, receipts };
         life.give(Input::WallClock(WallTime(951_827_696_789)));
         life
     }
@@ -67,15 +67,15 @@ impl JournaledKernel {
     fn give(&mut self, input: Input) {
         self.now = self.now + Duration::from_millis(10);
         self.inputs += 1;
-        self.scribe.takes(self.now, &input);
+        self.recorder.takes(self.now, &input);
         self.kernel.handle(self.now, input);
         while let Some(output) = self.kernel.poll() {
-            self.scribe.gives(&output);
+            self.recorder.gives(&output);
             if let Output::Persist(batch) = &output {
                 self.receipts.push_back(batch.number);
             }
         }
-        self.scribe.turned(self.now, || self.kernel.copy());
+        self.recorder.turned(self.now, || self.kernel.copy());
     }
 
     /// Feeds the kernel this many inputs, most of them unreadable and incompressible messages from
@@ -92,7 +92,7 @@ impl JournaledKernel {
     }
 
     fn stop(self) -> u64 {
-        drop(self.scribe);
+        drop(self.recorder);
         self.thread.join();
         self.inputs
     }
@@ -308,12 +308,12 @@ fn journal_records_the_input_that_caused_a_panic() {
     let dir = tempfile::tempdir().unwrap();
     let mut life = JournaledKernel::start(dir.path(), 1);
     life.live(30);
-    let JournaledKernel { kernel, scribe, thread, now, .. } = life;
+    let JournaledKernel { kernel, recorder, thread, now, .. } = life;
     let mut kernel = kernel;
-    let mut scribe = scribe;
+    let mut recorder = recorder;
     let fall = catch_unwind(AssertUnwindSafe(move || {
         let input = Input::Persisted { number: 9_999 };
-        scribe.takes(now, &input);
+        recorder.takes(now, &input);
         kernel.handle(now, input);
     }));
     assert!(fall.is_err());

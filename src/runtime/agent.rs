@@ -238,7 +238,8 @@ impl RunningAgent {
         let judged = (Arc::clone(&settings), Arc::clone(&unheld));
         let followed = follow(follows.watch(), into.clone(), judged);
         tasks.spawn(end.clone().run_until_cancelled_owned(followed));
-        let addresses = controller_addresses::keep(known, Arc::clone(&follows), "agent.toml");
+        let addresses =
+            controller_addresses::keep_current(known, Arc::clone(&follows), "agent.toml");
         tasks.spawn(end.clone().run_until_cancelled_owned(addresses));
         let reloaded = access::keep_current(Arc::clone(&settings), [follows, Arc::clone(&speaks)]);
         tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
@@ -544,7 +545,7 @@ async fn fence_all(settings: &AgentSettings, hooks: &HookRunner, databases: &Dat
     }
 }
 
-/// Waits for `step`, and cancels `kill` if that takes longer than `patience`.
+/// Waits for `step`, and cancels `kill` if that takes longer than `time_limit`.
 async fn within<T>(
     time_limit: Duration,
     kill: &CancellationToken,

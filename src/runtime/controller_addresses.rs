@@ -10,7 +10,11 @@ use crate::limits::ADDRESS_CHECK_EVERY;
 
 /// Runs until the future is dropped. `client` must have been built with `learning(&known)`. `file`
 /// names the process's configuration file in the log.
-pub(crate) async fn keep(known: KnownControllers, client: Arc<ApiClient>, file: &'static str) {
+pub(crate) async fn keep_current(
+    known: KnownControllers,
+    client: Arc<ApiClient>,
+    file: &'static str,
+) {
     tokio::join!(save(&known), check(&known, &client, file));
 }
 

@@ -102,7 +102,7 @@ async fn run_until_stopped(
         statuses.push(shown);
     }
     tasks.spawn(follow(clients[0].watch(), settings.owner.to_string(), routes));
-    tasks.spawn(controller_addresses::keep(known, Arc::clone(&clients[0]), "driver.toml"));
+    tasks.spawn(controller_addresses::keep_current(known, Arc::clone(&clients[0]), "driver.toml"));
     tasks.spawn(access::keep_current(Arc::clone(&settings), clients, rejected));
     tasks.spawn(authorities.keep_current());
     tasks.spawn(upkeep(Some(metrics.clone())));

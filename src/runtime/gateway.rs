@@ -140,7 +140,8 @@ impl RunningGateway {
             Arc::clone(&reports),
         );
         tasks.spawn(stop.clone().run_until_cancelled_owned(checks));
-        let addresses = controller_addresses::keep(known, Arc::clone(&reports), "gateway.toml");
+        let addresses =
+            controller_addresses::keep_current(known, Arc::clone(&reports), "gateway.toml");
         tasks.spawn(stop.clone().run_until_cancelled_owned(addresses));
         let pass_on = forward_hints(hint_queue, Arc::clone(&hints));
         tasks.spawn(stop.clone().run_until_cancelled_owned(pass_on));

@@ -69,11 +69,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use self::backend::NodeBackend;
 use self::boot::{boot, open_store};
-use self::credentials::Reloaded;
+use self::credentials::ReloadableCredentials;
 use self::dns::{start_dns, stop_dns};
 use self::effects::{AskDns, Tools};
 use self::following::{Follower, ZonePublisher};
-use self::identity::IdentityChecks;
+use self::identity::IntegrityChecks;
 use self::journal_thread::JournalSettings;
 use crate::clock::Clock;
 use crate::config::NodeSettings;
@@ -224,7 +224,7 @@ async fn run_until_stopped(
     let secrets =
         parts.secrets.clone().keep_current(node_file.map(Path::to_owned), parts.transfers.clone());
     let _secrets = AbortOnDropHandle::new(tokio::spawn(secrets));
-    let reloaded = Reloaded::of(&parts);
+    let reloaded = ReloadableCredentials::of(&parts);
     let node = match Node::start(parts).await {
         // A supervisor restarts the process at once, and would fill the log while the disk is full.
         Err(NodeError::Store(error)) if error.is_full() => {
@@ -316,7 +316,7 @@ impl Node {
             journal: JournalSettings::new(&parts.data_dir, parts.journal_mib),
         })?;
         let parties = Arc::new(Parties::new(&parts, shell.transport().guests()));
-        let identity = IdentityChecks {
+        let identity = IntegrityChecks {
             name: controller.name.clone(),
             store: store_check,
             clones: shell.transport().clones(),
@@ -495,15 +495,15 @@ fn start_background_tasks(
     parts: &NodeParts,
     shell: &Shell,
     tools: Tools,
-    identity: IdentityChecks,
+    identity: IntegrityChecks,
     joins: bool,
 ) -> impl Iterator<Item = AbortOnDropHandle<()>> + use<> {
-    let names = known_names::keep(tools.names.clone(), shell.backend().view());
+    let names = known_names::keep_resolved(tools.names.clone(), shell.backend().view());
     let rosters = shell.transport().rosters();
     let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
     let paths =
         ControllerChecks::new(shell.view(), tools, parts.transfers.clone(), parts.pull.is_some());
-    let expiries = Reloaded::of(parts).report_expiries(
+    let expiries = ReloadableCredentials::of(parts).report_expiries(
         shell.transport().guests(),
         shell.view(),
         paths.report(),

@@ -198,7 +198,7 @@ impl RunningObserver {
         let mut alive = interval(service::watched_every().unwrap_or(WALL_CLOCK_EVERY));
         alive.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while self.left.is_none() {
-            let time_limit = self.patience();
+            let time_limit = self.time_limit();
             let input = tokio::select! {
                 () = stop.cancelled() => break,
                 _ = wall.tick() => ObserverInput::WallClock(Clock.wall()),
@@ -222,7 +222,7 @@ impl RunningObserver {
         self.left
     }
 
-    fn patience(&self) -> Duration {
+    fn time_limit(&self) -> Duration {
         self.wake.since(Clock.now()).min(LONGEST_SLEEP)
     }
 

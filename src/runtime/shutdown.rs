@@ -37,7 +37,7 @@ pub fn outlive_hangups(what: &'static str) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits until another controller leads, and returns `false` if `patience` expires first. Returns
+/// Waits until another controller leads, and returns `false` if `time_limit` expires first. Returns
 /// at once if this controller is not the leader.
 pub async fn handed_over(
     mut view: watch::Receiver<Option<Arc<View>>>,

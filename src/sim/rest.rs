@@ -22,7 +22,7 @@ pub const BEHIND: u64 = 64;
 pub const PATIENCE: Micros = 90 * SECOND;
 
 /// Returns the time allowed for coming to rest, which grows with the cluster's timers.
-fn patience(cluster: &Cluster) -> Micros {
+fn time_limit(cluster: &Cluster) -> Micros {
     let timing = &cluster.timing;
     let longest = 10 * timing.election_max + 3 * timing.verify_timeout;
     PATIENCE + Micros::try_from(longest.as_micros()).unwrap_or(PATIENCE)
@@ -35,7 +35,7 @@ pub fn wait(
     core: &[usize],
     mut after: impl FnMut(&mut World),
 ) -> Option<String> {
-    let end = world.now() + patience(world.cluster());
+    let end = world.now() + time_limit(world.cluster());
     let mut unrest = unrest_reason(world, core);
     while unrest.is_some() && world.now() < end && !world.is_over() {
         world.run_until(world.now() + SECOND, &mut after);

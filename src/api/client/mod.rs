@@ -288,7 +288,7 @@ impl ApiClient {
     }
 
     /// Sends a PUT request and parses the response. If a controller has not responded within
-    /// `patience`, the request also goes to the next one, and the first response wins.
+    /// `time_limit`, the request also goes to the next one, and the first response wins.
     pub async fn put_json_for<B, T>(
         &self,
         path: &str,

@@ -37,7 +37,7 @@ impl FailedAttempts {
 
 impl ApiClient {
     /// Tries the controllers in turn until one responds. A request that is harmless to repeat also
-    /// goes to the next controller after `patience` without a response, and the first response wins
+    /// goes to the next controller after `time_limit` without a response, and the first response wins
     /// (hedged requests: Dean and Barroso, "The Tail at Scale", CACM 2013).
     pub(super) async fn round(
         &self,

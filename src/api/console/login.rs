@@ -58,7 +58,7 @@ pub struct Whoami {
 }
 
 /// Describes the owner of a token or ticket.
-pub(crate) fn shown(state: &ApiState, principal: Principal, token: Option<&str>) -> Whoami {
+pub(crate) fn whoami_of(state: &ApiState, principal: Principal, token: Option<&str>) -> Whoami {
     let Principal { name, role, groups } = principal;
     let ticket = token.filter(|token| is_ticket(token));
     let expires = match ticket {
@@ -76,7 +76,7 @@ pub(crate) fn logged_in(
     token: &str,
     principal: Principal,
 ) -> Result<Response, Problem> {
-    let who = shown(state, principal, Some(token));
+    let who = whoami_of(state, principal, Some(token));
     let mut response = rendered(StatusCode::OK, &who)?;
     let cookies = if who.sso {
         let left = who.expires.zip(who.now).map_or(0, |(until, now)| until.0.saturating_sub(now.0));
@@ -97,7 +97,7 @@ pub(crate) async fn whoami(
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let mut who = shown(&state, principal, presented_token(&headers).as_deref());
+    let mut who = whoami_of(&state, principal, presented_token(&headers).as_deref());
     if !has_token(&headers) {
         who.certificate = true;
         who.expires = peer.certified.and_then(|(_, until)| until);

@@ -66,12 +66,12 @@ pub(super) fn protect(state: &ApiState, route: &str, headers: &mut HeaderMap) {
     }
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     if state.sso.is_some() {
-        allow_probes(state, route, headers);
+        allow_reachability_checks(state, route, headers);
     }
 }
 
 /// Lets the page find out which other consoles answer, before it carries a login there.
-fn allow_probes(state: &ApiState, route: &str, headers: &mut HeaderMap) {
+fn allow_reachability_checks(state: &ApiState, route: &str, headers: &mut HeaderMap) {
     if route == "/healthz" {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     } else if route == "/" || route == CALLBACK {

@@ -14,7 +14,7 @@ use super::provider::Polled;
 use super::{failed, issue, ready};
 use crate::admit::Peer;
 use crate::command::rendered;
-use crate::console::login::shown;
+use crate::console::login::whoami_of;
 use crate::extract::Payload;
 use crate::limits::BODY_BYTES;
 use crate::problem::Problem;
@@ -109,7 +109,7 @@ pub(crate) async fn finish(
         Polled::Done(account) => {
             let issued = issue(&state, sso, &account)?;
             let ticket = issued.sign(&sso.own.get())?;
-            let who = shown(&state, issued.principal, Some(&ticket));
+            let who = whoami_of(&state, issued.principal, Some(&ticket));
             DeviceLoginState::Done { ticket, who }
         }
     };

@@ -69,7 +69,7 @@ pub(crate) fn run(args: &TetherArgs) -> Result<Exit, Failure> {
     Ok(if status.is_none_or(|it| it.exit_status() == Some(0)) { Exit::Done } else { Exit::Failed })
 }
 
-/// Kills the children, then the orphans that they leave, until none is left. During `patience`,
+/// Kills the children, then the orphans that they leave, until none is left. During `time_limit`,
 /// PostgreSQL is asked for its immediate shutdown instead.
 fn end_children(time_limit: Duration) {
     let began = Instant::now();

@@ -122,7 +122,7 @@ impl FileArgs {
 
     fn check_empty(&self) -> Result<(), Failure> {
         let mut entries = fs::read_dir(&self.out).into_iter().flatten().flatten();
-        if entries.all(|entry| self.outside.brought(&self.out, &entry.path())) {
+        if entries.all(|entry| self.outside.is_input_file(&self.out, &entry.path())) {
             return Ok(());
         }
         let what = format!("{} is not empty", self.out.display());
@@ -192,7 +192,7 @@ impl FileArgs {
         for file in
             names.map(|name| self.out.join(name)).into_iter().chain([data.join(BIRTH_TOKEN_FILE)])
         {
-            if !self.outside.brought(&self.out, &file) {
+            if !self.outside.is_input_file(&self.out, &file) {
                 // Errors are ignored, because leftover files are unusable.
                 let _ = fs::remove_file(file);
             }

@@ -48,7 +48,7 @@ impl OutsideArgs {
     }
 
     /// Returns whether `file` is one of the command's inputs, which the user may keep in `out`.
-    pub(super) fn brought(&self, out: &Path, file: &Path) -> bool {
+    pub(super) fn is_input_file(&self, out: &Path, file: &Path) -> bool {
         let (Some(certificate), Ok(file)) = (&self.certificate, file.canonicalize()) else {
             return false;
         };

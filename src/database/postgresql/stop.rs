@@ -50,12 +50,12 @@ impl Server {
             && self.control_file().is_ok_and(in_recovery)
     }
 
-    /// Asks for a fast shutdown, and halts the server if that takes longer than `patience`. It
+    /// Asks for a fast shutdown, and halts the server if that takes longer than `time_limit`. It
     /// hangs, for example, while the link to the standby is cut.
-    pub(super) async fn shut_down(&self, patience: Duration) -> Result<()> {
+    pub(super) async fn shut_down(&self, time_limit: Duration) -> Result<()> {
         if let Some(postmaster) = self.postmaster()? {
             self.signal(postmaster.pid, SERVER, Signal::INT);
-            let deadline = Instant::now() + patience;
+            let deadline = Instant::now() + time_limit;
             while self.postmaster()?.is_some() && Instant::now() < deadline {
                 sleep(POLL).await;
             }

@@ -139,7 +139,7 @@ fn refusal(answer: &Response, who: &str, explanation: &str) -> Failure {
 }
 
 async fn run_process(words: &[String]) -> Result<Issued, Failure> {
-    let ended = command::run_in_own_environment(words).await?;
+    let ended = command::run_with_inherited_environment(words).await?;
     if !ended.status.success() {
         return Err(Failure::Unknown(format!(
             "it ended with {}: run it as the driver's user to see why",

@@ -14,7 +14,7 @@ use super::Route53;
 use super::api::Api;
 use super::zone::Zone;
 use crate::aws::{CredentialCache, IssuerClient};
-use crate::budget::{Budget, Rate, Rates};
+use crate::budget::{Rate, Rates, RequestBudget};
 use crate::http::Http;
 use crate::limits;
 use crate::settings::{Kind, Route53Settings, TargetSettings};
@@ -66,7 +66,7 @@ impl Accounts {
             let sibling = self.zones.iter().find(|it| same_account(&it.api.settings, &settings));
             let budget = match sibling {
                 Some(zone) => Arc::clone(&zone.api.budget),
-                None => Arc::new(Budget::new(self.rates)),
+                None => Arc::new(RequestBudget::new(self.rates)),
             };
             let http = Http::new(outbound.clone(), None, timeout);
             let shares = |it: &&Arc<Zone>| it.api.settings.credentials == settings.credentials;

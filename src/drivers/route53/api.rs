@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::addresses::plain;
 use crate::aws::{CredentialCache, Credentials, Unsigned};
-use crate::budget::{Budget, Priority};
+use crate::budget::{Priority, RequestBudget};
 use crate::http::{Call, Http, Response};
 use crate::settings::Route53Settings;
 use crate::{limits, xml};
@@ -63,7 +63,7 @@ pub(super) struct Api {
     pub(super) settings: Route53Settings,
     pub(super) http: Http,
     pub(super) timeout: Duration,
-    pub(super) budget: Arc<Budget>,
+    pub(super) budget: Arc<RequestBudget>,
     pub(super) credentials: Arc<CredentialCache>,
 }
 

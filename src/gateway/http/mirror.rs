@@ -206,7 +206,7 @@ impl Exchange<'_> {
                 route: Arc::clone(&backend.route),
                 to,
                 proxy_header: version.map(|it| proxy::header(it, Some(session.client.ends))),
-                patience: time_limit.min(backend.settings.response_timeout),
+                time_limit: time_limit.min(backend.settings.response_timeout),
             },
         })
     }
@@ -276,7 +276,7 @@ struct StandbyPath {
     to: Destination,
     proxy_header: Option<Vec<u8>>,
     /// The time in which the plane must begin its response.
-    patience: Duration,
+    time_limit: Duration,
 }
 
 impl StandbyPath {
@@ -314,7 +314,7 @@ impl StandbyPath {
                 sender.send_request(request).await
             }
         };
-        match timeout(self.patience, response).await {
+        match timeout(self.time_limit, response).await {
             Ok(Ok(response)) => Ok((response, began.elapsed())),
             Ok(Err(_)) | Err(_) => Err(CopyError::Plane),
         }

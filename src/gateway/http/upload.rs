@@ -167,7 +167,7 @@ pub(super) struct RequestBody {
 }
 
 /// Holds a request's body back until the server sends `100 Continue`, so that the client does not
-/// upload what the server refuses. A server that ignores `Expect` gets the body after `patience`.
+/// upload what the server refuses. A server that ignores `Expect` gets the body after `time_limit`.
 pub(super) fn await_continue(request: &mut Request<RequestBody>, time_limit: Duration) {
     let continued = CancellationToken::new();
     let go_ahead = timeout(time_limit, continued.clone().cancelled_owned());

@@ -55,7 +55,7 @@ impl AdmissionState {
 }
 
 impl Admission {
-    fn guests(&self) -> MutexGuard<'_, AdmissionState> {
+    fn state(&self) -> MutexGuard<'_, AdmissionState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -77,32 +77,32 @@ impl HandshakeSlot {
     /// lock them out. At the per-address limit the oldest connection is evicted, so that idle
     /// connections cannot block active ones.
     pub(super) fn admit(door: &Admission, from: IpAddr, known: bool) -> Option<(Self, bool)> {
-        let mut guests = door.guests();
-        let here = guests.strangers.get(&from).map_or(0, VecDeque::len);
-        let all: usize = guests.strangers.values().map(VecDeque::len).sum();
+        let mut state = door.state();
+        let here = state.strangers.get(&from).map_or(0, VecDeque::len);
+        let all: usize = state.strangers.values().map(VecDeque::len).sum();
         let crowded = here >= MAX_STRANGERS_PER_ADDRESS;
         if !crowded && !known && all >= MAX_STRANGERS {
             return None;
         }
-        let number = guests.number();
+        let number = state.number();
         let shed = CancellationToken::new();
-        let places = guests.strangers.entry(from).or_default();
+        let places = state.strangers.entry(from).or_default();
         if crowded && let Some((_, oldest)) = places.pop_front() {
             oldest.cancel();
         }
         places.push_back((number, shed.clone()));
-        drop(guests);
+        drop(state);
         Some((Self { door: door.clone(), from, number, shed }, crowded))
     }
 }
 
 impl Drop for HandshakeSlot {
     fn drop(&mut self) {
-        let mut guests = self.door.guests();
-        let Some(places) = guests.strangers.get_mut(&self.from) else { return };
+        let mut state = self.door.state();
+        let Some(places) = state.strangers.get_mut(&self.from) else { return };
         places.retain(|(number, _)| *number != self.number);
         if places.is_empty() {
-            guests.strangers.remove(&self.from);
+            state.strangers.remove(&self.from);
         }
     }
 }
@@ -126,19 +126,19 @@ impl PeerSlot {
         origin: Origin,
         now: Instant,
     ) -> (Self, Option<Origin>) {
-        let mut guests = door.guests();
-        let number = guests.number();
+        let mut state = door.state();
+        let number = state.number();
         let replaced = CancellationToken::new();
         let mut rival = None;
         let older =
-            guests.members.insert(key, Occupant { number, origin, replaced: replaced.clone() });
+            state.members.insert(key, Occupant { number, origin, replaced: replaced.clone() });
         if let Some(older) = &older {
             older.replaced.cancel();
         }
         // Do not count a process that replaces its own connection, as it does after a reload or on
         // a lossy network.
         if let Some(older) = older.filter(|older| older.origin != origin) {
-            let times = guests.replaced.entry(key).or_default();
+            let times = state.replaced.entry(key).or_default();
             times.push_back(now);
             if times.len() >= CONTEST {
                 let first = times.pop_front();
@@ -146,16 +146,16 @@ impl PeerSlot {
                 rival = first.filter(rapid).map(|_| older.origin);
             }
         }
-        drop(guests);
+        drop(state);
         (Self { door: door.clone(), key, number, replaced }, rival)
     }
 }
 
 impl Drop for PeerSlot {
     fn drop(&mut self) {
-        let mut guests = self.door.guests();
-        if guests.members.get(&self.key).is_some_and(|held| held.number == self.number) {
-            guests.members.remove(&self.key);
+        let mut state = self.door.state();
+        if state.members.get(&self.key).is_some_and(|held| held.number == self.number) {
+            state.members.remove(&self.key);
         }
     }
 }

@@ -8,8 +8,8 @@
 //! commit index is then durable), and a leader's snapshot. Second halves are released in order.
 
 mod members;
+mod queries;
 mod saved;
-mod shown;
 mod tie;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -187,7 +187,7 @@ impl Experiment {
         self.advance(now);
         let recent = self.recent().all;
         let failing = self.running.map(|it| it.failing_until.since(it.since));
-        let results = failing.map(|_| credible(self.periods.iter()).results);
+        let results = failing.map(|_| sum_without_worst_client(self.periods.iter()).results);
         (recent.requests > 0).then(|| Observation {
             plane: plane.clone(),
             epoch,
@@ -198,7 +198,7 @@ impl Experiment {
     }
 
     fn recent(&self) -> Counts {
-        credible(self.periods.iter().take(limits::RECENT_PERIODS))
+        sum_without_worst_client(self.periods.iter().take(limits::RECENT_PERIODS))
     }
 
     /// Returns whether the samples favour the other plane, although it has been no better of late.
@@ -206,7 +206,7 @@ impl Experiment {
         let Counts { all, results: Results { there, .. } } = self.recent();
         there.failed > 0
             && !all.fails_more_than(1, there)
-            && credible(self.periods.iter()).results.favours_other_plane()
+            && sum_without_worst_client(self.periods.iter()).results.favours_other_plane()
             && !mutants::active(Mutant::M134OldSamplesKept)
     }
 
@@ -231,7 +231,7 @@ impl Experiment {
         let keeps_all = failing && !self.is_outdated();
         self.periods.truncate(if keeps_all { limits::PERIODS } else { limits::RECENT_PERIODS });
         let Some(running) = &mut self.running else { return };
-        if credible(self.periods.iter().take(1)).all.fails(self.max_errors) {
+        if sum_without_worst_client(self.periods.iter().take(1)).all.fails(self.max_errors) {
             running.failing_until = now;
         }
         let sampled = |periods| {
@@ -271,7 +271,7 @@ fn counts_of(request: &Request) -> Counts {
 ///
 /// If that client is nearly the only one, it may be a proxy with all users behind it. Its failures
 /// then count if the same request has passed before.
-fn credible<'a>(periods: impl Iterator<Item = &'a Period>) -> Counts {
+fn sum_without_worst_client<'a>(periods: impl Iterator<Item = &'a Period>) -> Counts {
     let mut clients = Period::new();
     for (client, bucket) in periods.flatten() {
         let sum = clients.entry(*client).or_default();

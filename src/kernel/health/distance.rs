@@ -1,6 +1,6 @@
 //! Extends probe timeouts by the round-trip time from an observer to each plane.
 //!
-//! A probe that opens a TCP connection measures its own round trip, and `edge::probe` extends its
+//! A probe that opens a TCP connection measures its own round trip, and `io::probe` extends its
 //! timeout. A program or a DNS query cannot do that, so it uses the round-trip time to the plane's
 //! site, as measured by probes of reference targets: addresses that an observer connects to in
 //! order to check its own network.

@@ -1,11 +1,11 @@
 //! Health evaluation, without I/O. Probe results become an observer's reports and health votes
 //! (ballots), and a quorum of those becomes a verdict.
 
+mod debounce;
 mod distance;
 mod expression;
 mod layout;
 mod prober;
-mod report;
 mod seen;
 mod settings;
 mod spread;
@@ -14,10 +14,10 @@ mod verdict;
 
 pub mod limits;
 
+pub use debounce::Debounce;
 pub use expression::{CheckState, evaluate};
 pub use layout::probe_rate;
 pub use prober::{Changes, Prober};
-pub use report::Debounce;
 pub use seen::{CheckSeen, ObservedChecks, SampleSeen};
 pub use settings::{Check, Require, Service};
 pub use verdict::{Verdict, verdict};

@@ -123,7 +123,7 @@ impl Prober {
         let flying = self.targets.iter().enumerate();
         let ids = |t: &Target| t.in_flight.map(|flight| flight.id).into_iter().chain(t.older);
         self.in_flight = flying.flat_map(|(n, t)| ids(t).map(move |id| (id, n))).collect();
-        let unmade = self.targets.iter().enumerate().filter(|(_, t)| t.is_unmade);
+        let unmade = self.targets.iter().enumerate().filter(|(_, t)| t.cannot_run);
         self.unmade = unmade.map(|(number, _)| number).collect();
         self.given_up.clear();
         self.layout = Arc::new(layout);
@@ -173,7 +173,7 @@ impl Prober {
                 }
                 let why = "its result did not arrive in time".to_owned();
                 target.record_not_run(now, ProbeFault::NotProbed(why));
-                if target.is_unmade {
+                if target.cannot_run {
                     self.unmade.insert(number);
                 }
                 if before != (target.check_state(), target.failing()) {
@@ -249,7 +249,7 @@ impl Prober {
         let began = target.newest();
         target.finish(now, spec, result);
         let after = (target.check_state(), target.failing());
-        if target.is_unmade {
+        if target.cannot_run {
             self.unmade.insert(number);
         } else {
             self.unmade.remove(&number);

@@ -36,13 +36,17 @@ pub(super) struct Target {
     newest: Option<Moment>,
     fault: Option<ProbeFault>,
     /// The error, if the latest probe could not run.
-    hindered: Option<ProbeFault>,
+    #[serde(rename = "hindered")]
+    not_run_error: Option<ProbeFault>,
     /// Number of consecutive probes that could not run.
-    unmade: u32,
+    #[serde(rename = "unmade")]
+    not_run_count: u32,
     /// Whether the check is unknown because its probes cannot run.
-    pub(super) is_unmade: bool,
+    #[serde(rename = "is_unmade")]
+    pub(super) cannot_run: bool,
     /// Time of the last success or failure, or of the target's creation.
-    spoke: Moment,
+    #[serde(rename = "spoke")]
+    last_result_at: Moment,
     /// Whether the latest finished probe passed. Unlike `results`, this is not reset when probes
     /// cannot run.
     passed: Option<bool>,
@@ -72,10 +76,10 @@ impl Target {
             newest: None,
             fault: None,
             samples: Samples::default(),
-            hindered: None,
-            unmade: 0,
-            is_unmade: false,
-            spoke: now,
+            not_run_error: None,
+            not_run_count: 0,
+            cannot_run: false,
+            last_result_at: now,
             passed: None,
             timings: ProbeTimings::default(),
             in_flight: None,
@@ -188,7 +192,8 @@ impl Target {
         };
         self.results.on(passed);
         self.passed = Some(passed);
-        (self.hindered, self.unmade, self.is_unmade, self.spoke) = (None, 0, false, now);
+        (self.not_run_error, self.not_run_count, self.cannot_run, self.last_result_at) =
+            (None, 0, false, now);
         self.newest = Some(result.began.min(now));
         self.timings = result.timings;
     }
@@ -196,11 +201,11 @@ impl Target {
     /// Records that a probe could not run. After `UNMADE_PROBES` in a row and `UNMADE_FOR`, the
     /// earlier results are too old to trust and the state becomes unknown.
     pub(super) fn record_not_run(&mut self, now: Moment, why: ProbeFault) {
-        self.hindered = Some(why);
-        self.unmade = self.unmade.saturating_add(1);
-        let long = now.since(self.spoke) >= super::limits::UNMADE_FOR;
-        if long && self.unmade >= super::limits::UNMADE_PROBES {
-            self.is_unmade = true;
+        self.not_run_error = Some(why);
+        self.not_run_count = self.not_run_count.saturating_add(1);
+        let long = now.since(self.last_result_at) >= super::limits::UNMADE_FOR;
+        if long && self.not_run_count >= super::limits::UNMADE_PROBES {
+            self.cannot_run = true;
             self.results.forget();
             self.speed.forget();
         }
@@ -247,14 +252,14 @@ impl Target {
             interval_ms: whole_ms(spec.interval),
             timeout_ms: whole_ms(spec.judged.target.timeout),
             slow_ms: slow.map(whole_ms),
-            unmade_ms: self.is_unmade.then(|| whole_ms(now.since(self.spoke))),
+            unmade_ms: self.cannot_run.then(|| whole_ms(now.since(self.last_result_at))),
             samples: self.samples.seen(now),
         }
     }
 
     /// Describes the state as text, including the reason if probes cannot run.
     pub(super) fn describe(&self, spec: &ProbeSpec) -> String {
-        match (&self.hindered, self.results.last()) {
+        match (&self.not_run_error, self.results.last()) {
             (None, None) => "unknown: not probed yet".to_owned(),
             (Some(why), None) => format!("unknown: {why}"),
             (None, Some(passed)) => self.describe_results(spec, passed),

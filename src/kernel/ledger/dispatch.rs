@@ -6,7 +6,7 @@ use super::access::apply::{change_token, logins_failed};
 use super::access::proposer::beyond_role;
 use super::alarm::apply::{acknowledge, notified, update_alarms};
 use super::approval::answer::answer;
-use super::approval::apply::{ask_over, request_approval};
+use super::approval::apply::{close_obsolete_request, request_approval};
 use super::author::{OperatorChange, RequestKey};
 use super::database::apply as database;
 use super::drill::apply::{abort_drill, cut_drill_short, start_drill};
@@ -93,7 +93,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
             once(l, e, request, |l, e| drain(l, e, by, plane, OperatorChange { on, reason: reason.into(), for_ms })),
 
         Command::Ask { question, moves } => request_approval(l, e, question, moves),
-        Command::AskOver { ask, why } => ask_over(l, e, ask, why),
+        Command::AskOver { ask, why } => close_obsolete_request(l, e, ask, why),
         Command::Answer { request, by, ask, approve, reason } => once(l, e, request, |l, e| answer(l, e, by, ask, approve, reason)),
 
         Command::Alarms { raised, cleared } => update_alarms(l, e, raised, cleared),

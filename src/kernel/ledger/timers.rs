@@ -17,7 +17,7 @@ impl Ledger {
         };
         let groups = self.groups().values().filter_map(of_group);
         let drains = self.drains().values().filter_map(|placed| placed.until);
-        let certificates = self.approvals.live_certificates().map(|ask| ask.until);
+        let certificates = self.approvals.live_certifications().map(|ask| ask.until);
         let reliefs = self.approvals.live_reliefs().map(|ask| ask.until);
         let proposals = self.approvals.live_proposals().map(|(ask, _)| ask.until);
         let drills = self.drills.next_timer(self.time);

@@ -129,7 +129,7 @@ impl Field for Hold {
 }
 
 impl Hold {
-    /// Returns whether this hold stops a kind of move. Every check of a move asks here.
+    /// Returns whether this hold, found among the conditions of a group, stops a kind of move.
     pub(crate) fn stops(&self, kind: MoveKind) -> bool {
         use MoveKind::{
             Approved, Drill, Failback, Failover, Forced, Leaving, Opening, OutageDrill, Planned,

@@ -68,11 +68,11 @@ async fn run_until_stopped(
     descriptors::raise_limit("this gateway", needed.saturating_add(GATEWAY_DESCRIPTORS));
     let GatewayStartOptions { file, takeover, given } = begin;
     let running = start(takeover, given, parts).await?;
-    let desk = settings.data_dir.as_deref().and_then(open_desk);
+    let listener = settings.data_dir.as_deref().and_then(open_takeover_listener);
     service::ready();
     let life =
         GatewayProcess { file, program, metrics, settings, running, watched, seen, retries: false };
-    life.until(stop, signals, desk).await;
+    life.until(stop, signals, listener).await;
     Ok(())
 }
 
@@ -242,7 +242,7 @@ async fn stamps(files: &[PathBuf]) -> Vec<Stamp> {
     stamps.await.unwrap_or_default()
 }
 
-fn open_desk(dir: &Path) -> Option<TakeoverListener> {
+fn open_takeover_listener(dir: &Path) -> Option<TakeoverListener> {
     let opened = TakeoverListener::open(dir);
     let why = |error: &io::Error| {
         tracing::warn!("no other process can take over from this one: {}: {error}", dir.display());
@@ -308,7 +308,7 @@ impl GatewayProcess {
         mut self,
         stop: CancellationToken,
         mut signals: Signals,
-        desk: Option<TakeoverListener>,
+        listener: Option<TakeoverListener>,
     ) {
         let (ready, mut successors) = mpsc::channel(1);
         let mut look = interval(GATEWAY_FILES_EVERY);
@@ -338,19 +338,19 @@ impl GatewayProcess {
                     self.running.hold_leases_again();
                 }
                 Some(()) = signals.replace.recv() => self.start_next(),
-                Some(stream) = accept_takeover_request(desk.as_ref()) => {
+                Some(stream) = accept_takeover_request(listener.as_ref()) => {
                     tokio::spawn(pass_sockets(self.running.gateway_handle(), stream, ready.clone()));
                 }
                 Some(successor) = successors.recv() => {
                     // The takeover socket's file belongs to the successor, so do not remove it.
-                    drop(desk);
+                    drop(listener);
                     return self.running.hand_over(successor, &stop).await;
                 }
             }
         }
         service::stopping();
-        if let Some(desk) = desk {
-            desk.close();
+        if let Some(listener) = listener {
+            listener.close();
         }
         self.running.leave().await;
     }
@@ -490,10 +490,10 @@ async fn pass_sockets(
 }
 
 async fn accept_takeover_request(
-    desk: Option<&TakeoverListener>,
+    listener: Option<&TakeoverListener>,
 ) -> Option<std::os::unix::net::UnixStream> {
-    match desk {
-        Some(desk) => desk.next().await.ok(),
+    match listener {
+        Some(listener) => listener.next().await.ok(),
         None => std::future::pending().await,
     }
 }
@@ -554,9 +554,9 @@ mod tests {
         "#;
         let settings = parse_gateway(&dir.path().join("gateway.toml"), text).unwrap();
         let parts = GatewayParts::read(&settings, None).unwrap();
-        let desk = TakeoverListener::open(dir.path()).unwrap();
+        let listener = TakeoverListener::open(dir.path()).unwrap();
         let former = async {
-            let stream = desk.next().await.unwrap();
+            let stream = listener.next().await.unwrap();
             let sockets: [std::net::TcpListener; 0] = [];
             blocking(move || hand_over(stream, &settings.name, &sockets)).await
         };

@@ -20,7 +20,7 @@ use crate::node::inbox::Inbox;
 type Views = watch::Receiver<Option<Arc<View>>>;
 
 /// A file's modification time and size.
-type Stamp = Option<(SystemTime, u64)>;
+type FileVersion = Option<(SystemTime, u64)>;
 
 /// The watcher's evidence about whether the file was modified after the last configuration change.
 #[derive(Clone, Copy)]
@@ -46,7 +46,7 @@ enum ClusterFileCheck {
 pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
     let mut turn = tokio::time::interval(CLUSTER_FILE_EVERY);
     turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut last = (stamp(&file).await, 0);
+    let mut last = (file_version(&file).await, 0);
     loop {
         turn.tick().await;
         // Without a quorum, this controller's configuration may be stale.
@@ -56,7 +56,7 @@ pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
             view.in_quorum && !view.ledger.members().retired.contains_key(&view.member)
         });
         let Some(ledger) = in_touch.map(|view| Arc::clone(&view.ledger)) else { continue };
-        let now = (stamp(&file).await, ledger.config_version());
+        let now = (file_version(&file).await, ledger.config_version());
         if now == last {
             continue;
         }
@@ -91,7 +91,7 @@ pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
     }
 }
 
-async fn stamp(file: &Path) -> Stamp {
+async fn file_version(file: &Path) -> FileVersion {
     let found = tokio::fs::metadata(file).await.ok()?;
     Some((found.modified().ok()?, found.len()))
 }

@@ -20,13 +20,13 @@ use crate::node::secrets::Secrets;
 
 /// The certificates and secrets that a controller reloads.
 #[derive(Clone, Debug)]
-pub(crate) struct Reloaded {
+pub(crate) struct ReloadableCredentials {
     certificates: Certificates,
     console: Option<ConsoleCertificate>,
     secrets: Secrets,
 }
 
-impl Reloaded {
+impl ReloadableCredentials {
     pub(crate) fn of(parts: &NodeParts) -> Self {
         let NodeParts { certificates, console, secrets, .. } = parts.clone();
         Self { certificates, console, secrets }
@@ -89,7 +89,7 @@ impl Reloaded {
 
 /// Polls for changes and reports each to the kernel. Runs until the future is dropped.
 pub(crate) async fn report_to_kernel(
-    reloaded: Reloaded,
+    reloaded: ReloadableCredentials,
     parties: Arc<Parties>,
     kernel: NodeBackend,
 ) {

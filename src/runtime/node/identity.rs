@@ -13,14 +13,14 @@ use crate::limits::IDENTITY_CHECK_EVERY;
 use crate::node::parties::Parties;
 
 /// The sources of an [`IdentityReport`].
-pub(crate) struct IdentityChecks {
+pub(crate) struct IntegrityChecks {
     pub(crate) name: MemberName,
     pub(crate) store: Arc<StoreCheck>,
     pub(crate) clones: Clones,
     pub(crate) parties: Arc<Parties>,
 }
 
-impl IdentityChecks {
+impl IntegrityChecks {
     /// Keeps `identity` in the controller's report current until the future is dropped.
     pub(crate) async fn run(self, report: watch::Sender<ControllerReport>) {
         let mut reported = IdentityReport::default();

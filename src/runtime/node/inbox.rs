@@ -300,7 +300,7 @@ impl Inbox {
         self.shared.room.notify_waiters();
     }
 
-    /// Returns the next input, waiting at most `patience` for one.
+    /// Returns the next input, waiting at most `time_limit` for one.
     pub fn take(&self, time_limit: Duration) -> InboxPoll {
         let mut waiting = self.lock();
         if waiting.is_empty() && !time_limit.is_zero() {

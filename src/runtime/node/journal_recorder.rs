@@ -230,9 +230,9 @@ mod tests {
         (JournalRecorder::new(sender, Arc::default(), ended, Moment::default()), notes)
     }
 
-    fn turn(scribe: &mut JournalRecorder, input: &Input) {
-        scribe.takes(Moment::default(), input);
-        scribe.turned(Moment::default(), || None);
+    fn turn(recorder: &mut JournalRecorder, input: &Input) {
+        recorder.takes(Moment::default(), input);
+        recorder.turned(Moment::default(), || None);
     }
 
     fn frame(bytes: usize) -> Input {
@@ -241,30 +241,30 @@ mod tests {
 
     #[test]
     fn notes_beyond_queue_limit_are_dropped_and_counted() {
-        let (mut scribe, notes) = unread();
+        let (mut recorder, notes) = unread();
         for _ in 0..JOURNAL_NOTES {
-            turn(&mut scribe, &Input::TimePassed);
+            turn(&mut recorder, &Input::TimePassed);
         }
-        assert!(scribe.lost.is_none());
-        turn(&mut scribe, &Input::TimePassed);
-        assert_eq!(scribe.lost.as_ref().map(|gap| gap.inputs), Some(1));
+        assert!(recorder.lost.is_none());
+        turn(&mut recorder, &Input::TimePassed);
+        assert_eq!(recorder.lost.as_ref().map(|gap| gap.inputs), Some(1));
         // The gap lasts until a new segment begins, even if there is space again.
         notes.try_iter().for_each(drop);
-        turn(&mut scribe, &Input::TimePassed);
-        assert_eq!(scribe.lost.as_ref().map(|gap| gap.inputs), Some(2));
+        turn(&mut recorder, &Input::TimePassed);
+        assert_eq!(recorder.lost.as_ref().map(|gap| gap.inputs), Some(2));
     }
 
     #[test]
     fn byte_limit_drops_notes_but_empty_queue_accepts_oversized_note() {
-        let (mut scribe, _notes) = unread();
+        let (mut recorder, _notes) = unread();
         for _ in 0..4 {
-            turn(&mut scribe, &frame(JOURNAL_BYTES / 4));
+            turn(&mut recorder, &frame(JOURNAL_BYTES / 4));
         }
-        assert!(scribe.lost.is_none());
-        turn(&mut scribe, &frame(1));
-        assert_eq!(scribe.lost.as_ref().map(|gap| gap.inputs), Some(1));
-        let (mut scribe, _notes) = unread();
-        turn(&mut scribe, &frame(JOURNAL_BYTES + 1));
-        assert!(scribe.lost.is_none());
+        assert!(recorder.lost.is_none());
+        turn(&mut recorder, &frame(1));
+        assert_eq!(recorder.lost.as_ref().map(|gap| gap.inputs), Some(1));
+        let (mut recorder, _notes) = unread();
+        turn(&mut recorder, &frame(JOURNAL_BYTES + 1));
+        assert!(recorder.lost.is_none());
     }
 }

@@ -59,7 +59,7 @@ impl Drop for KernelThread {
 }
 
 impl KernelThread {
-    /// Starts the state machine, with the wall clock as its first input. `scribe` records inputs
+    /// Starts the state machine, with the wall clock as its first input. `recorder` records inputs
     /// and outputs for the replay journal.
     ///
     /// A panic aborts the whole process. A state machine that broke an invariant must not keep
@@ -68,11 +68,11 @@ impl KernelThread {
         inbox: Inbox,
         clock: Clock,
         machine: impl Machine,
-        hands: impl OutputHandler,
-        scribe: Option<JournalRecorder>,
+        handler: impl OutputHandler,
+        recorder: Option<JournalRecorder>,
     ) -> io::Result<Self> {
         inbox.wall_clock(clock.wall());
-        let turns = KernelLoop { inbox: inbox.clone(), clock, machine, hands, scribe };
+        let turns = KernelLoop { inbox: inbox.clone(), clock, machine, handler, recorder };
         let thread = std::thread::Builder::new()
             .name("kernel".to_owned())
             .spawn(move || or_abort("kernel", || turns.run()))?;
@@ -104,8 +104,8 @@ struct KernelLoop<M, H> {
     inbox: Inbox,
     clock: Clock,
     machine: M,
-    hands: H,
-    scribe: Option<JournalRecorder>,
+    handler: H,
+    recorder: Option<JournalRecorder>,
 }
 
 /// The state machine's next wake-up time and the timer behind it.
@@ -125,7 +125,7 @@ impl<M: Machine, H: OutputHandler> KernelLoop<M, H> {
             let taken = if due && wake.busy_turns == 0 {
                 InboxPoll::Nothing
             } else {
-                self.inbox.take(self.patience(&wake))
+                self.inbox.take(self.time_limit(&wake))
             };
             let input = match taken {
                 InboxPoll::Input(input) => input,
@@ -166,33 +166,33 @@ impl<M: Machine, H: OutputHandler> KernelLoop<M, H> {
     fn turn(&mut self, input: Input, wake: &mut Wake) {
         let kind = input.kind();
         let now = self.clock.now();
-        if let Some(scribe) = &mut self.scribe {
-            scribe.takes(now, &input);
+        if let Some(recorder) = &mut self.recorder {
+            recorder.takes(now, &input);
         }
         self.machine.handle(now, input);
         // Send replies last, so that a client that reads right after its reply sees this turn's
         // view.
         let mut replies = Vec::new();
         while let Some(output) = self.machine.poll() {
-            if let Some(scribe) = &mut self.scribe {
-                scribe.gives(&output);
+            if let Some(recorder) = &mut self.recorder {
+                recorder.gives(&output);
             }
             match output {
                 // A moment in the past means at once, and must not count as a delay.
                 Output::WaitUntil(at, why) => (wake.moment, wake.why) = (at.max(now), Some(why)),
                 reply @ Output::Reply { .. } => replies.push(reply),
-                output => self.hands.carry_out(output),
+                output => self.handler.carry_out(output),
             }
         }
-        replies.into_iter().for_each(|reply| self.hands.carry_out(reply));
-        if let Some(scribe) = &mut self.scribe {
-            scribe.turned(now, || self.machine.copy());
+        replies.into_iter().for_each(|reply| self.handler.carry_out(reply));
+        if let Some(recorder) = &mut self.recorder {
+            recorder.turned(now, || self.machine.copy());
         }
         let took = self.clock.now().since(now);
         metrics::histogram!(HANDLE_SECONDS, "input" => kind).record(took);
     }
 
-    fn patience(&self, wake: &Wake) -> Duration {
+    fn time_limit(&self, wake: &Wake) -> Duration {
         let shortest = if wake.busy_turns == 0 { Duration::ZERO } else { SHORTEST_SLEEP };
         wake.moment.since(self.clock.now()).clamp(shortest, LONGEST_SLEEP)
     }

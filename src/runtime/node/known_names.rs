@@ -13,7 +13,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use crate::limits::KNOWN_NAMES_EVERY;
 
 /// Resolves the names periodically until the future is dropped.
-pub(crate) async fn keep(names: Names, views: watch::Receiver<Option<Arc<View>>>) {
+pub(crate) async fn keep_resolved(names: Names, views: watch::Receiver<Option<Arc<View>>>) {
     let mut turn = interval(KNOWN_NAMES_EVERY);
     turn.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

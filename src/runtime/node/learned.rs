@@ -56,7 +56,10 @@ pub(crate) async fn save(data_dir: &Path, learned: Arc<Learned>) {
 
 /// Updates the gauges after each comparison window and saves periodically, until the future is
 /// dropped.
-pub(crate) async fn keep(data_dir: PathBuf, views: watch::Receiver<Option<Arc<View>>>) {
+pub(crate) async fn save_periodically(
+    data_dir: PathBuf,
+    views: watch::Receiver<Option<Arc<View>>>,
+) {
     let mut turn = interval(GAUGES_EVERY);
     turn.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut shown = None;

@@ -43,7 +43,7 @@ pub struct NodeOutputs {
 
 impl std::fmt::Debug for NodeOutputs {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("NodeHands").finish_non_exhaustive()
+        f.debug_struct("NodeOutputs").finish_non_exhaustive()
     }
 }
 

@@ -27,17 +27,17 @@ const NOTICE_MS: u64 = CERTIFICATE_DAYS.unsigned_abs() * 86_400_000;
 #[derive(Debug)]
 pub struct Parties {
     certificates: Certificates,
-    guests: ConnectedPeers,
+    peers: ConnectedPeers,
     /// The tokens from the local token file.
     tokens: Current<Arc<Tokens>>,
     visitors: Visitors,
 }
 
 impl Parties {
-    pub(crate) fn new(parts: &NodeParts, guests: ConnectedPeers) -> Self {
+    pub(crate) fn new(parts: &NodeParts, peers: ConnectedPeers) -> Self {
         let certificates = parts.certificates.clone();
         let tokens = parts.secrets.tokens.clone();
-        Self { certificates, guests, tokens, visitors: Visitors::default() }
+        Self { certificates, peers, tokens, visitors: Visitors::default() }
     }
 
     pub(crate) fn visited(&self, visit: Visit) {
@@ -78,7 +78,7 @@ impl Parties {
             let expires = own.until();
             return Party { age_ms: Some(0), trusts, signer, expires, fault, ..party };
         }
-        let Some(shown) = self.guests.shown_by(id) else { return party };
+        let Some(shown) = self.peers.shown_by(id) else { return party };
         Party {
             age_ms: Some(0),
             trusts: shown.trusts.clone(),

@@ -12,7 +12,10 @@ use tokio::sync::watch;
 
 /// Writes the backup into the data directory once every controller supports a newer ruleset, and
 /// again with the last state before the raise. Runs until the controller stops.
-pub(crate) async fn keep(data_dir: PathBuf, mut views: watch::Receiver<Option<Arc<View>>>) {
+pub(crate) async fn back_up_before_upgrade(
+    data_dir: PathBuf,
+    mut views: watch::Receiver<Option<Arc<View>>>,
+) {
     let mut before: Option<Arc<View>> = None;
     while views.changed().await.is_ok() {
         let Some(view) = views.borrow_and_update().clone() else { continue };

@@ -20,8 +20,9 @@ pub(crate) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<(
     let controller = parts.member.name.as_str();
     let backups = parts.backup.clone().map(|it| Arc::new(Backups::new(it, cluster, controller)));
     let schedule = backups.clone().map(|backups| tokio::spawn(backups.run(shell.backend())));
-    let before_raise = tokio::spawn(raise_backup::keep(parts.data_dir.clone(), shell.view()));
-    let compared = tokio::spawn(learned::keep(parts.data_dir.clone(), shell.view()));
+    let before_raise =
+        tokio::spawn(raise_backup::back_up_before_upgrade(parts.data_dir.clone(), shell.view()));
+    let compared = tokio::spawn(learned::save_periodically(parts.data_dir.clone(), shell.view()));
     let inbox = shell.inbox();
     let views = shell.view();
     let lineages = shell.transport().lineages();

@@ -112,7 +112,7 @@ impl DnsServers {
 
     /// Returns the data that a node's server answers from, if it is running.
     pub(super) fn served(&self, place: usize) -> Option<&ServedZones> {
-        self.servers[place].as_ref().map(|desk| &desk.served)
+        self.servers[place].as_ref().map(|server| &server.served)
     }
 
     /// Passes a node's newly published state (view) to its server, which serves it unless it has
@@ -125,22 +125,22 @@ impl DnsServers {
         view: &View,
     ) {
         let now = Moment::from_micros(env.now);
-        let Some(desk) = &mut self.servers[place] else { return };
-        desk.following.shown(now, view);
+        let Some(server) = &mut self.servers[place] else { return };
+        server.following.shown(now, view);
         self.serve(env, processes, place);
     }
 
     fn serve(&mut self, env: &mut Env, processes: &Processes, place: usize) {
-        let Some(desk) = &mut self.servers[place] else { return };
-        let served = desk.following.served();
-        if desk.served == served {
+        let Some(server) = &mut self.servers[place] else { return };
+        let served = server.following.served();
+        if server.served == served {
             return;
         }
         let own = processes.nodes[place].view.as_ref().map(|view| &view.zones);
         let follows =
             own.is_some_and(|own| served.zones.iter().any(|(of, zone)| own.get(of) != Some(zone)));
-        if let Some(desk) = &mut self.servers[place] {
-            desk.served = served;
+        if let Some(server) = &mut self.servers[place] {
+            server.served = served;
         }
         if follows {
             env.see(Class::FollowedAnswer);
@@ -180,12 +180,12 @@ impl DnsServers {
     ) {
         let now = env.now;
         let moment = Moment::from_micros(env.now);
-        let Some(desk) = &mut self.servers[place] else { return };
-        if now - desk.looked > STOOD_STILL {
-            desk.following.woke(moment);
+        let Some(server) = &mut self.servers[place] else { return };
+        if now - server.looked > STOOD_STILL {
+            server.following.woke(moment);
         }
-        desk.looked = now;
-        if !desk.following.doubts() {
+        server.looked = now;
+        if !server.following.doubts() {
             return;
         }
         let others = in_touch(env, processes, place);
@@ -197,31 +197,31 @@ impl DnsServers {
             .into_iter()
             .filter_map(|which| gateways.all[which].names())
             .collect();
-        let Some(desk) = &mut self.servers[place] else { return };
-        let followees = desk.following.followees();
+        let Some(server) = &mut self.servers[place] else { return };
+        let followees = server.following.followees();
         let founders = env.cluster.members.keys();
         for &controller in founders.chain(env.book.seats.keys()) {
             let answer = offers.iter().find(|(offers, _)| *offers == env.book.seat_of(controller));
-            let Some(desk) = &mut self.servers[place] else { return };
+            let Some(server) = &mut self.servers[place] else { return };
             match answer.filter(|_| followees.iter().any(|(known, _)| *known == controller)) {
                 Some((_, names)) => {
-                    let news = desk.streams.entry(controller).or_default().next(names.clone());
-                    desk.following.told(controller, &news);
+                    let news = server.streams.entry(controller).or_default().next(names.clone());
+                    server.following.told(controller, &news);
                 }
                 None => {
-                    desk.streams.remove(&controller);
-                    desk.following.lost(controller);
+                    server.streams.remove(&controller);
+                    server.following.lost(controller);
                 }
             }
         }
-        let Some(desk) = &mut self.servers[place] else { return };
+        let Some(server) = &mut self.servers[place] else { return };
         for names in relayed {
-            if desk.following.offered(moment, names.revision) == Offer::Wanted {
-                desk.following.relayed(moment, &names);
+            if server.following.offered(moment, names.revision) == Offer::Wanted {
+                server.following.relayed(moment, &names);
             }
         }
-        if desk.asked.is_none_or(|asked| now >= asked + SERIAL_QUERY_INTERVAL) {
-            desk.asked = Some(now);
+        if server.asked.is_none_or(|asked| now >= asked + SERIAL_QUERY_INTERVAL) {
+            server.asked = Some(now);
             self.ask_serials(env, processes, place);
         }
         self.serve(env, processes, place);
@@ -229,8 +229,8 @@ impl DnsServers {
 
     /// Runs one round of queries for zone serials. Reachable servers respond at once.
     fn ask_serials(&mut self, env: &Env, processes: &Processes, place: usize) {
-        let Some(desk) = &self.servers[place] else { return };
-        let serials: Vec<(String, u32)> = desk
+        let Some(server) = &self.servers[place] else { return };
+        let serials: Vec<(String, u32)> = server
             .following
             .questions()
             .into_iter()
@@ -245,10 +245,10 @@ impl DnsServers {
             })
             .collect();
         let now = Moment::from_micros(env.now);
-        if let Some(desk) = &mut self.servers[place] {
-            desk.following.answered(now, now, serials);
-            if !desk.following.doubts() {
-                desk.streams.clear();
+        if let Some(server) = &mut self.servers[place] {
+            server.following.answered(now, now, serials);
+            if !server.following.doubts() {
+                server.streams.clear();
             }
         }
     }
@@ -289,10 +289,12 @@ impl DnsServers {
             .map(|place| {
                 let smooth = !env.ways.is_shut(place, Outsider::Resolvers)
                     && !env.ways.is_rough(place, Outsider::Resolvers);
-                let desk = self.servers[place].as_ref();
-                let serves = desk.filter(|desk| !desk.served.zones.is_empty());
+                let server = self.servers[place].as_ref();
+                let serves = server.filter(|server| !server.served.zones.is_empty());
                 let runs_on = processes.is_running_unpaused(place);
-                serves.filter(|_| runs_on).map(|desk| QueryableServer { born: desk.born, smooth })
+                serves
+                    .filter(|_| runs_on)
+                    .map(|server| QueryableServer { born: server.born, smooth })
             })
             .collect();
         if self.asked.0 != asked {

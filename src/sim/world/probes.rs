@@ -143,7 +143,7 @@ fn predict_probe(
 }
 
 /// Returns what a probe adds to its timeout once its handshake has measured the distance, as in
-/// `edge::probe`.
+/// `io::probe`.
 fn allowance(kind: &ProbeKind, distance: Micros) -> Micros {
     let round_trips = if kind.connects() { kind.round_trips() } else { 0 };
     let allowance = RoundTrip::allowance(Duration::from_micros(distance)) * round_trips;

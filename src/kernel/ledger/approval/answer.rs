@@ -5,7 +5,7 @@ use std::sync::Arc;
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{AskId, Field, reasons};
 
-use super::apply::end_ask;
+use super::apply::close_request;
 use super::ask::AskState;
 use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::lease::device::approve_certificate;
@@ -126,7 +126,7 @@ fn approve_proposal(
             Outcome::Done {}
         }
         Err(why) => {
-            end_ask(ledger, entry, id, AskState::Over { why: why.reason() });
+            close_request(ledger, entry, id, AskState::Over { why: why.reason() });
             ledger.set_timers();
             Outcome::Refused(why)
         }

@@ -104,18 +104,28 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, moved: Mo
 }
 
 /// Closes a request because the leader found that its cause is gone.
-pub(crate) fn ask_over(ledger: &mut Ledger, entry: &mut Entry, id: AskId, why: Reason) {
+pub(crate) fn close_obsolete_request(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    id: AskId,
+    why: Reason,
+) {
     let Some(ask) = ledger.asks().get(&id) else { return };
     if ask.state.live() {
-        end_ask(ledger, entry, id, AskState::Over { why: ledger.bounded(why) });
+        close_request(ledger, entry, id, AskState::Over { why: ledger.bounded(why) });
     } else if ledger.groups().get(&ask.group).is_some_and(|state| state.ask == Some(id)) {
-        let_go_of_ask(ledger, id);
+        unlink_request(ledger, id);
     }
     ledger.set_timers();
 }
 
 /// Closes a request, which allows a new one for its group.
-pub(crate) fn end_ask(ledger: &mut Ledger, entry: &mut Entry, id: AskId, mut state: AskState) {
+pub(crate) fn close_request(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    id: AskId,
+    mut state: AskState,
+) {
     if let AskState::Over { why } = &mut state {
         ledger.form().convert(why);
     }
@@ -132,12 +142,12 @@ pub(crate) fn end_ask(ledger: &mut Ledger, entry: &mut Entry, id: AskId, mut sta
     };
     ask.state = state;
     let group = ask.group.clone();
-    let_go_of_ask(ledger, id);
+    unlink_request(ledger, id);
     entry.applied.push(Applied::Ask(id));
     ledger.emit(entry, EventKind::Ask, Some(group), text);
 }
 
-pub(crate) fn let_go_of_ask(ledger: &mut Ledger, id: AskId) {
+pub(crate) fn unlink_request(ledger: &mut Ledger, id: AskId) {
     let Some(ask) = ledger.approvals.asks.get(&id) else { return };
     if let Some(state) = ledger.groups.approval_mut(&ask.group, ApprovalKey(()))
         && *state.ask == Some(id)
@@ -148,7 +158,7 @@ pub(crate) fn let_go_of_ask(ledger: &mut Ledger, id: AskId) {
 
 /// Closes the group's request because the switchover `by` has started, either as a result of the
 /// approval or instead of it.
-pub(crate) fn ask_is_moot(
+pub(crate) fn close_request_on_switchover(
     ledger: &mut Ledger,
     entry: &mut Entry,
     group: &GroupName,
@@ -161,11 +171,11 @@ pub(crate) fn ask_is_moot(
         .is_some_and(|switchover| switchover.kind == crate::switchover::Kind::Approved);
     let live = ledger.asks().get(&id).is_some_and(|ask| ask.state.live());
     if approved {
-        end_ask(ledger, entry, id, AskState::Switched { switchover: by });
+        close_request(ledger, entry, id, AskState::Switched { switchover: by });
     } else if live {
-        end_ask(ledger, entry, id, AskState::Over { why: reasons::approval_superseded(&by) });
+        close_request(ledger, entry, id, AskState::Over { why: reasons::approval_superseded(&by) });
     } else {
-        let_go_of_ask(ledger, id);
+        unlink_request(ledger, id);
     }
     ledger.set_timers();
 }
@@ -174,7 +184,7 @@ pub(crate) fn ask_is_moot(
 pub(crate) fn expire_asks(ledger: &mut Ledger, entry: &mut Entry) {
     let now = ledger.time;
     let current = ledger.groups().values().filter_map(|state| state.ask);
-    let current = current.chain(ledger.approvals.live_certificates().map(|ask| ask.id));
+    let current = current.chain(ledger.approvals.live_certifications().map(|ask| ask.id));
     let current = current.chain(ledger.approvals.live_proposals().map(|(ask, _)| ask.id));
     let current = current.chain(ledger.approvals.live_reliefs().map(|ask| ask.id));
     let late: Vec<AskId> =
@@ -187,11 +197,11 @@ pub(crate) fn expire_asks(ledger: &mut Ledger, entry: &mut Entry) {
                 None => reasons::approved_but_unconfirmed(),
             },
             _ => {
-                let_go_of_ask(ledger, id);
+                unlink_request(ledger, id);
                 continue;
             }
         };
-        end_ask(ledger, entry, id, AskState::Over { why });
+        close_request(ledger, entry, id, AskState::Over { why });
     }
 }
 
@@ -214,7 +224,7 @@ pub(crate) fn drop_asks_of_gone_groups(ledger: &mut Ledger, entry: &mut Entry) {
         .map(|ask| ask.id)
         .collect();
     for id in gone {
-        end_ask(ledger, entry, id, AskState::Over { why: reasons::group_removed() });
+        close_request(ledger, entry, id, AskState::Over { why: reasons::group_removed() });
     }
 }
 
@@ -235,7 +245,7 @@ pub(crate) fn end_proposals(
         } else {
             AskState::Over { why: reasons::approval_superseded(&by) }
         };
-        end_ask(ledger, entry, id, state);
+        close_request(ledger, entry, id, state);
     }
 }
 
@@ -245,21 +255,21 @@ pub(crate) fn void_proposals(ledger: &mut Ledger, entry: &mut Entry) {
     let all: Vec<AskId> = ledger.approvals.live_proposals().map(|(ask, _)| ask.id).collect();
     for id in all {
         let why = reasons::config_changed();
-        end_ask(ledger, entry, id, AskState::Over { why });
+        close_request(ledger, entry, id, AskState::Over { why });
     }
 }
 
 /// Closes the group's pending certifications, because its fence has ended.
-pub(crate) fn void_certificates(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) {
+pub(crate) fn close_certifications(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) {
     let void: Vec<AskId> = ledger
         .approvals
-        .live_certificates()
+        .live_certifications()
         .filter(|ask| ask.group == *group)
         .map(|ask| ask.id)
         .collect();
     for id in void {
         let why = reasons::fence_ended();
-        end_ask(ledger, entry, id, AskState::Over { why });
+        close_request(ledger, entry, id, AskState::Over { why });
     }
 }
 

@@ -154,7 +154,7 @@ impl ApprovalStore {
     }
 
     /// Returns the live requests that certify a fence.
-    pub(crate) fn live_certificates(&self) -> impl Iterator<Item = &Arc<ApprovalRequest>> {
+    pub(crate) fn live_certifications(&self) -> impl Iterator<Item = &Arc<ApprovalRequest>> {
         self.asks.values().filter(|ask| ask.state.live() && ask.certifies.is_some())
     }
 

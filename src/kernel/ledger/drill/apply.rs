@@ -13,7 +13,7 @@ use super::next::{NextDrillStep, next_of_drill};
 use super::state::DrillKey;
 use super::status::rehearses;
 use crate::drill::{self, Drill, DrillKind, Event, State};
-use crate::ledger::approval::apply::{end_ask, let_go_of_ask};
+use crate::ledger::approval::apply::{close_request, unlink_request};
 use crate::ledger::author::shortened;
 use crate::ledger::conditions::rules::known_rules;
 use crate::ledger::state::{Entry, Ledger};
@@ -245,9 +245,9 @@ fn forget_rehearsed_ask(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill) {
     let Some(ask) = ask.filter(|ask| ask.index >= drill.id.index) else { return };
     if ledger.asks().get(&ask).is_some_and(|ask| ask.state.live()) {
         let why = reasons::drill_over(&drill.id);
-        end_ask(ledger, entry, ask, AskState::Over { why });
+        close_request(ledger, entry, ask, AskState::Over { why });
     } else {
-        let_go_of_ask(ledger, ask);
+        unlink_request(ledger, ask);
     }
 }
 

@@ -9,7 +9,7 @@ use biplane_model::{AskId, DeviceName, Field, GroupName, HostName, PlaneName, Re
 
 use super::fence::change_lease;
 use crate::lease::{DeviceRequestId, FencedBy, GroupLease};
-use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
+use crate::ledger::approval::apply::{close_request, forget_old_asks, insert_ask};
 use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
@@ -115,7 +115,7 @@ pub(crate) fn certify(
     let not_exclusive = || RefusalReason::NotExclusive(group.clone());
     let lease = ledger.last_tenure(group).ok_or_else(not_exclusive)?;
     let (fence, hosts) = lease.may_be_certified(plane, fence).map_err(RefusalReason::Lease)?;
-    let open = ledger.approvals.live_certificates().find(|ask| ask.group == *group);
+    let open = ledger.approvals.live_certifications().find(|ask| ask.group == *group);
     if let Some((ask, certifies)) = open.and_then(|ask| Some((ask, ask.certifies.as_ref()?))) {
         // This is a retry if the same operator sent it. Another operator must approve the open
         // request instead.
@@ -183,7 +183,7 @@ pub(crate) fn approve_certificate(
         Ok(())
     };
     if let Err(why) = change_lease(&mut ledger.leases, entry, &ask.group, certified) {
-        end_ask(ledger, entry, ask.id, AskState::Over { why: why.reason() });
+        close_request(ledger, entry, ask.id, AskState::Over { why: why.reason() });
         return Outcome::Refused(why);
     }
     ledger.routing.revise(entry.index);
@@ -194,7 +194,7 @@ pub(crate) fn approve_certificate(
     for host in hosts {
         note_fencing(ledger, &ask.group, host, by.clone(), true, &reason.into());
     }
-    end_ask(ledger, entry, ask.id, AskState::Certified { done });
+    close_request(ledger, entry, ask.id, AskState::Certified { done });
     ledger.set_timers();
     Outcome::Done {}
 }

@@ -13,7 +13,7 @@ use super::unreturned::{note_replaced, note_silent, unconfirmed_agents};
 use crate::lease::{
     GroupLease, Holder, LeaseEntry, Proof, RegisteredHolder, Run, TenureError, Unwell,
 };
-use crate::ledger::approval::apply::void_certificates;
+use crate::ledger::approval::apply::close_certifications;
 use crate::ledger::author::shortened;
 use crate::ledger::database::apply::{
     agent_registered, check_only_agent, configure_databases, lease_began,
@@ -256,7 +256,7 @@ pub(crate) fn dissolve(
         Ok(()) => {
             Arc::make_mut(&mut ledger.leases.tenures).remove(group);
             ledger.leases.clear_unconfirmed_stops(|_, _, of| of == group);
-            void_certificates(ledger, entry, group);
+            close_certifications(ledger, entry, group);
             ledger.routing.revise(entry.index);
             let text = if ledger.groups().contains_key(group) {
                 reasons::lease_dissolved(&group)
@@ -312,7 +312,7 @@ pub(crate) fn open_plane(
         lease.activate(plane.clone(), epoch)
     })?;
     ledger.routing.revise(entry.index);
-    void_certificates(ledger, entry, group);
+    close_certifications(ledger, entry, group);
     lease_began(ledger, entry, group, plane);
     let how = match proof {
         Proof::Waited => reasons::leases_expired(),

@@ -14,7 +14,7 @@ use biplane_model::{
 use super::record::{Restored, TOKENS_RESTORED};
 use crate::ledger::access::token::AccessStore;
 use crate::ledger::alarm::apply::update_alarms;
-use crate::ledger::approval::apply::{end_ask, let_go_of_ask};
+use crate::ledger::approval::apply::{close_request, unlink_request};
 use crate::ledger::author::{OperatorChange, shortened};
 use crate::ledger::drill::apply::end_drill;
 use crate::ledger::evacuation::apply::{abort_evacuation, follow_evacuation};
@@ -237,9 +237,9 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
     follow_evacuation(ledger, entry);
     for (id, ask) in Arc::clone(ledger.asks()).iter() {
         if ask.state.live() {
-            end_ask(ledger, entry, *id, AskState::Over { why: why() });
+            close_request(ledger, entry, *id, AskState::Over { why: why() });
         }
-        let_go_of_ask(ledger, *id);
+        unlink_request(ledger, *id);
     }
 }
 

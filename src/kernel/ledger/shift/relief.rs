@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::apply::begin_shift;
 use super::command::ShiftCommand;
 use super::state::ShiftKey;
-use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
+use crate::ledger::approval::apply::{close_request, forget_old_asks, insert_ask};
 use crate::ledger::author::Attribution;
 use crate::ledger::drill::relief::{lend_group, note_relief};
 use crate::ledger::state::{Entry, Ledger};
@@ -164,7 +164,7 @@ pub(crate) fn approve_relief(
         Some(shift) => AskState::Shifted { done, shift },
         None => AskState::Over { why: reasons::route_changed() },
     };
-    end_ask(ledger, entry, *id, state);
+    close_request(ledger, entry, *id, state);
     ledger.set_timers();
 }
 

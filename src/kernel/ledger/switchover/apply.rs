@@ -17,7 +17,7 @@ use super::passed_over::passed_over_by;
 use super::recheck::{check_holds, check_resume};
 use super::step::Transition;
 use super::wake::wake_for_switchover;
-use crate::ledger::approval::apply::{ask_is_moot, end_proposals};
+use crate::ledger::approval::apply::{close_request_on_switchover, end_proposals};
 use crate::ledger::drill::status::{drill_leaves_healthy, of_drill};
 use crate::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
 use crate::ledger::lease::unreturned::missing_stop_reports;
@@ -146,7 +146,7 @@ pub(crate) fn begin_switchover(
         ledger.drills.note_switchover(drill, id);
     }
     ledger.emit(entry, EventKind::Switchover, Some(group.clone()), text);
-    ask_is_moot(ledger, entry, &group, id);
+    close_request_on_switchover(ledger, entry, &group, id);
     end_proposals(ledger, entry, &group, id);
     wake_for_switchover(ledger, entry, id);
     entry.applied.push(Applied::Switchover(id));

@@ -8,7 +8,7 @@ use biplane_model::{AskId, reasons};
 use super::admit::{Authorization, admit_switch, fail_on_first};
 use super::command::{Move, Proposal, SwitchCommand};
 use crate::ledger::access::proposer::is_from_proposer;
-use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
+use crate::ledger::approval::apply::{close_request, forget_old_asks, insert_ask};
 use crate::ledger::author::shortened;
 use crate::ledger::since::RECHECKS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
@@ -51,7 +51,7 @@ pub(crate) fn propose(
             fail_on_first(ledger.against_switch(&switch, Authorization::Two))?;
         }
         let why = reasons::proposal_replaced(&switch.by);
-        end_ask(ledger, entry, ask, AskState::Over { why });
+        close_request(ledger, entry, ask, AskState::Over { why });
     }
     // Do not request approval for a switchover that could not start.
     let wanted = admit_switch(ledger, &switch, Authorization::Two)?;
