@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use biplane_kernel::driver::{ConfigVersion, Failure, Observed, Stamp, Wanted, detail};
 use biplane_model::{Epoch, whole_ms};
+use biplane_net::headers::RequestHeaders;
 use biplane_net::signature::signature;
 use hyper::Method;
 use serde::Deserialize;
@@ -41,6 +42,14 @@ struct ObserveResponse {
     routes: Option<BTreeMap<String, u64>>,
 }
 
+/// The output of a successful call.
+#[derive(Debug, Default)]
+struct Output {
+    text: String,
+    /// The secrets of the request, which the text may quote.
+    sent: RequestHeaders,
+}
+
 impl External {
     /// Makes one call, and returns the output of a successful one.
     async fn call(
@@ -48,7 +57,7 @@ impl External {
         action: &str,
         wanted: &Wanted,
         expected: Option<Epoch>,
-    ) -> Result<String, Failure> {
+    ) -> Result<Output, Failure> {
         let body = json!({
             "version": 1,
             "action": action,
@@ -71,7 +80,7 @@ impl External {
                 let words = [&words[..], &[action.to_owned()]].concat();
                 let ended = command::run(&words, body.as_bytes()).await?;
                 match ended.status.code() {
-                    Some(0) => Ok(ended.output),
+                    Some(0) => Ok(Output { text: ended.output, ..Output::default() }),
                     Some(10) => Err(Failure::Newer),
                     Some(11) => Err(Failure::Foreign(ended.summary())),
                     Some(12) => Err(Failure::Denied(ended.summary())),
@@ -102,7 +111,7 @@ impl External {
                 };
                 let answer = self.http.send(url, call).await?;
                 if answer.status.is_success() {
-                    return Ok(answer.body);
+                    return Ok(Output { text: answer.body, sent: answer.sent });
                 }
                 Err(match answer.failure(&url.authority(), &answer.body) {
                     Failure::Invalid(text) if answer.status == 423 => Failure::Foreign(text),
@@ -115,12 +124,16 @@ impl External {
 
 /// Parses the response to `observe`. `stores_epoch` is true if the program or webhook is
 /// responsible for the stamp.
-fn parse_observed(answer: &str, wanted: &Wanted, stores_epoch: bool) -> Result<Observed, Failure> {
+fn parse_observed(
+    answer: &Output,
+    wanted: &Wanted,
+    stores_epoch: bool,
+) -> Result<Observed, Failure> {
     let object: Result<serde_json::Map<_, _>, _> =
-        serde_json::from_str(answer.trim_start_matches('\u{feff}'));
+        serde_json::from_str(answer.text.trim_start_matches('\u{feff}'));
     let shown = object.and_then(|object| serde_json::from_value::<ObserveResponse>(object.into()));
     let shown = shown.map_err(|error| {
-        let error = detail(&error.to_string());
+        let error = detail(&answer.sent.hide(error.to_string()));
         Failure::Invalid(format!(
             "the answer to `observe` is not the expected JSON object: {error}"
         ))
@@ -167,6 +180,18 @@ mod tests {
     use super::super::interface::tests::wanted;
     use super::*;
 
+    fn output(text: &str) -> Output {
+        Output { text: text.to_owned(), ..Output::default() }
+    }
+
+    #[test]
+    fn unexpected_answer_is_quoted_without_the_secrets_of_the_request() {
+        let mut answer = output(r#"{"routes": "no handler for /hook?key=url-key-1"}"#);
+        answer.sent.add_secret("url-key-1");
+        let failure = parse_observed(&answer, &wanted(1, "east", 0), true).unwrap_err();
+        assert!(format!("{failure:?}").contains("/hook?key=***"), "{failure:?}");
+    }
+
     #[test]
     fn observe_compares_weights_if_present_or_else_plane() {
         for (answer, share, matches) in [
@@ -177,11 +202,11 @@ mod tests {
             (r#"{"plane": "east", "routes": {"east": 100, "west": 0}}"#, 25, false),
             ("\u{feff}{}", 0, false),
         ] {
-            let seen = parse_observed(answer, &wanted(1, "east", share), true).unwrap();
+            let seen = parse_observed(&output(answer), &wanted(1, "east", share), true).unwrap();
             assert_eq!(seen.matches, matches, "{answer}");
         }
         for wrong in ["", "ok", "[]", r#"{"epoch": 7}"#, r#"{"routes": {"east": -1}}"#] {
-            let seen = parse_observed(wrong, &wanted(1, "east", 0), true);
+            let seen = parse_observed(&output(wrong), &wanted(1, "east", 0), true);
             assert!(matches!(seen, Err(Failure::Invalid(_))), "{wrong}");
         }
     }

@@ -33,6 +33,8 @@ pub(super) struct Response {
     pub(super) retry_after: Option<Duration>,
     /// Without the request's secrets, unless the status is one of success.
     pub(super) body: String,
+    /// Pass every quote from a successful response through its `hide`.
+    pub(super) sent: RequestHeaders,
 }
 
 /// What a request has beside its URL.
@@ -113,7 +115,8 @@ impl Http {
         } else {
             response.redacted()
         };
-        Ok(Response { status, retry_after: seconds.map(Duration::from_secs), body })
+        let retry_after = seconds.map(Duration::from_secs);
+        Ok(Response { status, retry_after, body, sent: response.sent })
     }
 
     fn tls(&self) -> Result<Option<Arc<ClientConfig>>, Failure> {

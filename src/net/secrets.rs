@@ -9,10 +9,16 @@ const MASK: &str = "***";
 const ELLIPSIS: char = '…';
 /// Redacting a shorter value would garble the error, and no service issues one.
 const SHORTEST_KEY: usize = 6;
-/// A part of a path counts as a key from this length on, if it has both letters and digits.
-const SHORTEST_KEY_IN_PATH: usize = 20;
+/// A shorter part of a path is not taken for a key.
+const SHORTEST_KEY_IN_PATH: usize = 16;
+/// A longer run of letters and digits is not taken for a word of a name.
+const LONGEST_WORD: usize = 12;
+/// This many characters from the start of a secret are redacted wherever they stand, because a server
+/// may cut its quote without marking the cut.
+const TELLING_PREFIX: usize = 12;
 /// A query parameter is secret if its name contains one of these.
-const SECRET_NAMES: &[&str] = &["auth", "code", "key", "pass", "secret", "sig", "token"];
+const SECRET_NAMES: &[&str] =
+    &["auth", "code", "credential", "hmac", "jwt", "key", "pass", "pwd", "secret", "sig", "token"];
 
 /// Returns the keys and signatures in the path and query of a URL, as written and percent-decoded.
 pub(crate) fn in_target(target: &str) -> Vec<String> {
@@ -20,7 +26,8 @@ pub(crate) fn in_target(target: &str) -> Vec<String> {
     let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
     let values = pairs.filter_map(|(name, value)| {
         let name = name.to_ascii_lowercase();
-        SECRET_NAMES.iter().any(|word| name.contains(word)).then_some(value)
+        let is_secret = name != "author" && SECRET_NAMES.iter().any(|word| name.contains(word));
+        is_secret.then_some(value)
     });
     let feishu_key = path.split_once("/bot/v2/hook/").map(|(_, key)| key.trim_end_matches('/'));
     let keys = values.chain(feishu_key).chain(path.split('/').filter(|part| is_random(part)));
@@ -30,9 +37,21 @@ pub(crate) fn in_target(target: &str) -> Vec<String> {
 }
 
 fn is_random(part: &str) -> bool {
-    part.len() >= SHORTEST_KEY_IN_PATH
-        && part.bytes().any(|byte| byte.is_ascii_digit())
-        && part.bytes().any(|byte| byte.is_ascii_alphabetic())
+    let has = |class: fn(&u8) -> bool| part.as_bytes().iter().any(class);
+    let mixes_cases = has(u8::is_ascii_uppercase) && has(u8::is_ascii_lowercase);
+    let mixes_digits = has(u8::is_ascii_digit) && has(u8::is_ascii_alphabetic);
+    part.len() >= SHORTEST_KEY_IN_PATH && (mixes_cases || mixes_digits && !is_name(part))
+}
+
+/// Returns whether a part of a path reads like `k8s-frontend-eu1`, which an error must be able to name.
+fn is_name(part: &str) -> bool {
+    let words = || part.split(['-', '_', '.']);
+    let is_plain = |word: &str| {
+        word.len() > 4
+            && word.bytes().all(|byte| byte.is_ascii_lowercase())
+            && !word.bytes().all(|byte| byte.is_ascii_hexdigit())
+    };
+    words().all(|word| word.len() <= LONGEST_WORD) && words().any(is_plain)
 }
 
 /// Returns the credentials in `Authorization` and in headers such as `X-Amz-Security-Token`, without
@@ -70,11 +89,13 @@ pub(crate) fn redact(text: &str, secret: &str) -> String {
 /// off.
 fn strip_secret<'a>(text: &'a str, secret: &str) -> Option<&'a str> {
     let mut rest = text;
-    for wanted in secret.chars() {
+    for (matched, wanted) in secret.chars().enumerate() {
         match strip_escape(rest, wanted).or_else(|| rest.strip_prefix(wanted)) {
             Some(after) => rest = after,
-            None if rest.len() < text.len() => return strip_to_ellipsis(rest),
-            None => return None,
+            None if matched == 0 => return None,
+            None if matched >= TELLING_PREFIX => return strip_to_ellipsis(rest).or(Some(rest)),
+            None if matched >= SHORTEST_KEY && rest.starts_with("...") => return Some(rest),
+            None => return strip_to_ellipsis(rest),
         }
     }
     Some(rest)
@@ -99,10 +120,16 @@ fn strip_escape(text: &str, wanted: char) -> Option<&str> {
             strip(&wanted.to_string().bytes().map(|it| format!("%{it:02x}")).collect::<String>())
         }
         b'+' if wanted == ' ' => strip("+"),
-        b'\\' if matches!(wanted, '/' | '"' | '\\' | '\'') => {
-            strip(&format!("\\{wanted}")).or_else(|| strip(&format!("\\u{code:04x}")))
+        b'\\' if wanted == '\\' => strip("\\\\").or_else(|| strip("\\u005c")),
+        b'\\' => {
+            // JSON that is quoted in JSON has several backslashes.
+            let escaped = text.trim_start_matches('\\');
+            let unicode = format!("u{code:04x}");
+            let by_code = escaped.split_at_checked(unicode.len());
+            let by_code = by_code.filter(|(start, _)| start.eq_ignore_ascii_case(&unicode));
+            let plain = escaped.strip_prefix(wanted).filter(|_| matches!(wanted, '/' | '"' | '\''));
+            plain.or_else(|| by_code.map(|(_, rest)| rest))
         }
-        b'\\' => strip(&format!("\\u{code:04x}")),
         b'&' => {
             let entities = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;")];
             let named = entities.into_iter().find(|(character, _)| *character == wanted);
@@ -134,6 +161,13 @@ mod tests {
             assert_eq!(redact(text, "s3cr3t"), expected);
         }
         assert_eq!(redact("text", ""), "text");
+        for (text, expected) in [
+            ("bad: abcdef... (cut)", "bad: ***... (cut)"),
+            ("bad: abcdefghijkl [cut]", "bad: *** [cut]"),
+            ("bad: abc... and abcdefgh", "bad: abc... and abcdefgh"),
+        ] {
+            assert_eq!(redact(text, "abcdefghijklmnop"), expected);
+        }
     }
 
     #[test]
@@ -144,6 +178,7 @@ mod tests {
             "k3%2fy%2ba%26b",
             "k3/y%2Ba%26b",
             r"k3\/y+a&b",
+            r"k3\\\/y\\u002ba&b",
             r"k3/y\u002Ba\u0026b",
             "k3&#x2F;y&#43;a&amp;b",
         ] {
@@ -158,6 +193,10 @@ mod tests {
             ("/hook?plane=west-site&apiKey=a%2Bb123", &["a%2Bb123", "a+b123"][..]),
             ("/services/T01/0123456789abcdefghij", &["0123456789abcdefghij"; 2]),
             ("/open-apis/bot/v2/hook/abcdef/", &["abcdef"; 2]),
+            ("/hook?jwt=abc.def&author=biplane", &["abc.def"; 2]),
+            ("/hook/aBcDeFgHiJkLmNoP", &["aBcDeFgHiJkLmNoP"; 2]),
+            ("/3f2b1c4d-abcd-4e5f-8a9b-deadbeefcafe", &["3f2b1c4d-abcd-4e5f-8a9b-deadbeefcafe"; 2]),
+            ("/pools/k8s-frontend-balancer-eu1", &[]),
             ("/api/v2/alerts-of-the-platform-team?key=short", &[]),
         ] {
             assert_eq!(in_target(target), secrets, "{target}");

@@ -115,7 +115,6 @@ impl Api {
             headers.put_basic_auth(&login.user, &password).map_err(Miss::failed)?;
         }
         let tls = self.tls.as_ref().filter(|_| self.url.tls).map(Tls::client_config);
-        let connect_by = Instant::now() + miss::CONNECT;
         let request = Request {
             method,
             url: &self.url,
@@ -124,13 +123,11 @@ impl Api {
             headers,
             body: body.map(Value::to_string).unwrap_or_default().into(),
             tls: tls.transpose().map_err(Miss::failed)?.map(Arc::new),
-            connect_by,
+            connect_by: Instant::now() + miss::CONNECT,
             limits: ResponseLimits::body(ANSWER_BYTES),
         };
         let response = self.outbound.send(request).await.map_err(|error| match error {
-            RequestError::Connect(ConnectError::Direct { error }) => {
-                miss::unconnected(error, connect_by)
-            }
+            RequestError::Connect(ConnectError::Direct { error }) => miss::unconnected(error),
             RequestError::Connect(ConnectError::NoAuthorities) => {
                 Miss::Failed("`api_tls` is missing".into())
             }

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use biplane_model::Endpoint;
-use biplane_net::names::{Names, Unconnected};
+use biplane_net::names::{Names, Unconnected, refused_everywhere};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
@@ -32,17 +32,17 @@ impl Miss {
     }
 }
 
-/// The time to resolve a name and connect to it.
-pub(super) const CONNECT: Duration = Duration::from_secs(4);
+/// The time to resolve a name and connect to it. Silent name servers are waited for during a quarter
+/// of it, after which a look must still have time to reach the last known addresses.
+pub(super) const CONNECT: Duration = Duration::from_secs(2);
+const _: () = assert!(CONNECT.as_millis() / 4 < super::state::LOOK_TIMEOUT.as_millis());
 
-/// Classifies a connection that was not made by `deadline`.
-pub(super) fn unconnected(error: Unconnected, deadline: Instant) -> Miss {
+/// Classifies a connection that was not made.
+pub(super) fn unconnected(error: Unconnected) -> Miss {
     use io::ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut};
     match error {
-        // If the attempt lasted until the deadline, one address refused and another was silent.
-        // The server may run at the silent one.
+        Unconnected::Socket(error) if refused_everywhere(&error) => Miss::Refused,
         Unconnected::Socket(error) => match error.kind() {
-            ConnectionRefused if Instant::now() < deadline => Miss::Refused,
             ConnectionRefused | HostUnreachable | NetworkUnreachable | TimedOut => Miss::Silent,
             _ => Miss::failed(error),
         },
@@ -53,7 +53,7 @@ pub(super) fn unconnected(error: Unconnected, deadline: Instant) -> Miss {
 pub(super) async fn connect(names: &Names, host: &str, port: u16) -> Result<TcpStream, Miss> {
     let deadline = Instant::now() + CONNECT;
     let stream = names.connect(&Endpoint { host: host.to_owned(), port }, deadline).await;
-    let stream = stream.map_err(|error| unconnected(error, deadline))?;
+    let stream = stream.map_err(unconnected)?;
     stream.set_nodelay(true).map_err(Miss::failed)?;
     Ok(stream)
 }
@@ -68,17 +68,4 @@ pub(super) async fn within<T>(
 /// Returns a function that turns a miss into a sentence about `server`.
 pub(super) fn of(server: impl std::fmt::Display) -> impl FnOnce(Miss) -> EngineError {
     move |miss| EngineError(format!("{server} {miss}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn refusal_shows_a_stopped_server_only_if_no_other_address_was_silent() {
-        let refused = || Unconnected::Socket(io::ErrorKind::ConnectionRefused.into());
-        let later = Instant::now() + Duration::from_secs(3600);
-        assert_eq!(unconnected(refused(), later), Miss::Refused);
-        assert_eq!(unconnected(refused(), Instant::now()), Miss::Silent);
-    }
 }

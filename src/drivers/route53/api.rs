@@ -286,8 +286,12 @@ mod tests {
             ),
         ] {
             let body = format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>");
-            let answer =
-                Response { status: hyper::StatusCode::BAD_REQUEST, retry_after: None, body };
+            let answer = Response {
+                status: hyper::StatusCode::BAD_REQUEST,
+                retry_after: None,
+                body,
+                sent: biplane_net::headers::RequestHeaders::default(),
+            };
             assert_eq!(failure(&answer).word(), result, "{code}");
         }
     }

@@ -34,7 +34,7 @@ pub struct Timing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CallId(u64);
 
-/// One method of [`Target`](biplane_drivers::Target).
+/// One method of `biplane_drivers::Target`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Reads the target.

@@ -1,5 +1,5 @@
 //! Recognises the sentences of older controllers, which send or store a text where newer ones have a
-//! kind. No other code matches text that people read. The patterns are the catalogue's legacy
+//! kind. No other Rust code decides by text that people read. The patterns are the catalogue's legacy
 //! sentences, which never change.
 
 use std::collections::BTreeMap;

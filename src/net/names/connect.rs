@@ -69,7 +69,8 @@ where
     let mut under_way = FuturesUnordered::new();
     let mut next = Instant::now();
     let mut worst: Option<io::Error> = None;
-    loop {
+    let mut some_unreached = false;
+    let failure = loop {
         if next <= Instant::now()
             && let Some(address) = waiting.next()
         {
@@ -77,7 +78,7 @@ where
             next = Instant::now() + pause;
         }
         if under_way.is_empty() && waiting.as_slice().is_empty() {
-            return Err(worst.unwrap_or_else(|| io::ErrorKind::AddrNotAvailable.into()));
+            break worst.unwrap_or_else(|| io::ErrorKind::AddrNotAvailable.into());
         }
         let wake = if waiting.as_slice().is_empty() { deadline } else { next.min(deadline) };
         let ended = tokio::select! {
@@ -93,6 +94,7 @@ where
         match ended {
             Ok(connected) => return Ok(connected),
             Err(error) => {
+                some_unreached |= !own_fault(&error) && !is_refusal(&error);
                 if worst.as_ref().is_none_or(|worst| weight(worst) < weight(&error)) {
                     worst = Some(error);
                 }
@@ -100,9 +102,29 @@ where
             }
         }
         if deadline <= Instant::now() {
-            return Err(worst.unwrap_or_else(|| io::ErrorKind::TimedOut.into()));
+            some_unreached |= !under_way.is_empty() || !waiting.as_slice().is_empty();
+            break worst.unwrap_or_else(|| io::ErrorKind::TimedOut.into());
         }
+    };
+    if some_unreached && is_refusal(&failure) {
+        return Err(io::Error::new(failure.kind(), PartialRefusal(failure)));
     }
+    Err(failure)
+}
+
+/// A refusal at one address, while another was not reached.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+struct PartialRefusal(io::Error);
+
+fn is_refusal(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::ConnectionRefused
+}
+
+/// Returns whether an error of [`race`] shows that the server does not run: every address that this
+/// host can use has refused.
+pub fn refused_everywhere(error: &io::Error) -> bool {
+    is_refusal(error) && !error.get_ref().is_some_and(|inner| inner.is::<PartialRefusal>())
 }
 
 /// Returns whether a socket error concerns only this host: it is out of descriptors or ports, or
@@ -134,6 +156,29 @@ fn weight(error: &io::Error) -> u8 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn refusal_counts_for_all_addresses_only_if_none_was_unreached() {
+        let addresses: [SocketAddr; 2] =
+            ["127.0.0.1:1", "127.0.0.1:2"].map(|it| it.parse().unwrap());
+        for (second, everywhere) in [
+            (Some(Errno::CONNREFUSED), true),
+            (Some(Errno::AFNOSUPPORT), true),
+            (Some(Errno::HOSTUNREACH), false),
+            (None, false),
+        ] {
+            let attempt = |address: SocketAddr| async move {
+                match if address.port() == 1 { Some(Errno::CONNREFUSED) } else { second } {
+                    Some(errno) => Err::<(), _>(io::Error::from(errno)),
+                    None => std::future::pending().await,
+                }
+            };
+            let time_limit = std::time::Duration::from_millis(second.map_or(200, |_| 60_000));
+            let error = race(&addresses, Instant::now() + time_limit, attempt).await.unwrap_err();
+            assert_eq!(error.to_string(), io::Error::from(Errno::CONNREFUSED).to_string());
+            assert_eq!(refused_everywhere(&error), everywhere, "{second:?}");
+        }
+    }
 
     #[test]
     fn host_has_ipv6_only_with_global_address() {
