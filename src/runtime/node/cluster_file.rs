@@ -68,7 +68,11 @@ pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
         let found =
             tokio::task::spawn_blocking(move || check_and_update(&path, &ledger, seen)).await;
         let shown = file.display();
+        let version_now = views.borrow().as_ref().map(|view| view.ledger.config_version());
         match found {
+            // The kernel would warn that the file differs from a configuration that came into force
+            // meanwhile. The next tick updates the file.
+            Ok(Ok(ClusterFileCheck::Parsed(_))) if version_now != Some(now.1) => {}
             Ok(Ok(ClusterFileCheck::Parsed(cluster))) => inbox.cluster_file(cluster),
             Ok(Ok(ClusterFileCheck::Written(version))) => {
                 tracing::info!(
