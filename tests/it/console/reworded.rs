@@ -23,14 +23,22 @@ fn biplane(reworded: bool) -> Command {
     command
 }
 
-/// Loses east while `cart` is on west, `shop` needs approval, and a safety rule holds `pay`.
-fn outage(reworded: bool) -> World {
-    let rule = "[rules.together]\ngate = [\"shop\"]\nof = [\"pay\"]\n";
-    let mut world = World::steady_of(|text| cluster(text) + rule);
-    for node in 0..NODES.len() {
+/// Restarts the controllers with new journals, because a journal replays only in its own wording.
+fn restart(world: &mut World, reworded: bool) {
+    for (node, name) in NODES.iter().enumerate() {
         world.kill_node(node);
+        let journal = world.cluster_dir().join(name).join("data/journal");
+        std::fs::remove_dir_all(journal).unwrap();
         world.start_node_by(node, biplane(reworded));
     }
+}
+
+/// Loses east while `cart` is on west, `shop` needs approval, and a safety rule holds `pay`.
+fn outage(reworded: bool) -> World {
+    let rule =
+        "[rules.small]\nat_most = 1\non = \"west\"\nof = [\"cart\", \"pay\"]\nyields = [\"pay\"]\n";
+    let mut world = World::steady_of(|text| cluster(text) + rule);
+    restart(&mut world, reworded);
     world.wait_until_healthy(EAST);
     run(&world, &["switch", "cart"]);
     world.kill_plane(EAST);
@@ -38,15 +46,14 @@ fn outage(reworded: bool) -> World {
         let [shop, pay] = ["shop", "pay"].map(|it| world.api().get(&format!("/v1/groups/{it}")));
         let (shop, pay) = (shop?, pay?);
         let because = pay["because"].as_str().unwrap_or_default();
-        let is_held =
-            because.starts_with(if reworded { "RULE_`together`" } else { "rule `together`" });
+        let is_held = because.starts_with(if reworded { "RULE_`small`" } else { "rule `small`" });
         if shop["ask"].is_string() && is_held { Ok(()) } else { Err(format!("{shop} {pay}")) }
     });
     world
 }
 
 fn offered(reworded: bool) -> Offered {
-    let world = outage(reworded);
+    let mut world = outage(reworded);
     let advice = |(words, start): (&[&str], &str)| {
         let ended = biplane(reworded).args(words).env("BIPLANE_DIR", world.cluster_dir()).output();
         let ended = ended.unwrap();
@@ -66,11 +73,13 @@ fn offered(reworded: bool) -> Offered {
 
     let mut page = Page::open(DESKTOP);
     page.log_in(world.api_address(0), &admin(&world));
-    let views = [("", "Approve"), ("group/pay", "Freeze"), ("group/shop", "Freeze")];
+    let views =
+        [("", "Your decision is needed"), ("group/pay", "Freeze"), ("group/shop", "Freeze")];
     let buttons = views.map(|(address, text)| {
         page.view(address, text);
         page.enabled_actions()
     });
+    restart(&mut world, false);
     Offered { advice, buttons: buttons.into() }
 }
 

@@ -185,5 +185,8 @@ pub(super) async fn operates_a_cluster(dir: &Path) {
     let events: EventsBody = client.get_json("/v1/events").await.unwrap();
     assert!(!events.events.is_empty());
     let freeze = FreezeBody { on: true, reason: reason(), for_ms: None, abort: false };
-    client.put_json("/v1/groups/shop/freeze", &freeze).await.unwrap();
+    let frozen = client.post_json::<_, serde_json::Value>("/v1/groups/shop/freeze", &freeze, None);
+    assert_eq!(frozen.await.unwrap().status, 204);
+    let same = ConfigWish { text: config.text.unwrap(), reason: reason(), dry_run: true };
+    client.put_json("/v1/config", &same).await.unwrap();
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use biplane::config::parse_cluster;
 use biplane_harness::installation::Installation;
+use biplane_harness::wait::try_until;
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -333,7 +334,9 @@ impl World {
 
     /// Waits until the gateway and the DNS server of every running node send users to `plane`.
     pub(crate) fn wait_for_users_on(&self, plane: usize) {
-        until(LIMIT, || self.seen_on(plane));
+        if let Err(missing) = try_until(LIMIT, || self.seen_on(plane)) {
+            panic!("{missing}\nevents: {:#?}", self.api().get("/v1/events"));
+        }
     }
 
     /// Checks once that the gateway and the DNS server of every running node send users to `plane`.
