@@ -59,7 +59,7 @@ macro_rules! fields {
         impl Setting for $type {
             #[allow(unused_variables, reason = "the pattern exists to miss no field")]
             fn ruleset(&self) -> u32 {
-                let Self { $($field),* } = self;
+                let Self { $($field),* } = self; // A new field needs its line below, never `..`.
                 ORIGINAL$(.max($ruleset))*
             }
         }
