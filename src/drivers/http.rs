@@ -37,7 +37,7 @@ pub(super) struct Response {
     pub(super) sent: RequestHeaders,
 }
 
-/// What a request has beside its URL.
+/// The parts of a request other than its URL.
 pub(super) struct Call<'a> {
     pub(super) method: Method,
     /// The path and query.

@@ -67,14 +67,13 @@ impl Gate {
         // Waiting cannot fail, because the senders live as long as the gate.
         let _ = self.inside.subscribe().wait_for(|inside| *inside == 0).await;
         if shared_passes {
-            let _ =
-                self.shared_passes.subscribe().wait_for(|shared_passes| *shared_passes == 0).await;
+            let _ = self.shared_passes.subscribe().wait_for(|count| *count == 0).await;
         }
     }
 
     /// Registers a connection of a shared group.
     pub(super) fn enter_shared(self: Arc<Self>) -> SharedPass {
-        self.shared_passes.send_modify(|shared_passes| *shared_passes += 1);
+        self.shared_passes.send_modify(|count| *count += 1);
         SharedPass(self)
     }
 
@@ -97,9 +96,7 @@ pub(super) struct SharedPass(Arc<Gate>);
 
 impl Drop for SharedPass {
     fn drop(&mut self) {
-        self.0
-            .shared_passes
-            .send_modify(|shared_passes| *shared_passes = shared_passes.saturating_sub(1));
+        self.0.shared_passes.send_modify(|count| *count = count.saturating_sub(1));
     }
 }
 
@@ -179,8 +176,11 @@ mod tests {
         tokio::time::timeout(SOON, gate.empty(true)).await.expect("nobody is inside");
         // A connection admitted while the group was shared counts once the group is exclusive.
         let pass = Arc::clone(&gate).enter_shared();
-        tokio::time::timeout(SOON, gate.empty(false)).await.expect("guests may stay");
-        assert!(tokio::time::timeout(SOON, gate.empty(true)).await.is_err(), "a guest is there");
+        tokio::time::timeout(SOON, gate.empty(false)).await.expect("shared passes may stay");
+        assert!(
+            tokio::time::timeout(SOON, gate.empty(true)).await.is_err(),
+            "a shared pass is held"
+        );
         drop(pass);
         assert!(gate.enter(SOON).await.is_none());
         tokio::time::timeout(SOON, gate.empty(true))
