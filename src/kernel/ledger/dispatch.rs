@@ -36,7 +36,7 @@ use super::switchover::propose::propose;
 use super::switchover::ratify::decide;
 use super::switchover::step::Transition;
 use super::switchover::wake::wake_ended;
-use super::upgrade::apply::finish_upgrade;
+use super::upgrade::apply::{finish_upgrade, raise_ruleset};
 use super::users::errors::users_fail;
 use super::{
     ALARMS_SINCE, Applied, Command, DATABASES_SINCE, EVIDENCE_SINCE, LEASES_SINCE, MEMBERS_SINCE,
@@ -56,7 +56,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
     match command {
         Command::Tick {} => {}
         Command::RewindTime { to } => rewind_time(l, e, to),
-        Command::Raise { ruleset } => l.ruleset = l.ruleset.max(ruleset),
+        Command::Raise { ruleset } => raise_ruleset(l, ruleset),
         Command::Upgrade(it) => once(l, e, it.request, |l, e| finish_upgrade(l, e, it)),
         Command::Configure(cluster) => configure(l, e, *cluster),
         Command::Reconfigure(it) => once(l, e, it.request, |l, e| reconfigure(l, e, it)),

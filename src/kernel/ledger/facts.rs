@@ -10,7 +10,7 @@ use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName};
 
 use super::round::verdicts::Evidence;
-use super::since::{DATABASES_SINCE, OWN_COOLDOWN_SINCE};
+use super::since::{DATABASES_SINCE, OWN_COOLDOWN_SINCE, SHARED_ENTRY_SINCE};
 use super::{AskState, Ledger};
 use crate::health::Verdict;
 use crate::policy::{Decision, Facts, decide};
@@ -212,7 +212,11 @@ fn approved(ledger: &Ledger, group: &GroupName, to: &PlaneName, evidence: Eviden
     // A split can fail over either way, and an approval is for one of them.
     let ask = ask.filter(|ask| ask.to == *to || !ledger.is_split(group));
     match (ask.map(|ask| &ask.state), evidence) {
-        (Some(AskState::Approved { index, .. }), Evidence::Ballots(round)) => *index < round.index,
+        (Some(AskState::Approved { index, .. }), Evidence::Ballots(round)) => {
+            // An approval closes the group's round, so one of the same entry was opened after it.
+            *index < round.index
+                || (*index == round.index && ledger.ruleset() >= SHARED_ENTRY_SINCE)
+        }
         (state, Evidence::Reports) => matches!(state, Some(AskState::Approved { .. })),
         _ => false,
     }

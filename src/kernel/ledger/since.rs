@@ -124,3 +124,7 @@ pub(super) const CHATS_SINCE: u32 = 12;
 
 /// First ruleset whose confirmation rounds stay open long enough for an overloaded cluster.
 pub(super) const LONG_ROUNDS_SINCE: u32 = 12;
+
+/// First ruleset in which a confirmation round may share its log entry with an approval, a thaw or
+/// another command that closes rounds.
+pub(super) const SHARED_ENTRY_SINCE: u32 = 13;

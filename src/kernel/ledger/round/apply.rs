@@ -10,7 +10,7 @@ use biplane_model::{
 
 use super::reports::emit_observer_event;
 use super::state::{Question, RoundKey};
-use crate::ledger::since::{LONG_ROUNDS_SINCE, TIME_FOR_MANY_SINCE};
+use crate::ledger::since::{LONG_ROUNDS_SINCE, SHARED_ENTRY_SINCE, TIME_FOR_MANY_SINCE};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::look_at_delays;
 use crate::ledger::{Applied, RefusalReason, Refused, limits};
@@ -42,6 +42,12 @@ pub(crate) fn open_round(
         let reason = RefusalReason::OtherConfiguration(config);
         return entry.refuse(Refused::Question, reason);
     }
+    let id = QuestionId { term: entry.term, index: entry.index };
+    let is_closed = ledger.questions().get(&id).is_some_and(|round| !round.open);
+    if is_closed && ledger.ruleset() >= SHARED_ENTRY_SINCE {
+        // Groups that joined this round would wait for ever for it to close. The leader asks again.
+        return entry.refuse(Refused::Question, RefusalReason::QuestionClosed(id));
+    }
     leave_outdated_rounds(ledger, &groups);
     let groups: BTreeSet<GroupName> = groups
         .into_iter()
@@ -50,7 +56,6 @@ pub(crate) fn open_round(
     if groups.is_empty() {
         return;
     }
-    let id = QuestionId { term: entry.term, index: entry.index };
     // Two rounds in one entry merge, because votes identify a round by its entry.
     if let Some(round) = ledger.votes.round_mut(id) {
         Arc::make_mut(&mut round.groups).extend(groups.iter().cloned());
@@ -73,6 +78,20 @@ pub(crate) fn open_round(
     for group in &groups {
         if let Some(state) = ledger.groups.round_mut(group, RoundKey(())) {
             *state.question = Some(id);
+        }
+    }
+}
+
+/// Frees the groups that an earlier ruleset has put into a round that was closed already.
+pub(crate) fn leave_closed_rounds(ledger: &mut Ledger) {
+    if ledger.ruleset() < SHARED_ENTRY_SINCE {
+        return;
+    }
+    let open = ledger.votes.open();
+    let stuck = ledger.groups.select(|state| state.question.is_some_and(|id| !open.contains(&id)));
+    for group in &stuck {
+        if let Some(state) = ledger.groups.round_mut(group, RoundKey(())) {
+            *state.question = None;
         }
     }
 }

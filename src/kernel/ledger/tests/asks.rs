@@ -65,6 +65,35 @@ fn approved_move_needs_health_votes_cast_after_the_approval() {
 }
 
 #[test]
+fn round_that_follows_the_approval_in_its_entry_decides_from_ruleset_13() {
+    for (ruleset, moves) in [(12, false), (13, true)] {
+        let (mut book, _, ask) = TestLedger::asked();
+        book.log(vec![Command::Raise { ruleset }]);
+        let approval = book.answer(ask, true);
+        book.log(vec![approval, question(&["shop"])]);
+        let round = book.ledger.groups()[&group("shop")].question.unwrap();
+        book.all_vote(round, "web=du");
+        book.decide(round, "shop", "west");
+        assert_eq!(book.last("shop").is_some(), moves, "ruleset {ruleset}");
+    }
+}
+
+#[test]
+fn no_group_stays_in_a_round_that_its_entry_has_closed_from_ruleset_13() {
+    for (ruleset, stuck) in [(12, true), (13, false)] {
+        let (mut book, _, ask) = TestLedger::asked();
+        book.log(vec![Command::Raise { ruleset }]);
+        book.pass(secs(30));
+        let approval = book.answer(ask, true);
+        let applied = book.log(vec![question(&["shop"]), approval, question(&["mail"])]);
+        let round = |book: &TestLedger| book.ledger.groups()[&group("mail")].question;
+        assert_eq!((round(&book).is_some(), refused(&applied).is_empty()), (stuck, stuck));
+        book.log(vec![Command::Raise { ruleset: 13 }]);
+        assert_eq!(round(&book), None);
+    }
+}
+
+#[test]
 fn approval_overrides_a_freeze_but_not_an_excluded_plane() {
     let (mut book, _, ask) = TestLedger::asked();
     let freeze = book.freeze(true);

@@ -1,10 +1,16 @@
-//! Applies the command that finishes an upgrade, by emitting an event that names the operator.
+//! Applies the commands that raise the ruleset, and that name the operator who did so.
 
 use biplane_model::reasons;
 
 use super::command::UpgradeCommand;
+use crate::ledger::round::apply::leave_closed_rounds;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{EventKind, Outcome, RefusalReason};
+
+pub(crate) fn raise_ruleset(ledger: &mut Ledger, ruleset: u32) {
+    ledger.ruleset = ledger.ruleset.max(ruleset);
+    leave_closed_rounds(ledger);
+}
 
 pub(crate) fn finish_upgrade(
     ledger: &mut Ledger,

@@ -1,4 +1,4 @@
-//! Records that an operator finished an upgrade. The preceding entry raises the ruleset.
+//! Raises the ruleset, and records that an operator finished an upgrade.
 
 pub(super) mod apply;
 pub(super) mod command;
