@@ -311,7 +311,7 @@ groups:
         for: 0s
         labels: { severity: page }
         annotations:
-          summary: 'Not all users reach the active plane.'
+          summary: 'A path to the active plane is broken.'
           description: 'The plane is healthy, but a gateway, a driver or a DNS address does not lead there.'
           action: 'Run `biplane alarms`; it names the path: docs/guides/readiness.md.'
       - alert: BiplaneRestore

@@ -25,6 +25,7 @@ gateways: {}
 #  edge-east:               # unique among all sites. The controllers know the pods as edge-east-0, edge-east-1, …
 #    replicas: 2
 #    settings: |            # more lines for gateway.toml. The Service gets the port of each listener
+#      site = "east"
 #      [[listen]]
 #      address = "0.0.0.0:443"
 #      route = "web"
@@ -36,6 +37,7 @@ observers: {}
 drivers: {}
 #  routes-east:             # unique among all sites
 #    settings: |            # more lines for driver.toml
+#      site = "east"
 #      [targets.web]
 #      …
 

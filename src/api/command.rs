@@ -28,6 +28,7 @@ use super::extract::{Condition, Named, Payload, if_match, reason};
 use super::holder::LeasesBody;
 use super::limits::{BODY_BYTES, REPORT_BYTES, SPAN_MAX_MS};
 use super::problem::{Problem, ProblemKind};
+use super::read::STALE;
 use super::read::{json_bytes, no_such_group, no_such_plane};
 use super::{ApiState, report_scope};
 
@@ -344,9 +345,10 @@ pub(super) async fn report(
         body;
     let mut report =
         GatewayReport { gateway, incarnation, groups, connections_failed, lost, traffic, users };
-    report_scope::check_name(&principal, &*local_view(&state)?, &report.gateway)?;
+    let view = local_view(&state)?;
+    report_scope::check_name(&principal, &view, &report.gateway)?;
     report_scope::limit_report(&principal, &mut report);
-    queued_or_busy(state.backend.gateway(report))
+    queued_or_busy(state.backend.gateway(report)).map(|response| marked_if_cut_off(response, &view))
 }
 
 /// `POST /v1/gateways/{name}/remove`.
@@ -436,6 +438,15 @@ pub(super) fn queued_or_busy(taken: bool) -> Result<Response, Problem> {
     }
     let why = "this node's queue is full";
     Err(Problem::new(ProblemKind::Busy, why, "try again in a second, or send it to another node"))
+}
+
+/// Tells the sender of a report if this node has no quorum. The report then does not reach the
+/// leader, which would soon take its sender for lost.
+pub(super) fn marked_if_cut_off(mut response: Response, view: &View) -> Response {
+    if !view.in_quorum {
+        response.headers_mut().insert(STALE, HeaderValue::from_static("true"));
+    }
+    response
 }
 
 pub(super) fn group_name(state: &ApiState, name: &str) -> Result<GroupName, Problem> {

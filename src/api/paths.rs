@@ -9,7 +9,9 @@ use biplane_kernel::controller::CarrierReport;
 use biplane_model::GroupName;
 
 use super::caller::Caller;
-use super::command::{just_started, local_view, queued_or_busy, rendered, reports_for_itself};
+use super::command::{
+    just_started, local_view, marked_if_cut_off, queued_or_busy, rendered, reports_for_itself,
+};
 use super::extract::{Named, Payload};
 use super::limits::REPORT_BYTES;
 use super::problem::Problem;
@@ -46,5 +48,5 @@ pub(super) async fn report(
     report_scope::limit_paths(&principal, &view, &mut report);
     let checks = view.carrier_checks(&report).ok_or_else(just_started)?;
     queued_or_busy(state.backend.paths(report))?;
-    rendered(StatusCode::OK, &checks)
+    rendered(StatusCode::OK, &checks).map(|response| marked_if_cut_off(response, &view))
 }

@@ -25,7 +25,7 @@ use super::problem::{Problem, ProblemKind};
 /// The alias for the newest switchover, drill or other record in a path.
 pub(super) const LAST: &str = "last";
 /// The response header that marks data as possibly stale.
-const STALE: HeaderName = HeaderName::from_static("biplane-stale");
+pub(super) const STALE: HeaderName = HeaderName::from_static("biplane-stale");
 
 /// A service, and the group it moves with: `GET /v1/services`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

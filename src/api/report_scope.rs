@@ -52,6 +52,7 @@ pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut Carri
         http_routes,
         users,
         mirrored,
+        ports,
         // These concern the sender itself, or only the routes above.
         gateway: _,
         incarnation: _,
@@ -67,8 +68,12 @@ pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut Carri
         required: _,
         lacks_weights: _,
         hosts: _,
+        site: _,
+        host_addresses: _,
+        lasting_target: _,
     } = report;
     routes.retain(|route, _| covers_route(principal, view, route));
+    ports.retain(|route, _| covers_route(principal, view, route));
     http_routes.retain(|route| covers_route(principal, view, route));
     users.retain(|group, _| principal.reaches(group));
     mirrored.retain(|group, _| principal.reaches(group));

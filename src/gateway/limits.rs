@@ -181,3 +181,6 @@ pub(crate) const CROSSED_CLOSE: Duration = Duration::from_secs(1);
 /// Longest wait for an attempt that is made only to compare the planes, before the request goes to
 /// the other plane too.
 pub const SAMPLE_HEDGE: Duration = Duration::from_secs(1);
+/// After one server of a plane has passed a path check, the others have this time to show that they
+/// belong to the other plane. A server that is switched off delays a verification by it.
+pub(crate) const OTHER_SERVERS: Duration = Duration::from_secs(2);

@@ -2,15 +2,17 @@
 //! counted as a user, and needs no lease.
 
 use std::net::IpAddr;
+use std::pin::pin;
 use std::time::Duration;
 
 use biplane_io::probe::{PathConnection, PathProber, unconnected};
 use biplane_kernel::controller::{PathCheck, PathResult};
 use biplane_model::{Endpoint, PlaneName, ProxyProtocol, RoundTrip, RouteEntry};
 use biplane_net::names::{Unconnected, knock};
+use futures_util::future::OptionFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::io::AsyncWriteExt as _;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::http::PlaneProtocol;
 use super::shared::GatewayState;
@@ -25,8 +27,8 @@ pub(super) struct Dialing {
     pub(super) http: Option<PlaneProtocol>,
 }
 
-/// Checks one plane of a route, which passes if any of its servers does. Also returns the address
-/// that accepted the connection.
+/// Checks one plane of a route, which passes if any of its servers does, and none belongs to the
+/// other plane. Also returns the address that accepted the connection.
 pub(super) async fn check(
     shared: &GatewayState,
     prober: &PathProber,
@@ -48,15 +50,29 @@ pub(super) async fn check(
     }
     let mut of_first =
         (PathResult::Skipped("its packet filter blocks the standby plane".to_owned()), None);
-    while let Some((position, (result, peer))) = checks.next().await {
-        if result.passed() {
+    let mut passed = None;
+    let mut others_until = pin!(None);
+    loop {
+        let (position, (result, peer)) = tokio::select! {
+            next = checks.next() => match next {
+                Some(next) => next,
+                None => break,
+            },
+            Some(()) = OptionFuture::from(others_until.as_mut().as_pin_mut()) => break,
+        };
+        if result == PathResult::OtherPlane {
+            return (result, peer);
+        } else if result.passed() && passed.is_none() {
             // The report is about the route's `upstream`, so it must not name another server.
-            return (result, peer.filter(|_| !entry.more_servers.contains_key(plane)));
+            passed = Some((result, peer.filter(|_| !entry.more_servers.contains_key(plane))));
+            let wait =
+                if check.other_plane.is_some() { limits::OTHER_SERVERS } else { Duration::ZERO };
+            others_until.set(Some(sleep(wait)));
         } else if position == 0 {
             of_first = (result, peer);
         }
     }
-    of_first
+    passed.unwrap_or(of_first)
 }
 
 /// How users' connections reach the servers of one plane.

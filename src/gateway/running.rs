@@ -306,6 +306,17 @@ impl Gateway {
         http.flat_map(Listen::routes).cloned().collect()
     }
 
+    /// Returns the ports at which each route is served.
+    pub fn ports(&self) -> BTreeMap<ServiceName, BTreeSet<u16>> {
+        let mut ports: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for listen in &self.shared.settings.load().listeners {
+            for route in listen.routes() {
+                ports.entry(route.clone()).or_default().insert(listen.address.port());
+            }
+        }
+        ports
+    }
+
     /// Returns the results of mirroring, for each shared group with a mirrored route.
     pub fn mirror_reports(&self) -> BTreeMap<GroupName, MirrorReport> {
         let settings = self.shared.settings.load();

@@ -134,6 +134,11 @@ names! {
     RuleName
 }
 
+impl CheckName {
+    /// The check of a database's service that fails only if the agent stays unready.
+    pub const LASTING: &str = "agent-lasting";
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -97,7 +97,9 @@ async fn run_until_stopped(
             orders,
         ));
         let files = TargetFiles { authority: authorities.watch(target), rejected: of_first.take() };
-        let paths = TargetCarrier::new(target, incarnation, shown.clone(), names.clone(), files);
+        let site = settings.site.clone();
+        let paths =
+            TargetCarrier::new(target, site, incarnation, shown.clone(), names.clone(), files);
         tasks.spawn(carrier::run(paths, Arc::clone(client)));
         statuses.push(shown);
     }

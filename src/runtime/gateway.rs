@@ -122,7 +122,7 @@ impl RunningGateway {
         let gateway = Gateway::prepare(settings, given, ways, render, || Clock.now())?;
         let gateway = Arc::new(gateway);
         gateway.told_by(source);
-        let files = Current::new(FilesInUse::read(&parts.settings.listeners));
+        let files = Current::new(FilesInUse::read(&parts));
 
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();
@@ -261,7 +261,7 @@ impl RunningGateway {
     /// Fails if a port cannot be bound. Nothing has changed in that case.
     pub(super) async fn change(&mut self, mut parts: GatewayParts) -> Result<(), GatewayError> {
         self.gateway.change(parts.settings.clone())?;
-        self.files.set(FilesInUse::read(&parts.settings.listeners));
+        self.files.set(FilesInUse::read(&parts));
         parts.settings.name = self.parts.settings.name.clone();
         let client = parts.client();
         self.clients.iter().for_each(|own| own.adopt(&client));

@@ -279,6 +279,8 @@ pub const PATH_CHECK_EVERY: Duration = Duration::from_secs(5);
 /// Interval between two path reports of a gateway that mirrors requests. Each window of the plane
 /// comparison needs several.
 pub(crate) const MIRROR_REPORT_EVERY: Duration = Duration::from_secs(1);
+/// Interval between two checks of a way in.
+pub(crate) const WAY_IN_CHECK_EVERY: Duration = Duration::from_secs(1);
 /// Interval between two checks of a failing path.
 pub const PATH_RECHECK: Duration = Duration::from_secs(1);
 /// Number of consecutive failures after which a path check counts as failed.

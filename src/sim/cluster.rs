@@ -464,7 +464,17 @@ fn receiver(name: &str) -> (NotifyName, Notify) {
     let name = NotifyName::new(name).expect("a fixed name in lower case");
     let timeout = Duration::from_secs(2);
     let alive = Some(Duration::from_secs(10));
-    (name, Notify { kind: NotifyKind::Program {}, format: None, timeout, alive, console: None })
+    (
+        name,
+        Notify {
+            kind: NotifyKind::Program {},
+            format: None,
+            timeout,
+            alive,
+            console: None,
+            site: None,
+        },
+    )
 }
 
 fn route(of: &GroupName, place: usize) -> GatewayRoute {

@@ -12,6 +12,7 @@ use super::answer::{ApiResponse, AttemptFault, judge, read_problem};
 use super::connection::SendFault;
 use super::settle::{settled_by, unusable};
 use super::{ApiClient, ApiError, PreparedRequest};
+use crate::read::STALE;
 
 /// The failures of the attempts so far.
 #[derive(Default)]
@@ -68,7 +69,12 @@ impl ApiClient {
                     vain.refused = Some(read_problem(order, answer));
                 }
                 Ok(answer) => {
-                    self.preferred.store(index, Ordering::Relaxed);
+                    // A controller without a quorum cannot pass reports on to the leader.
+                    if order.method == Method::PUT && answer.headers.contains_key(STALE) {
+                        self.prefer_next(index);
+                    } else {
+                        self.preferred.store(index, Ordering::Relaxed);
+                    }
                     return judge(order, answer).map_err(|error| self.error_with_advice(error));
                 }
                 Err(AttemptFault::Unusable(why)) => return Err(unusable(order, controller, why)),

@@ -20,6 +20,8 @@ pub(super) struct Topology {
     lost_sites: Vec<String>,
     /// The number of DNS names that follow a group.
     dns_names: usize,
+    /// The agents of the groups that need attention most.
+    agents: Vec<Agent>,
     /// Some of the broken links, found among the groups that need attention most.
     broken_links: Vec<BrokenLink>,
     /// The first failed check on each plane, for the groups that need attention most.
@@ -46,6 +48,18 @@ struct PlaneTotals {
     asleep: usize,
 }
 
+/// An agent. It is at the site of its plane.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+struct Agent {
+    /// The agent's name.
+    name: String,
+    /// Its plane.
+    plane: PlaneName,
+    /// Its problem, if it has one: `stopped`, `failing` or `silent`.
+    trouble: Option<String>,
+}
+
 /// One party that cannot reach another.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -58,6 +72,12 @@ struct BrokenLink {
     from: String,
     /// The plane or controller that it does not reach.
     to: Option<String>,
+    /// Whether users of an affected group are sent this way at present.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    in_use: bool,
+    /// The group whose users take this way, or would after a failover.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<GroupName>,
     /// The finding, as a sentence.
     text: String,
 }
@@ -86,7 +106,8 @@ impl Topology {
         let mut broken_links = Vec::new();
         for group in judged {
             let checks = view.group_readiness(view.made, group).map(|it| it.checks);
-            broken_links.extend(checks.iter().flatten().filter_map(broken_link));
+            broken_links
+                .extend(checks.iter().flatten().filter_map(|it| broken_link(view, group, it)));
             broken_links.extend(dissenters(view, config, group));
         }
         Self {
@@ -95,10 +116,23 @@ impl Topology {
                 .map(|it| it.condition.subject.clone())
                 .collect(),
             dns_names: config.zones.values().map(|zone| zone.names.len()).sum(),
+            agents: agents(view, first()),
             broken_links: distinct(broken_links),
             check_errors: first().flat_map(|group| check_errors(view, group)).collect(),
         }
     }
+}
+
+fn agents<'a>(view: &View, groups: impl Iterator<Item = &'a GroupName>) -> Vec<Agent> {
+    let holders = groups.flat_map(|group| view.agents_of(group));
+    let mut agents: Vec<Agent> = holders
+        .map(|it| Agent { name: it.name.to_string(), plane: it.plane, trouble: it.trouble })
+        .collect();
+    // An agent of several groups is listed once, with its trouble in any of them.
+    agents.sort_by(|one, other| one.name.cmp(&other.name).then_with(|| other.cmp(one)));
+    agents.dedup_by(|one, other| one.name == other.name);
+    agents.truncate(OVERVIEW_ITEMS);
+    agents
 }
 
 fn critical<'a>(config: &'a Cluster, group: &GroupName) -> impl Iterator<Item = &'a ServiceName> {
@@ -125,10 +159,11 @@ fn totals(view: &View, config: &Cluster) -> [PlaneTotals; 2] {
             [0, 1].map(|at| std::cmp::max_by_key(one[at], other[at], |it| severity(*it)))
         });
         let verdicts = worst.unwrap_or([Verdict::NoData; 2]);
-        let users_fail_on = ledger.user_errors(group).map(|it| &it.plane);
         for ((totals, plane), verdict) in all.iter_mut().zip(&config.planes).zip(verdicts) {
             let (count, fails) = match verdict {
-                Verdict::Up if users_fail_on == Some(&plane.name) => (&mut totals.impaired, true),
+                Verdict::Up if ledger.fails_users(group, &plane.name) => {
+                    (&mut totals.impaired, true)
+                }
                 Verdict::Up => (&mut totals.up, false),
                 _ if ledger.sleep(group, &plane.name).is_some() => (&mut totals.asleep, false),
                 Verdict::NoData => (&mut totals.unknown, false),
@@ -146,7 +181,7 @@ fn totals(view: &View, config: &Cluster) -> [PlaneTotals; 2] {
 
 /// Returns the link that a readiness check has found broken. A broken path to the active plane has
 /// the result `note` there, because it does not prevent a failover.
-fn broken_link(check: &ReadinessCheck) -> Option<BrokenLink> {
+fn broken_link(view: &View, group: &GroupName, check: &ReadinessCheck) -> Option<BrokenLink> {
     let is_certain = matches!(check.result, ReadinessResult::No | ReadinessResult::Note);
     let reason = check.reasons.get("text").filter(|_| is_certain)?;
     let (kind, from, to) = match reason.kind()? {
@@ -161,7 +196,12 @@ fn broken_link(check: &ReadinessCheck) -> Option<BrokenLink> {
         _ => return None,
     };
     let (from, to) = (from?.to_string(), to.map(ToString::to_string));
-    Some(BrokenLink { kind, from, to, text: check.text.clone() })
+    let is_path = !matches!(kind, "controller" | "name-server");
+    let plane = to.as_deref().filter(|_| is_path).and_then(|it| PlaneName::new(it).ok());
+    let route = view.ledger.routes().get(group);
+    let in_use = route.zip(plane).is_some_and(|(route, plane)| route.percent_on(&plane) > 0);
+    let group = is_path.then(|| group.clone());
+    Some(BrokenLink { kind, from, to, in_use, group, text: check.text.clone() })
 }
 
 /// Returns the observers that see a service of the group as down while others see it as up.
@@ -179,6 +219,8 @@ fn dissenters(view: &View, config: &Cluster, group: &GroupName) -> Vec<BrokenLin
                 kind: "observer",
                 from: name.to_string(),
                 to: Some(plane.name.to_string()),
+                in_use: false,
+                group: None,
                 text: format!("{name} sees {service} as down on {}, and others as up", plane.name),
             }));
         }
@@ -187,11 +229,11 @@ fn dissenters(view: &View, config: &Cluster, group: &GroupName) -> Vec<BrokenLin
 }
 
 /// Keeps one finding for each pair of parties, because many groups may share one broken link.
+/// One that users take goes before one that they do not.
 fn distinct(mut links: Vec<BrokenLink>) -> Vec<BrokenLink> {
-    links.sort();
-    links.dedup_by(|one, other| {
-        (one.kind, &one.from, &one.to) == (other.kind, &other.from, &other.to)
-    });
+    links.sort_by(|one, other| other.in_use.cmp(&one.in_use).then_with(|| one.cmp(other)));
+    let mut pairs = BTreeSet::new();
+    links.retain(|it| pairs.insert((it.kind, it.from.clone(), it.to.clone())));
     links.truncate(OVERVIEW_ITEMS);
     links
 }

@@ -147,6 +147,23 @@ async fn client_tries_next_controller_when_one_is_down_or_unavailable() {
 }
 
 #[tokio::test]
+async fn reports_leave_a_controller_that_has_no_quorum() {
+    let nodes = [accepting(), accepting()];
+    let first = start(&nodes[0], Limits::default()).await;
+    let second = start(&nodes[1], Limits::default()).await;
+    let client = client(&[first.address, second.address]);
+    let report = serde_json::json!(
+        {"gateway": "gw", "incarnation": 1, "groups": {}, "connections_failed": 0});
+    for (in_quorum, totals) in [(true, [3, 0]), (false, [4, 2])] {
+        nodes[0].publish(table(4, &[("shop", "east", 4)]), in_quorum);
+        for _ in 0..3 {
+            client.put_json("/v1/gateways/gw", &report).await.unwrap();
+        }
+        assert_eq!(nodes.each_ref().map(|it| it.reports.lock().unwrap().len()), totals);
+    }
+}
+
+#[tokio::test]
 async fn unreachable_error_names_every_controller() {
     let one = unused_address().await;
     let two = unused_address().await;

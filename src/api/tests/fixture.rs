@@ -249,6 +249,7 @@ impl ReadModel for ScriptedReadModel {
             groups: (0..self.groups).map(group_status).collect(),
             round_trips: Vec::new(),
             gateways: vec![GatewayStatus {
+                site: None,
                 name: GatewayName::new("gw").unwrap(),
                 silent_ms: 12,
                 groups: BTreeMap::new(),

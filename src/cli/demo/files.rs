@@ -104,6 +104,7 @@ pub(super) fn write_cluster(
     let gateway = cluster.join("gateway.toml");
     let text = std::fs::read_to_string(&gateway).map_err(|error| bad(error.to_string()))?;
     let text = text.replacen(GATEWAY_ADMIN, &block.gateway_admin().to_string(), 1);
+    let text = text.replacen("# site = \"east\"", "site = \"third\"", 1);
     let text = text.replacen(GATEWAY_LISTEN, &block.gateway().to_string(), 1);
     std::fs::write(&gateway, text).map_err(|error| bad(error.to_string()))
 }

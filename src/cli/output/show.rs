@@ -214,12 +214,13 @@ fn round_trips(status: &Status) -> Table {
 }
 
 fn gateways(status: &Status) -> Table {
-    let mut table = Table::new(&["GATEWAY", "LAST SEEN", "ROUTES"]);
+    let mut table = Table::new(&["GATEWAY", "SITE", "LAST SEEN", "ROUTES"]);
     for gateway in &status.gateways {
         let follows: Vec<String> =
             gateway.groups.iter().map(|(group, epoch)| format!("{group} {epoch}")).collect();
         table.row([
             gateway.name.to_string(),
+            gateway.site.as_ref().map_or_else(|| "unknown".to_owned(), ToString::to_string),
             format!("{} ago", millis(gateway.silent_ms)),
             if follows.is_empty() { "none".to_owned() } else { follows.join(", ") },
         ]);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::ledger::{Cluster, Format, Notify, NotifyKind};
 use biplane_model::template::check as check_template;
-use biplane_model::{Endpoint, NotifyName, Url};
+use biplane_model::{Endpoint, NotifyName, SiteName, Url};
 
 use super::super::limits;
 use super::super::reader::Section;
@@ -44,9 +44,10 @@ pub(super) fn read(top: &Section<'_>) -> BTreeMap<NotifyName, Notify> {
         }
         let write = "the URL of the console, for example \"https://biplane.example.com\"";
         let console = section.parsed_or_none("console", write, console_url);
+        let site = section.parsed_or_none("site", "the name of its site", SiteName::new);
         section.finish();
         if let Some(kind) = kind {
-            all.insert(name.value, Notify { kind, format, timeout, alive, console });
+            all.insert(name.value, Notify { kind, format, timeout, alive, console, site });
         }
     }
     if u64::try_from(all.len()).is_ok_and(|count| count > limits::NOTIFIED.max) {

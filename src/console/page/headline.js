@@ -4,7 +4,7 @@ import { count } from "./format.js";
 import { isCurrent, live } from "./live.js";
 import { condition } from "./parts.js";
 import { isBroken } from "./ready.js";
-import { brokenPaths, groupsOn, isAllDown, pathWords, planesWithTotals, sites } from "./states.js";
+import { brokenPaths, groupsOn, isAllDown, pathWords, pathsInUse, planesWithTotals, sites } from "./states.js";
 import { hasEnded, isOutage, needsPerson } from "./switchover.js";
 
 export function question({ ask, group }) {
@@ -19,6 +19,9 @@ export function question({ ask, group }) {
 
 const groupsAre = number => `${count(number, "group")} ${number === 1 ? "is" : "are"}`;
 
+/** Names the group of a broken path, unless there is only one. */
+const ofGroup = ({ group }) => (live.overview.counts.groups > 1 ? ` of ${group}` : "");
+
 /** What needs a person or hurts users now, if anything does. */
 function emergency() {
   const { asks, counts, groups, switchovers, alarms } = live.overview;
@@ -27,12 +30,12 @@ function emergency() {
   const cutOff = alarms.find(it => it.kind === "path-broken");
   const sick = groups.find(it => it.unhealthy && !it.switchover);
   const forked = groups.find(it => Object.values(it.database?.servers ?? {}).some(server => server.role === "forked"));
-  const [path] = planes.filter(it => it.routed > 0).flatMap(it => brokenPaths(it.name));
+  const [path] = pathsInUse();
   if (counts.asks) return counts.asks > 1 ? `${count(counts.asks, "decision")} are waiting for an answer` : question(asks[0]);
   if (stuck) return `${stuck.group} is waiting for an operator`;
   if (planes.length > 0 && planes.every(isAllDown)) return "Both planes are down";
-  if (path) return `${pathWords(path)}, where users are sent`;
-  if (cutOff) return `Not all users of ${cutOff.group} reach its active plane`;
+  if (path) return `${pathWords(path)}, where users${ofGroup(path)} are sent`;
+  if (cutOff) return `A path to the active plane of ${cutOff.group} is broken`;
   if (sick && Object.values(sick.health).every(it => it.verdict === "down") && counts.unhealthy === 1) {
     return `${sick.name} is down on both planes`;
   }
@@ -47,7 +50,7 @@ function risk() {
   const [last] = switchovers;
   const down = planes.find(isAllDown);
   const [path] = planes.flatMap(it => brokenPaths(it.name));
-  const exposed = groups.find(it => Object.values(it.health).some(health => health.verdict !== "up" && !health.sleep));
+  const exposed = groups.find(it => Object.values(it.health).some(health => (health.verdict !== "up" || health.no_way_in) && !health.sleep));
   const notReady = counts.not_ready && groups.find(it => it.readiness?.ready === false);
   const lost = members.find(it => it.role === "lost");
   if (counts.unusual) return `${groupsAre(counts.unusual)} worse than usual`;
@@ -56,7 +59,7 @@ function risk() {
   if (down) return `${down.name} is down, so there is no standby`;
   if (counts.without_standby > 1) return `${count(counts.without_standby, "group")} have no healthy standby`;
   if (exposed) return `${exposed.name} has no healthy standby`;
-  if (path) return `${pathWords(path)}, the standby`;
+  if (path) return `${pathWords(path)}, the standby${ofGroup(path)}`;
   if (counts.not_ready > 1) return `${count(counts.not_ready, "group")} could not fail over now`;
   if (notReady) return `${notReady.name} could not fail over now`;
   if (lost) return `${lost.kind === "observer" ? "Observer" : "Controller"} ${lost.name} is unreachable`;
@@ -82,8 +85,7 @@ export function headline() {
 /** The next step in an emergency for which the page has no button. */
 export function nextStep() {
   const { counts, groups } = live.overview;
-  const planes = planesWithTotals();
-  const [path] = planes.filter(it => it.routed > 0).flatMap(it => brokenPaths(it.name));
+  const [path] = pathsInUse();
   const isDownOnBoth = group => Object.values(group.health).every(it => it.verdict === "down");
   if (counts.asks) return undefined;
   if (groups.some(isDownOnBoth)) {

@@ -57,7 +57,7 @@ function doing(row) {
   if (asks.some(it => it.ask.group === name)) return h("b.wrong", "Waiting for approval");
   if (switchover) return h("a", { href: `#/switchover/${switchover}` }, moving("Switchover under way"));
   if (unhealthy || decision !== "stay") return prose(because);
-  if (alarms.some(it => it.kind === "path-broken" && it.group === name)) return h("b.wrong", `Not all users reach ${row.plane}`);
+  if (alarms.some(it => it.kind === "path-broken" && it.group === name)) return h("b.wrong", `A path to ${row.plane} is broken`);
   if (drill || shift) return h("a", { href: "#/practice" }, moving(drill ? "Drill running" : "Gradual shift running"));
   if (row.comparison) return h("b.warn", `Worse than usual on ${row.comparison.plane ?? "both planes"}`);
   if (frozen != null) return frozenWords(row);

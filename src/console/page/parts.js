@@ -25,14 +25,16 @@ const VERDICTS = {
 export const verdict = word => marked(...(VERDICTS[word] ?? ["soft", "unknown", "unknown"]));
 
 /** The state of a group on a plane: its verdict, unless gateways see users fail behind green checks. */
-export function planeState({ verdict: word, users_fail, sleep }) {
-  return users_fail && word === "up" ? marked("wrong", "warn", "users fail") : verdict(sleep ?? word);
+export function planeState({ verdict: word, users_fail, no_way_in, sleep }) {
+  if (!users_fail || word !== "up") return verdict(sleep ?? word);
+  return marked("wrong", "warn", no_way_in ? "no way in" : "users fail");
 }
 
 /** "shop is down on east", for a row of the overview. */
 export function condition(row) {
   const { name, health, unhealthy } = row;
   const failing = Object.keys(health).find(it => health[it].users_fail && health[it].verdict === "up");
+  if (failing && unhealthy && health[failing].no_way_in) return `The DNS address of ${name} on ${failing} does not answer`;
   if (failing && unhealthy) return `Users of ${name} get errors on ${failing}`;
   const other = isSplit(row) && Object.keys(health).find(it => it !== row.plane);
   const plane = other && health[row.plane].verdict === "up" ? other : row.plane;

@@ -10,7 +10,7 @@ import { isCurrent, live } from "./live.js";
 import { groupLink, marked, planeState, siteLink } from "./parts.js";
 import {
   UNKNOWN, brokenLinks, brokenPaths, dnsState, failingOn, failoverState, gatewaysState, groupsOn, mayNotRun, memberState, pathWords,
-  percentOn, planeTotal, planesWithTotals, sites,
+  percentOn, planeTotal, planesWithTotals, processes, sites,
 } from "./states.js";
 
 /** The most groups that the picture lists. `picture.css` has a row for each. */
@@ -34,16 +34,19 @@ function routeWords(plane, other) {
 
 /** The arrow from DNS and gateways to a plane. */
 function route(plane, other, brief) {
-  const broken = brokenPaths(plane.name);
+  // On the wall, a fault replaces the arrow's label, so it must be one that these users meet.
+  const broken = brokenPaths(plane.name).filter(it => !brief || it.in_use || !plane.routed);
   const failing = failingOn(plane);
   const named = broken.slice(0, brief ? 1 : PATHS);
-  const tone = broken.length || failing ? "broken" : isCurrent() && plane.routed > 0 && "intact";
+  const isBroken = plane.routed > 0 ? broken.some(it => it.in_use) || failing : broken.length;
+  const tone = isBroken ? "broken" : isCurrent() && plane.routed > 0 && "intact";
   return h("div.route", { class: [plane.routed > 0 && "used", tone].filter(Boolean).join(" "), "data-plane": plane.name },
     h("p.who", !isCurrent() && !brief && "Last known: ", h("b", routeWords(plane, other)),
       unseen(plane.routed ? ` are sent to ${plane.name}.` : ` is ${plane.name}.`)),
     failing > 0 && !brief && h("p.fault", marked("wrong", "down",
       failing === plane.routed ? "sent to a failing plane" : `${count(failing, "group")} failing here`)),
-    named.map(link => h("p.fault", { title: link.text }, marked("wrong", "down", brief ? "broken path" : pathWords(link)))),
+    named.map(link => h("p.fault", { title: link.text }, marked("wrong", "down", brief ? "broken path" : pathWords(link),
+      !brief && plane.routed > 0 && !link.in_use && `, the standby of ${link.group}`))),
     broken.length > named.length && !brief && h("p.fault", `and ${broken.length - named.length} more`));
 }
 
@@ -97,11 +100,18 @@ function member(it, brief) {
     h("b", it.name), " ", marked(...mark, brief ? BRIEFLY[mark[1]] : word), !brief && misses.map(fault));
 }
 
-function controllers({ members }, brief) {
+const chips = (label, items) => items.length > 0 && h("div.members", { key: label },
+  h("p", items.length > 1 ? `${label}s` : label), h("ul", items));
+
+const chip = ({ name, state }) => h("li", { key: name, class: state[0] }, h("b", name), " ", marked(...state));
+
+/** The processes of a site. The wall has room only for its controllers. */
+function residents({ members, processes: others }, brief) {
   const label = members.every(it => it.kind === "observer") ? "Observer" : "Controller";
-  return members.length > 0 && h("div.members",
-    brief ? [icon("cluster"), unseen(label)] : h("p", members.length > 1 ? `${label}s` : label),
-    h("ul", members.map(it => member(it, brief))));
+  const controllers = members.map(it => member(it, brief));
+  if (brief) return members.length > 0 && h("div.members", icon("cluster"), unseen(label), h("ul", controllers));
+  return h("div.residents", chips(label, controllers),
+    ["Gateway", "Driver", "Agent"].map(kind => chips(kind, others.filter(it => it.label === kind).map(chip))));
 }
 
 const siteTitle = ({ name, lost }, brief) => h("p.title",
@@ -116,8 +126,8 @@ function side(plane, site, rows, brief) {
       brief && site.lost ? marked("lost", "down", "site unreachable") : marked(...state), !brief && excluded),
     h("ul.rows", rows.map(row => groupCell(row, plane.name, brief))),
     !brief && isCurrent() && live.overview.counts.groups > rows.length && h("p.rest", bar(plane)),
-    // Both planes can be at one site, whose controllers are then drawn once.
-    site.planes[0].name === plane.name && controllers(site, brief));
+    // Both planes can be at one site, whose processes are then drawn once.
+    site.planes[0].name === plane.name && residents(site, brief));
 }
 
 function replication({ database, health }, first) {
@@ -148,12 +158,14 @@ export function picture({ brief = false, limit = ROWS } = {}) {
   // The overview has the groups that need attention first. If all fit, their rows need not jump during an incident.
   if (rows.length === live.overview.counts.groups) rows.sort((one, other) => one.name.localeCompare(other.name));
   const sideOf = plane => side(plane, all.find(it => it.name === plane.site), rows, brief);
-  const elsewhere = all.filter(it => it.planes.length === 0);
+  const elsewhere = all.filter(it => it.planes.length === 0 && (!brief || it.members.length > 0));
+  const unplaced = brief ? [] : processes().filter(it => !it.site);
   return h("section.picture", { "aria-label": "Where users are sent, and what is broken", class: !isCurrent() && "stale" },
     entrance(),
     h("div.routes", route(first, second, brief), route(second, first, brief)),
     h("div.sites", sideOf(first), between(rows, first.name, brief), sideOf(second),
       h("div.elsewhere", elsewhere.map(site => h("div.site", { key: site.name, class: site.lost && "lost" },
-        !brief && siteTitle(site), controllers(site, brief))))),
+        !brief && siteTitle(site), residents(site, brief))),
+      unplaced.length > 0 && h("div.site", { key: "" }, h("p.title", "Site unknown"), residents({ members: [], processes: unplaced })))),
     !brief && h("p.legend", "Arrows show where the routes send users. They do not prove that users are served."));
 }

@@ -1,4 +1,4 @@
-// A site: its plane, its controllers, and the actions that suit its state.
+// A site: its plane, its processes, and the actions that suit its state.
 
 import { abortEvacuation, drain, evacuate, undrain } from "./actions.js";
 import { buttons } from "./confirm.js";
@@ -30,8 +30,9 @@ function planeFacts(plane) {
   ];
 }
 
-const memberFacts = ({ members }) => members.length > 0 && h("dl.pairs", members.map(it => [
-  h("dt", `${it.kind === "observer" ? "Observer" : "Controller"} ${it.name}`), h("dd", marked(...memberState(it)))]));
+const memberFacts = ({ members, processes }) => members.length + processes.length > 0 && h("dl.pairs",
+  members.map(it => [h("dt", `${it.kind === "observer" ? "Observer" : "Controller"} ${it.name}`), h("dd", marked(...memberState(it)))]),
+  processes.map(it => [h("dt", `${it.label} ${it.name}`), h("dd", marked(...it.state))]));
 
 export const siteCard = site => h("div.card", { key: site.name, class: site.lost && "urgent" },
   h("div.head", h("h3", siteLink(site.name, `Site ${site.name}`)), site.lost && marked("wrong", "down", "unreachable")),
@@ -50,7 +51,7 @@ function groupsAt({ name }) {
 export function siteView(name) {
   const site = sites().find(it => it.name === name);
   if (!site) return heading(`Site ${name}`, "There is no site with this name.");
-  const here = [...site.planes, ...site.members].map(it => it.name);
+  const here = [...site.planes, ...site.members, ...site.processes].map(it => it.name);
   const links = brokenLinks("gateway", "driver", "address", "observer", "controller")
     .filter(it => here.includes(it.to) || here.includes(it.from));
   const alarm = live.overview.alarms.find(it => it.kind === "site-lost" && it.subject === name);

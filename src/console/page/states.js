@@ -10,13 +10,31 @@ export const UNKNOWN = ["soft", "unknown", "unknown"];
 /** The planes, each with its totals. */
 export const planesWithTotals = () => live.overview.planes.map((plane, place) => ({ ...plane, ...live.overview.topology.planes[place] }));
 
-/** The sites, each with its planes, controllers and observers. Those with a plane come first. */
+/** The gateways, drivers' targets and agents that the overview lists, each with its `site`, if that is known, and its `state`. */
+export function processes() {
+  const { gateways, planes, topology } = live.overview;
+  const state = (trouble, behind) => {
+    if (!isCurrent()) return UNKNOWN;
+    if (trouble) return ["wrong", "down", trouble];
+    return behind ? ["moving", "wait", "behind"] : ["fine", "up", "reports"];
+  };
+  return [
+    ...gateways.map(({ name, site, driver, silent, behind }) => (
+      { name, site, label: driver ? "Driver" : "Gateway", state: state(silent && "silent", behind) })),
+    ...topology.agents.map(({ name, plane, trouble }) => (
+      { name, site: planes.find(it => it.name === plane)?.site, label: "Agent", state: state(trouble) })),
+  ];
+}
+
+/** The sites, each with its planes, controllers, observers and other processes. Those with a plane come first. */
 export function sites() {
   const { members, topology } = live.overview;
   const planes = planesWithTotals();
-  return [...new Set([...planes, ...members].map(it => it.site))].map(name => ({
+  const others = processes().filter(it => it.site);
+  return [...new Set([...planes, ...members, ...others].map(it => it.site))].map(name => ({
     name, lost: isCurrent() && topology.lost_sites.includes(name),
     planes: planes.filter(it => it.site === name), members: members.filter(it => it.site === name),
+    processes: others.filter(it => it.site === name),
   }));
 }
 
@@ -55,6 +73,9 @@ export const failingOn = plane => (isCurrent() ? plane.routed_failing + notRunni
 
 /** The broken links on the users' way to a plane. */
 export const brokenPaths = plane => brokenLinks("gateway", "driver", "address").filter(it => it.to === plane);
+
+/** The broken links that users take at present. A link that is broken only for the standby of another group is not one. */
+export const pathsInUse = () => brokenLinks("gateway", "driver", "address").filter(it => it.in_use);
 
 const PARTIES = { gateway: "Gateway", driver: "Driver target", address: "DNS address" };
 

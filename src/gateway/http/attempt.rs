@@ -57,7 +57,7 @@ impl AttemptCounter<'_> {
     /// Records the outcome. `None` means that the attempt reveals nothing about the plane.
     fn finish(&mut self, served: Option<RequestOutcome>, now: Instant) {
         self.counted = true;
-        let Some(served) = served else { return };
+        let Some(served) = served.filter(|_| !self.exchange.request.is_probe) else { return };
         let Exchange { session, entry, backend, subject, request, .. } = self.exchange;
         self.lane.served(served, now);
         // Errors during a `delay` drill are real ones, except for the timeouts that it causes.

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use http_body_util::Full;
 use hyper::Version;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
@@ -14,10 +14,11 @@ use super::front::Backend;
 use super::grpc::{self, WholeMessages};
 use super::pool::{Checkout, Connection};
 use super::record::Record;
+use super::request::Outgoing;
 use super::session::RequestGuard;
 
 pub(super) type Broken = Box<dyn std::error::Error + Send + Sync>;
-pub(super) type Polled = Poll<Option<Result<Frame<Bytes>, Broken>>>;
+pub(super) type Polled<Data = Bytes> = Poll<Option<Result<Frame<Data>, Broken>>>;
 
 /// Polls the next frame of a body. hyper silently ends an HTTP/2 body after a reset with
 /// `NO_ERROR`; this function turns that into an error, so that a truncated body is not forwarded as
@@ -104,15 +105,38 @@ pub(super) struct ResponseBody {
     source: Source,
     record: Option<Box<Record>>,
     busy: RequestGuard,
+    is_multiplexed: bool,
+}
+
+/// A piece of a response body. HTTP/2 takes the last pieces before the client has room for them, so
+/// each keeps its request in flight until it is sent.
+pub(super) struct Piece {
+    bytes: Bytes,
+    _busy: Option<RequestGuard>,
+}
+
+impl Buf for Piece {
+    fn remaining(&self) -> usize {
+        self.bytes.remaining()
+    }
+
+    fn chunk(&self) -> &[u8] {
+        self.bytes.chunk()
+    }
+
+    fn advance(&mut self, count: usize) {
+        self.bytes.advance(count);
+    }
 }
 
 impl ResponseBody {
-    pub(super) const fn new(
-        source: Source,
-        record: Option<Box<Record>>,
-        busy: RequestGuard,
-    ) -> Self {
-        Self { source, record, busy }
+    pub(super) fn new(source: Source, request: &mut Outgoing, busy: RequestGuard) -> Self {
+        Self {
+            source,
+            record: request.record.take(),
+            busy,
+            is_multiplexed: request.is_multiplexed(),
+        }
     }
 }
 
@@ -129,11 +153,11 @@ impl Drop for ResponseBody {
 }
 
 impl Body for ResponseBody {
-    type Data = Bytes;
+    type Data = Piece;
     type Error = Broken;
 
-    fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled {
-        let Self { source, record, .. } = self.get_mut();
+    fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Polled<Piece> {
+        let Self { source, record, busy, is_multiplexed } = self.get_mut();
         let frame = match source {
             Source::Gateway(text) => ready!(Pin::new(text).poll_frame(context)?),
             Source::Plane(plane) => match ready!(plane.poll_frame(context)).transpose() {
@@ -151,7 +175,8 @@ impl Body for ResponseBody {
         if let (Some(record), Some(data)) = (record, frame.as_ref().and_then(Frame::data_ref)) {
             record.sent(data.len() as u64);
         }
-        Poll::Ready(frame.map(Ok))
+        let piece = |bytes| Piece { bytes, _busy: is_multiplexed.then(|| busy.0.begin()) };
+        Poll::Ready(frame.map(|frame| Ok(frame.map_data(piece))))
     }
 
     fn is_end_stream(&self) -> bool {

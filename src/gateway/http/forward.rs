@@ -40,7 +40,8 @@ async fn on_planes(exchange: &mut Exchange<'_>) -> Outcome {
     let Exchange { backend, entry, request, .. } = *exchange;
     let (first, other) =
         link::planes(&backend.route, entry, request.user.address, Some(&request.headers));
-    exchange.subject = other.and_then(|other| Subject::enrol(exchange, first, other));
+    let compared = other.filter(|_| !request.is_probe);
+    exchange.subject = compared.and_then(|other| Subject::enrol(exchange, first, other));
     let exchange = &*exchange;
     let subject = exchange.subject.as_deref();
     // A user in the sample must not wait long for an untested plane.

@@ -46,7 +46,7 @@ impl Service<Request<Incoming>> for Requests {
             }
             let answer = answer(session, backend, &request).await;
             let response = finish(session, backend, &mut request, answer);
-            Ok(response.map(|source| ResponseBody::new(source, request.record.take(), busy)))
+            Ok(response.map(|source| ResponseBody::new(source, &mut request, busy)))
         })
     }
 }

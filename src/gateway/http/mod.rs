@@ -36,6 +36,7 @@ mod inject;
 mod local;
 mod login;
 mod mirror;
+mod plain_end;
 mod plane;
 mod pool;
 mod protocol;

@@ -12,10 +12,10 @@ use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 
 use super::front::Backend;
+use super::plain_end::PlainEnd;
 use super::pool::{Connection, Sender, Streams, Tasks};
 use super::session::Session;
 use super::socket::Socket;
@@ -24,7 +24,7 @@ use crate::limits;
 use crate::link::LinkError;
 use crate::servers::ServerFault;
 
-type Stream = TokioIo<Either<Socket, Box<TlsStream<Socket>>>>;
+type Stream = TokioIo<Either<Socket, PlainEnd<Socket>>>;
 
 pub(super) async fn connect(
     session: &Session,
@@ -77,7 +77,8 @@ async fn secure(
     let name = backend.settings.server_name(to.plane(), to.server());
     let name = ServerName::try_from(name).map_err(io::Error::other)?;
     let connector = TlsConnector::from(Arc::clone(if http2 { &tls.http2 } else { &tls.http1 }));
-    Ok(TokioIo::new(Either::Right(Box::new(Box::pin(connector.connect(name, socket)).await?))))
+    let stream = Box::pin(connector.connect(name, socket)).await?;
+    Ok(TokioIo::new(Either::Right(PlainEnd(Box::new(stream)))))
 }
 
 /// Returns the settings of an HTTP/1 connection to a plane.

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use biplane_io::probe::is_probe;
 use biplane_model::DrillId;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{EXPECT, HOST, HeaderMap, HeaderValue, TE, TRANSFER_ENCODING};
@@ -53,6 +54,8 @@ pub(super) struct Outgoing {
     pub(super) upgrade: Option<OnUpgrade>,
     /// Whether the request has credentials that authenticate the connection to the plane.
     pub(super) logs_in: bool,
+    /// Whether the request is one of Biplane's own checks, which do not count as users.
+    pub(super) is_probe: bool,
     pub(super) user: User,
     /// Present if a setting uses it.
     pub(super) id: Option<HeaderValue>,
@@ -120,6 +123,7 @@ impl Outgoing {
             kind,
             upgrade,
             logs_in: login::is_attempted(&headers),
+            is_probe: is_probe(&headers),
             user,
             id: session.front.needs_request_id.then(|| forwarded::request_id(&headers, session)),
             invalid,

@@ -17,8 +17,14 @@ fn name() -> NotifyName {
 
 fn told(kind: NotifyKind) -> Notification {
     let id = Some(EventId { index: 12, nth: 1 });
-    let settings =
-        Notify { kind, format: None, timeout: Duration::from_secs(5), alive: None, console: None };
+    let settings = Notify {
+        kind,
+        format: None,
+        timeout: Duration::from_secs(5),
+        alive: None,
+        console: None,
+        site: None,
+    };
     Notification { target: name(), settings, id, body: r#"{"phase":"raised"}"#.to_owned() }
 }
 

@@ -15,6 +15,12 @@ use super::{http1, http2};
 /// The `User-Agent` that identifies probes in the target's logs.
 pub(super) const AGENT: &str = concat!("biplane-probe/", env!("CARGO_PKG_VERSION"));
 
+/// Returns whether a request with these headers is a probe of any version.
+pub fn is_probe(headers: &HeaderMap) -> bool {
+    let product = AGENT.trim_end_matches(env!("CARGO_PKG_VERSION"));
+    headers.get(USER_AGENT).is_some_and(|it| it.as_bytes().starts_with(product.as_bytes()))
+}
+
 /// The parameters of a probe's GET request.
 #[derive(Clone, Copy)]
 pub(super) struct GetRequest<'a> {

@@ -32,6 +32,7 @@ mod verify;
 pub use backlog::ProbeBacklog;
 pub use exec::{HookError, Programs};
 pub use history::{History, HistoryError, RangeResult, RangeSeries};
+pub use http::is_probe;
 pub use path::{PathConnection, PathProber, local_addresses, unconnected};
 pub use runner::{Checks, FrontDoorError, ProbeRunner, ProbeSettings};
 

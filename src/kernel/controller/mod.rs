@@ -90,7 +90,7 @@ pub use paths::received::PathReports;
 pub use paths::report::{
     AddressCheck, AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport,
     GroupUsers, HttpCheck, PathCheck, PathResult, PlaneChecked, RequiredTarget, RoutePaths,
-    SecondaryChecked, UserCounts,
+    SecondaryChecked, UserCounts, WayIn, WayInCheck, WayInState,
 };
 pub use paths::wiring::Wiring;
 pub use peer::RelayedReportPart;

@@ -398,6 +398,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::FreezeWindow { .. }
             | Command::Lag { .. }
             | Command::UsersFail { .. }
+            | Command::WayIn { .. }
             | Command::Relieve(_)
             | Command::Lost { .. }
             | Command::CutShort { .. }

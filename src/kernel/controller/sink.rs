@@ -234,6 +234,7 @@ fn weight_of(command: &Command) -> usize {
         | Command::RewindTime { .. }
         | Command::Lag { .. }
         | Command::UsersFail { .. }
+        | Command::WayIn { .. }
         | Command::Relieve(_)
         | Command::Lost { .. }
         | Command::CutShort { .. }

@@ -13,11 +13,14 @@ use serde::{Deserialize, Serialize};
 use super::{Require, Service, limits};
 
 /// A probe target with its thresholds and intervals.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct ProbeSpec {
     pub(super) judged: ProbeCriteria,
     pub(super) interval: Duration,
     pub(super) fast_interval: Duration,
+    /// Whether a timeout counts as [`limits::TIMEOUT_WEIGHT`] failures.
+    #[serde(default)]
+    pub(super) weighs_timeouts: bool,
 }
 
 /// The part of a `ProbeSpec` that gives past results their meaning. Results survive a
@@ -62,9 +65,11 @@ impl Layout {
         reference_interval: Duration,
     ) -> Self {
         let mut numbers: BTreeMap<ProbeSpec, usize> = BTreeMap::new();
-        for check in services.values().flat_map(|service| service.checks.values()) {
-            for target in planes.iter().filter_map(|plane| check.targets.get(plane)) {
-                numbers.insert(spec_of(check, target), 0);
+        for service in services.values() {
+            for (name, check) in &service.checks {
+                for target in planes.iter().filter_map(|plane| check.targets.get(plane)) {
+                    numbers.insert(spec_of(check, target, service.is_lasting_check(name)), 0);
+                }
             }
         }
         let references: Vec<ProbeSpec> =
@@ -81,7 +86,9 @@ impl Layout {
                 let checks = service.checks.iter().map(|(check_name, check)| {
                     let of = |plane: &PlaneName| {
                         let target = check.targets.get(plane)?;
-                        numbers.get(&spec_of(check, target)).copied()
+                        numbers
+                            .get(&spec_of(check, target, service.is_lasting_check(check_name)))
+                            .copied()
                     };
                     (check_name.clone(), [of(&planes[0]), of(&planes[1])])
                 });
@@ -145,8 +152,9 @@ pub fn probe_rate(
     Layout::new(planes, services, references, reference_interval).probes_per_second()
 }
 
-fn spec_of(check: &super::Check, target: &Arc<ProbeTarget>) -> ProbeSpec {
+fn spec_of(check: &super::Check, target: &Arc<ProbeTarget>, weighs_timeouts: bool) -> ProbeSpec {
     ProbeSpec {
+        weighs_timeouts,
         judged: ProbeCriteria {
             target: Arc::clone(target),
             fall: check.fall,
@@ -177,5 +185,6 @@ fn reference(endpoint: &Endpoint, interval: Duration) -> ProbeSpec {
         },
         interval,
         fast_interval: interval.min(limits::REFERENCE_FAST_INTERVAL),
+        weighs_timeouts: false,
     }
 }

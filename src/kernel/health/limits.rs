@@ -55,3 +55,7 @@ pub const UNMADE_FOR: Duration = Duration::from_secs(10);
 
 /// Maximum number of bytes read from a response body. The check does not wait for the rest.
 pub const BODY_BYTES: usize = 64 * 1024;
+/// The number of failures that a timeout counts as, in the lasting check of a database's agent. That
+/// check waits out a restart, during which the agent refuses connections. An agent that is silent
+/// beside an open port is on a host that hangs, and is given up after about five seconds.
+pub(super) const TIMEOUT_WEIGHT: u32 = 5;

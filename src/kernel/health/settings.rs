@@ -54,6 +54,11 @@ pub struct Service {
 }
 
 impl Service {
+    /// Returns whether this is the service of a database, and `check` its [`CheckName::LASTING`].
+    pub fn is_lasting_check(&self, check: &CheckName) -> bool {
+        matches!(self.require, Require::Sufficient(_)) && check.as_str() == CheckName::LASTING
+    }
+
     /// Returns the check whose response time best represents the service, with its index in
     /// `checks`. Prometheus queries are never chosen.
     pub fn timed_check(&self) -> Option<(usize, &Check)> {

@@ -66,7 +66,7 @@ pub(super) struct Target {
 
 impl Target {
     pub(super) fn new(seed: u64, now: Moment, spec: &ProbeSpec) -> Self {
-        let hash = spread::hash_of(seed, spec);
+        let hash = spread::hash_of(seed, &(&spec.judged, spec.interval, spec.fast_interval));
         let ProbeCriteria { fall, rise, .. } = spec.judged;
         Self {
             hash,
@@ -177,6 +177,7 @@ impl Target {
             self.in_flight = None;
         }
         self.samples.add(&result);
+        let is_weighty = spec.weighs_timeouts && result.outcome == Err(ProbeFault::TimedOut);
         let passed = match result.outcome {
             Err(fault @ ProbeFault::NotProbed(_)) => return self.record_not_run(now, fault),
             Err(fault) => {
@@ -190,7 +191,9 @@ impl Target {
                 true
             }
         };
-        self.results.on(passed);
+        for _ in 0..if is_weighty { super::limits::TIMEOUT_WEIGHT } else { 1 } {
+            self.results.on(passed);
+        }
         self.passed = Some(passed);
         (self.not_run_error, self.not_run_count, self.cannot_run, self.last_result_at) =
             (None, 0, false, now);

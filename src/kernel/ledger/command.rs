@@ -100,6 +100,9 @@ pub enum Command {
         /// The observation of each gateway that sends users to the plane.
         gateways: BTreeMap<GatewayName, Observation>,
     },
+    /// The controllers find the way in of one of the group's planes dead, or, without `votes`, no
+    /// longer do. Since ruleset 13.
+    WayIn { group: GroupName, votes: Option<super::WayInVotes> },
     /// Opens a confirmation round, in which every observer checks these groups again.
     Question {
         groups: BTreeSet<GroupName>,

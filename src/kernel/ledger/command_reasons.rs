@@ -56,6 +56,7 @@ impl Command {
             | Self::Dissolve { .. }
             | Self::Lag { .. }
             | Self::UsersFail { .. }
+            | Self::WayIn { .. }
             | Self::Relieve(_)
             | Self::Intervene(_)
             | Self::Drill(_)

@@ -38,6 +38,7 @@ use super::switchover::step::Transition;
 use super::switchover::wake::wake_ended;
 use super::upgrade::apply::{finish_upgrade, raise_ruleset};
 use super::users::errors::users_fail;
+use super::users::way_in::judge_way_in;
 use super::{
     ALARMS_SINCE, Applied, Command, DATABASES_SINCE, EVIDENCE_SINCE, LEASES_SINCE, MEMBERS_SINCE,
     MemberCommand, Outcome, PROPOSER_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason,
@@ -71,6 +72,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Faults { observer, faults } => note_faults(l, observer, faults),
         Command::ObserverLost { observer, incarnation } => observer_lost(l, e, observer, incarnation),
         Command::UsersFail { group, plane, gateways } => users_fail(l, e, &group, plane, &gateways),
+        Command::WayIn { group, votes } => judge_way_in(l, e, &group, votes.as_ref()),
         Command::Question { groups, config, why } => open_round(l, e, groups, config, why),
         Command::Ballot { question, observer, incarnation, seq, isolated, states } =>
             vote(l, e, question, observer, (incarnation, seq), isolated, states),
@@ -158,6 +160,7 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
         Command::Faults { .. } => (EVIDENCE_SINCE, "unknown variant `faults`"),
         Command::UsersFail { .. } => (super::USERS_SINCE, "unknown variant `users-fail`"),
+        Command::WayIn { .. } => (super::SITES_SINCE, "unknown variant `way-in`"),
         Command::Relieve(_) => (super::USERS_SINCE, "unknown variant `relieve`"),
         Command::RewindTime { .. } => (super::MAJORITY_TIME_SINCE, "unknown variant `rewind-time`"),
         Command::Database { .. } => (DATABASES_SINCE, "unknown variant `database`"),

@@ -55,8 +55,11 @@ impl Ledger {
             active.rehearse();
         }
         let rehearsed = active.rehearsed;
-        // The evidence of users has its own points of view, the gateways.
-        let gateways_agree = active.users_fail.is_some();
+        // The evidence of users has its own points of view: the gateways, or the controllers.
+        let users_confirmed = match self.way_in_against(group, source, evidence) {
+            Some(dead) => dead.from_two_sites,
+            None => active.users_fail.is_some(),
+        };
         let mut rules = self.rules_against(group, &target.name, out);
         if out {
             rules.extend(self.rules_keeping_room(group, &target.name, evidence));
@@ -79,7 +82,7 @@ impl Ledger {
             follows: settings.follows.as_ref(),
             in_flight: self.in_flight(group) || self.is_starting_late(group),
             member_sites: self.member_sites(),
-            two_sites_voted: gateways_agree
+            two_sites_voted: users_confirmed
                 || two_sites_voted(self, group, source, rehearsed, &target.site, evidence),
             approved: approved(self, group, &target.name, evidence),
             licensed: self.licensed(group),

@@ -22,6 +22,7 @@ use super::store::store;
 use super::switchover::kept::{FailbackWait, FailoverDelay, SwitchoverKey};
 use super::users::UsersKey;
 use super::users::errors::UserErrors;
+use super::users::way_in::DeadWayIn;
 use crate::shift::TrialResult;
 use crate::switchover::{KnownLag, Wakings};
 
@@ -98,6 +99,9 @@ pub struct GroupState {
     /// The attempts to wake the standby plane. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wakings: Option<Arc<Wakings>>,
+    /// The finding that the way in of one plane is dead. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dead_way_in: Option<Arc<DeadWayIn>>,
 }
 
 store! {
@@ -167,7 +171,9 @@ owners! {
         lag: Option<KnownLag>, delays: Vec<FailoverDelay>, home_well: Option<FailbackWait>,
         wakings: Option<Arc<Wakings>>
     }
-    users_mut(UsersKey) -> UsersFields { user_errors: Option<Arc<UserErrors>> }
+    users_mut(UsersKey) -> UsersFields {
+        user_errors: Option<Arc<UserErrors>>, dead_way_in: Option<Arc<DeadWayIn>>
+    }
     database_mut(DatabaseKey) -> DatabaseFields { database: Option<Arc<DatabaseStatus>> }
     freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<Reason>, frozen_by: Option<Restriction> }
     approval_mut(ApprovalKey) -> ApprovalFields { ask: Option<AskId> }

@@ -109,8 +109,8 @@ pub use since::{
     ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, GUARDS_SINCE, HEALTH_SINCE,
     INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE, MEMBERS_SINCE,
     MONTHS_SINCE, OPERATIONS_SINCE, PERSONS_SINCE, PROPOSER_SINCE, REASONS_SINCE,
-    RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE, SPLITS_SINCE, TOKENS_SINCE, USERS_SINCE,
-    WATCHED_SINCE,
+    RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE, SITES_SINCE, SPLITS_SINCE, TOKENS_SINCE,
+    USERS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use split::comeback::{SPLIT, SplitReturn};
@@ -125,6 +125,7 @@ pub use switchover::follows::FOLLOWS;
 pub use switchover::kept::{FAILBACK, GoesHome};
 pub use upgrade::command::UpgradeCommand;
 pub use users::errors::UserErrors;
+pub use users::way_in::{DeadWayIn, WayInVotes};
 
 /// Limits of the replicated state. Everything in the state that can grow is bounded by one of them.
 ///
@@ -308,4 +309,7 @@ pub mod limits {
     /// Maximum length, in characters, of a reason that an operator gives. Longer reasons are
     /// truncated.
     pub const REASON_MAX: usize = 1_000;
+    /// A way in is dead when it has not answered for this time. An ordinary restart of a gateway is
+    /// shorter.
+    pub const WAY_IN_DEAD: Duration = Duration::from_secs(5);
 }

@@ -128,3 +128,6 @@ pub(super) const LONG_ROUNDS_SINCE: u32 = 12;
 /// First ruleset in which a confirmation round may share its log entry with an approval, a thaw or
 /// another command that closes rounds.
 pub(super) const SHARED_ENTRY_SINCE: u32 = 13;
+
+/// First ruleset in which a dead way in counts against its plane, and a receiver can name its site.
+pub const SITES_SINCE: u32 = 13;

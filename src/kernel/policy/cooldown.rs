@@ -5,8 +5,8 @@
 //! - **Only an automatic move starts it, and a manual move ends it.** A planned switchover, a drill
 //!   and an evacuation leave a healthy plane, so returning there is not flapping. Planes also fail
 //!   most often in the minutes after a release.
-//! - **A group leaves a plane at once if all its critical services are down there** and the other
-//!   plane is healthy, because waiting would not help.
+//! - **A group leaves a plane at once if all its critical services are down there**, or its way in
+//!   is dead, and the other plane is healthy, because waiting would not help.
 //! - **This exception applies once per cooldown.** A fault that follows the traffic, such as too
 //!   little capacity, takes down each plane in turn. Without the limit it would use up the budget
 //!   within a minute and block the group for the rest of the budget's window.
@@ -20,7 +20,7 @@ impl Facts<'_> {
     /// Returns the milliseconds of ledger time for which the cooldown still blocks a failover.
     pub fn dwell_left_ms(&self) -> u64 {
         let left = self.cooldown_runs_ms();
-        if !self.left_at_once || !self.source.dead() {
+        if !self.left_at_once || !self.source.serves_nobody() {
             return left;
         }
         let before = self.automatic.iter().rev().nth(1);

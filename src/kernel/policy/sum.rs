@@ -20,8 +20,10 @@ pub struct PlaneSum {
     /// Whether an outage drill, which simulates a failure, makes this healthy plane count as
     /// failed.
     pub rehearsed: bool,
-    /// The gateways' evidence that the plane fails its users, whatever its checks say.
+    /// The evidence that the plane fails its users, whatever its checks say.
     pub users_fail: Option<Reason>,
+    /// Whether that evidence is a dead way in, rather than errors at the gateways.
+    pub no_way_in: bool,
     /// The first service that fails checks which have not passed since they changed. It counts as
     /// neither up nor down.
     pub unproven: Option<ServiceName>,
@@ -94,6 +96,11 @@ impl PlaneSum {
         self.critical > 0 && self.down == self.critical
     }
 
+    /// Returns whether waiting is useless, because the plane is dead or users cannot get there.
+    pub const fn serves_nobody(&self) -> bool {
+        self.dead() || self.no_way_in
+    }
+
     /// Returns a text such as `3 of 3 critical services up`, or one that names the first service
     /// that is not up.
     pub fn words(&self) -> String {
@@ -104,8 +111,11 @@ impl PlaneSum {
     pub fn reason(&self) -> Reason {
         match &self.first_not_up {
             None if self.rehearsed => reasons::outage_rehearsed(&self.critical),
-            None if self.users_fail.is_some() => reasons::users_fail_behind_checks(&self.critical),
-            None => reasons::all_services_up(&self.critical),
+            None => match &self.users_fail {
+                Some(evidence) if self.no_way_in => evidence.clone(),
+                Some(_) => reasons::users_fail_behind_checks(&self.critical),
+                None => reasons::all_services_up(&self.critical),
+            },
             Some((service, verdict)) => {
                 reasons::service_not_up(&self.up, &self.critical, &service, &verdict)
             }

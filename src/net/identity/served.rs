@@ -8,7 +8,7 @@ use biplane_model::WallTime;
 use rustls::pki_types::{CertificateDer, UnixTime};
 
 use super::chain::Link;
-use super::sites::dns_names;
+use super::sites::Taken;
 
 /// A certificate with its intermediates, and the file that they were read from.
 #[derive(Clone, Debug)]
@@ -48,13 +48,13 @@ impl ServedChain {
     }
 
     /// Returns the chains of a list that some client gets, each with the names that it serves. A
-    /// name belongs to the earliest chain that has it, and the first chain is also the default.
+    /// name belongs to the earliest chain of each kind of key, and the first chain is also the
+    /// default.
     fn presented(chains: &[Self]) -> Vec<(&Self, BTreeSet<String>)> {
-        let mut taken = BTreeSet::new();
+        let mut taken = Taken::default();
         let mut presented = Vec::new();
         for served in chains {
-            let names = dns_names(&served.chain).into_iter();
-            let names: BTreeSet<String> = names.filter(|it| taken.insert(it.clone())).collect();
+            let names = taken.claim(&served.chain);
             if presented.is_empty() || !names.is_empty() {
                 presented.push((served, names));
             }

@@ -1,15 +1,15 @@
 //! The certificates of a gateway's `http` listener. The name that a client asks for (SNI) selects
-//! one.
+//! one. A name may have one for each kind of key, such as ECDSA and RSA.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use biplane_model::WallTime;
-use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
+use rustls::{ServerConfig, SupportedCipherSuite};
 use webpki::EndEntityCert;
 
 use super::chain::chain_ends;
@@ -21,19 +21,32 @@ use super::{IdentityError, ServedChain};
 #[derive(Debug, Default)]
 struct ByName {
     /// The certificates by each of their names, in lower case. A wildcard keeps its `*`.
-    named: BTreeMap<String, Arc<CertifiedKey>>,
-    /// The default certificate, for all other names.
-    first: Option<Arc<CertifiedKey>>,
+    named: BTreeMap<String, Vec<Arc<CertifiedKey>>>,
+    /// The certificates for all other names: the first one, and those with the same names.
+    default: Vec<Arc<CertifiedKey>>,
+    suites: Vec<SupportedCipherSuite>,
+}
+
+impl ByName {
+    /// Returns whether the client can verify a key. Below TLS 1.3, its cipher suites decide too.
+    fn suits(&self, hello: &ClientHello<'_>, certified: &CertifiedKey) -> bool {
+        let mut offered =
+            self.suites.iter().filter(|it| hello.cipher_suites().contains(&it.suite()));
+        certified.key.choose_scheme(hello.signature_schemes()).is_some()
+            && offered.any(|it| it.usable_for_signature_algorithm(certified.key.algorithm()))
+    }
 }
 
 impl ResolvesServerCert for ByName {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let named = hello.server_name().and_then(|name| {
-            let name = name.trim_end_matches('.').to_ascii_lowercase();
-            let wildcard = || self.named.get(&format!("*.{}", name.split_once('.')?.1));
-            self.named.get(&name).or_else(wildcard)
-        });
-        named.or(self.first.as_ref()).cloned()
+        let name =
+            hello.server_name().unwrap_or_default().trim_end_matches('.').to_ascii_lowercase();
+        let wildcard =
+            name.split_once('.').and_then(|(_, rest)| self.named.get(&format!("*.{rest}")));
+        let named = || self.named.get(&name).into_iter().chain(wildcard).flatten();
+        let default = if named().next().is_none() { &self.default[..] } else { &[] };
+        let candidates = || named().chain(default);
+        candidates().find(|it| self.suits(&hello, it)).or_else(|| candidates().next()).cloned()
     }
 }
 
@@ -55,7 +68,7 @@ pub enum SiteError {
 }
 
 /// Builds TLS settings for HTTP/2 and HTTP/1.1 with these certificates. If two have the same name,
-/// the earlier one is used.
+/// a client gets the earlier one that it can use.
 ///
 /// # Errors
 /// Fails if a file cannot be read, or a key does not match its certificate.
@@ -72,7 +85,8 @@ pub fn read_sites(
 ) -> Result<(Arc<ServerConfig>, Vec<ServedChain>), SiteError> {
     let provider = provider();
     let mut chains = Vec::new();
-    let mut by_name = ByName::default();
+    let mut by_name = ByName { suites: provider.cipher_suites.clone(), ..ByName::default() };
+    let mut taken = Taken::default();
     for files in sites {
         let chain = certificates(&files.certificate).map_err(SiteError::CertificateUnreadable)?;
         let own_key = key(&files.key).map_err(SiteError::KeyUnreadable)?;
@@ -88,10 +102,16 @@ pub fn read_sites(
         })?;
         chains.push(ServedChain { file: files.certificate.clone(), chain: certified.cert.clone() });
         let certified = Arc::new(certified);
-        for name in dns_names(&certified.cert) {
-            by_name.named.entry(name).or_insert_with(|| Arc::clone(&certified));
+        let names = taken.claim(&certified.cert);
+        let is_twin = |first: &Arc<CertifiedKey>| {
+            !names.is_empty() && names == dns_names(&first.cert).into_iter().collect()
+        };
+        if by_name.default.first().is_none_or(is_twin) {
+            by_name.default.push(Arc::clone(&certified));
         }
-        by_name.first.get_or_insert_with(|| Arc::clone(&certified));
+        for name in names {
+            by_name.named.entry(name).or_default().push(Arc::clone(&certified));
+        }
     }
     let mut server = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
@@ -108,20 +128,40 @@ pub fn site_ends(files: &CompanyFiles) -> Option<WallTime> {
     chain_ends(&certificates(&files.certificate).ok()?)
 }
 
-/// Returns the certificates that no client would get, because earlier ones have all of their names.
+/// Returns the certificates that no client would get, because earlier ones with the same kind of
+/// key have all of their names.
 pub fn unused_sites(sites: &[CompanyFiles]) -> Vec<&CompanyFiles> {
-    let mut taken = BTreeSet::new();
+    let mut taken = Taken::default();
     let mut unused = Vec::new();
     for (position, files) in sites.iter().enumerate() {
         let Ok(chain) = certificates(&files.certificate) else { continue };
-        let before = taken.len();
-        taken.extend(dns_names(&chain));
         // The first certificate also serves all other names.
-        if position > 0 && taken.len() == before {
+        if taken.claim(&chain).is_empty() && position > 0 {
             unused.push(files);
         }
     }
     unused
+}
+
+/// The names that earlier certificates of a list serve, for each kind of key.
+#[derive(Default)]
+pub(super) struct Taken(BTreeMap<Vec<u8>, BTreeSet<String>>);
+
+impl Taken {
+    /// Returns the names that the next certificate of the list serves.
+    pub(super) fn claim(&mut self, chain: &[CertificateDer<'_>]) -> BTreeSet<String> {
+        let taken = self.0.entry(key_kind(chain).unwrap_or_default()).or_default();
+        dns_names(chain).into_iter().filter(|name| taken.insert(name.clone())).collect()
+    }
+}
+
+/// Returns the algorithm identifier of the first certificate's key, in DER. It is the first element
+/// of the sequence that describes the key (RFC 5280, section 4.1), and shorter than 128 bytes.
+fn key_kind(chain: &[CertificateDer<'_>]) -> Option<Vec<u8>> {
+    let info = EndEntityCert::try_from(chain.first()?).ok()?.subject_public_key_info();
+    let length_bytes = info.get(1)?.checked_sub(0x80).unwrap_or(0);
+    let identifier = info.get(2 + usize::from(length_bytes)..)?;
+    Some(identifier.get(..2 + usize::from(*identifier.get(1)?))?.to_vec())
 }
 
 /// Returns the DNS names of a chain's first certificate, in lower case.

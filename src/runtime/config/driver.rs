@@ -12,9 +12,9 @@ use biplane_config::reader::{Reader, Section, path};
 use biplane_config::{Faults, limits};
 use biplane_drivers::TargetSettings;
 use biplane_kernel::driver::Timing;
-use biplane_model::{Address, GatewayName, MemberName, ServiceName};
+use biplane_model::{Address, GatewayName, MemberName, ServiceName, SiteName};
 
-use super::files::{LogSettings, read_controllers, read_log};
+use super::files::{LogSettings, read_controllers, read_log, read_site};
 use super::proxy::read_proxy;
 
 /// The default of `admin`.
@@ -25,6 +25,8 @@ const ADMIN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7465)
 pub struct DriverSettings {
     /// The name of this process.
     pub name: GatewayName,
+    /// The site at which the driver runs, if the file names it.
+    pub site: Option<SiteName>,
     /// The marker that is written to the targets with each epoch. All drivers of one cluster use
     /// the same marker.
     pub owner: MemberName,
@@ -48,6 +50,7 @@ pub struct DriverSettings {
 pub fn parse_driver(file: &Path, text: &str) -> Result<DriverSettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
         let name = top.parsed("name", "a name for this driver", GatewayName::new);
+        let site = read_site(top);
         let owner = top.parsed("owner", "the name of the cluster", MemberName::new);
         let controllers = read_controllers(top);
         let ca = path(file, top, "ca", "the path of ca.crt");
@@ -58,6 +61,7 @@ pub fn parse_driver(file: &Path, text: &str) -> Result<DriverSettings, Faults> {
         let log = read_log(top);
         Some(DriverSettings {
             name: name?,
+            site,
             owner: owner?,
             controllers,
             ca: ca?,

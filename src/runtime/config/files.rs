@@ -2,7 +2,7 @@
 //! resolved against the file's directory.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use biplane_gateway::{AccessLogTarget, Listen};
 use biplane_io::packet_filter::GateSettings;
 use biplane_kernel::controller::Raise;
 use biplane_model::{
-    Address, DeviceName, GatewayName, HostName, MemberName, NotifyName, RequestFields,
+    Address, DeviceName, GatewayName, HostName, MemberName, NotifyName, RequestFields, SiteName,
 };
 use biplane_net::identity::CompanyFiles;
 use biplane_net::outbound::Proxy;
@@ -135,6 +135,10 @@ pub struct LocalNotify {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewaySettings {
     pub name: GatewayName,
+    /// The site at which the gateway runs, if the file names it.
+    pub site: Option<SiteName>,
+    /// The addresses that NAT translates to this host.
+    pub public_addresses: Vec<IpAddr>,
     /// The controllers' API addresses.
     pub controllers: Vec<Address>,
     /// The cluster's CA certificate.
@@ -167,8 +171,7 @@ pub struct GatewaySettings {
 /// The default directory for the secrets of checks.
 const SECRETS: &str = "/etc/biplane/secrets";
 /// The default admin address of a gateway.
-const GATEWAY_ADMIN: SocketAddr =
-    SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 7460);
+const GATEWAY_ADMIN: SocketAddr = SocketAddr::new(IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 7460);
 
 /// Parses `node.toml`. `file` names it in errors, and relative paths are resolved against its
 /// directory.
@@ -325,6 +328,8 @@ pub(super) fn path_or_none(
 pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
         let name = top.parsed("name", "a name for this gateway", GatewayName::new);
+        let site = read_site(top);
+        let public_addresses = read_public_addresses(top);
         let controllers = read_controllers(top);
         let ca = path(file, top, "ca", "the path of ca.crt");
         let token = path(file, top, "token", "the path of a file that holds a token");
@@ -342,6 +347,8 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
         let log = read_log(top);
         Some(GatewaySettings {
             name: name?,
+            site,
+            public_addresses,
             controllers,
             ca: ca?,
             token: token?,
@@ -358,6 +365,26 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
             log,
         })
     })
+}
+
+pub(super) fn read_site(top: &Section<'_>) -> Option<SiteName> {
+    top.parsed_or_none("site", "the name of its site, as in the cluster file", SiteName::new)
+}
+
+fn read_public_addresses(top: &Section<'_>) -> Vec<IpAddr> {
+    const KEY: &str = "public_addresses";
+    const WRITE: &str = "a list of IP addresses without ports, for example [\"203.0.113.5\"]";
+    let mut addresses = Vec::new();
+    for item in top.list(KEY, WRITE) {
+        match item.value.parse() {
+            Ok(address) => addresses.push(address),
+            Err(_) => {
+                let what = format!("`{}` is not an IP address", item.value);
+                top.fault(&item.place, KEY, what, &format!("write {WRITE}"));
+            }
+        }
+    }
+    addresses
 }
 
 fn read_access_log(file: &Path, top: &Section<'_>) -> Option<AccessLogTarget> {

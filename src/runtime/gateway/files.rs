@@ -1,24 +1,34 @@
-//! A gateway's report on its files: when its certificates expire, and whether it has rejected a
-//! change.
+//! A gateway's report on its files: where they say that it runs, when its certificates expire, and
+//! whether it has rejected a change.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use biplane_gateway::Listen;
-use biplane_model::WatchedCertificate;
+use biplane_model::{SiteName, WatchedCertificate};
 use biplane_net::identity::{watch_bundle, watch_listener};
+
+use super::parts::GatewayParts;
 
 /// The state of a gateway's files.
 #[derive(Clone, Debug)]
 pub(crate) struct FilesInUse {
+    pub(crate) site: Option<SiteName>,
+    pub(crate) public_addresses: Vec<IpAddr>,
     pub(crate) certificates: Vec<WatchedCertificate>,
     /// Why the last change of the files was rejected, if it was.
     pub(crate) rejected: Option<String>,
 }
 
 impl FilesInUse {
-    /// Reads the certificates of listeners whose settings have just been applied.
-    pub(super) fn read(listeners: &[Listen]) -> Self {
-        Self { certificates: watched_certificates(listeners), rejected: None }
+    /// Describes settings that have just been applied, and reads their certificates.
+    pub(super) fn read(parts: &GatewayParts) -> Self {
+        Self {
+            site: parts.site.clone(),
+            public_addresses: parts.public_addresses.clone(),
+            certificates: watched_certificates(&parts.settings.listeners),
+            rejected: None,
+        }
     }
 }
 

@@ -22,6 +22,10 @@ use crate::holder_client::credential;
 pub struct GatewayParts {
     /// The proxy's settings. The incarnation is set at startup.
     pub settings: GatewaySettings,
+    /// The site at which the gateway runs, if its file names it.
+    pub site: Option<biplane_model::SiteName>,
+    /// The addresses that NAT translates to this host.
+    pub public_addresses: Vec<std::net::IpAddr>,
     /// The controllers' API addresses.
     pub controllers: Vec<Address>,
     /// TLS settings that trust the cluster's CA. `None` means plain HTTP, for tests only.
@@ -83,6 +87,8 @@ impl GatewayParts {
         let trust = Trust::parse(&settings.ca, authority.as_bytes())?;
         Ok(Self {
             settings: carried,
+            site: settings.site.clone(),
+            public_addresses: settings.public_addresses.clone(),
             controllers: settings.controllers.clone(),
             tls: Some(trusting_client_tls(&trust)?),
             trust,

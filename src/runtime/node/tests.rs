@@ -172,6 +172,8 @@ impl World {
     fn gateway(&self) -> RunningGateway {
         let settings = config::GatewaySettings {
             name: GatewayName::new("edge-1").unwrap(),
+            site: None,
+            public_addresses: Vec::new(),
             controllers: addresses_of(&self.cluster).into_iter().map(Into::into).collect(),
             ca: self.home.path().join("ca.crt"),
             token: self.home.path().join("token"),

@@ -278,6 +278,7 @@ fn is_significant_change(last: &CarrierReport, next: &CarrierReport) -> bool {
         || !last.mirrored.keys().eq(next.mirrored.keys())
         || last.http_routes != next.http_routes
         || last.listeners != next.listeners
+        || last.site != next.site
         || !last.users.values().map(gist).eq(next.users.values().map(gist))
 }
 

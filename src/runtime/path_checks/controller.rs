@@ -22,7 +22,7 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::secondaries;
+use super::{secondaries, ways_in};
 use crate::limits::{
     PATH_CHECK_EVERY, PATH_FAILURES, PATH_QUERY, PATH_RECHECK, PATH_RETRY, PATHS_AT_ONCE,
     PUBLIC_ENDPOINTS_CHECKED, RARE_CHECK_EVERY,
@@ -62,6 +62,7 @@ impl ControllerChecks {
         tokio::join!(
             self.report_to_kernel(inbox),
             self.addresses(),
+            ways_in::watch(self.views.clone(), &self.tools.names, &self.report),
             self.host_names(),
             self.public_endpoints(),
             self.name_servers(),
@@ -118,7 +119,7 @@ impl ControllerChecks {
         let prober = PathProber::default();
         loop {
             let (view, _) = self.configured().await;
-            let checks = view.wiring.address_checks();
+            let checks = &view.address_checks();
             self.report.send_if_modified(|report| forget_addresses(report, checks));
             let round = async {
                 let each = checks

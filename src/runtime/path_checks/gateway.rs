@@ -2,11 +2,12 @@
 //! and its users' connection counts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use biplane_gateway::Gateway;
 use biplane_io::probe::local_addresses;
-use biplane_kernel::controller::limits::LISTENERS_REPORTED;
+use biplane_kernel::controller::limits::{LISTENERS_REPORTED, ROUTES_CHECKED};
 use biplane_kernel::controller::{CarrierKind, CarrierReport, GroupUsers, PathCheck, UserCounts};
 use biplane_kernel::shift::Traffic;
 use biplane_model::{Endpoint, Epoch, GroupName, PlaneName, ServiceName};
@@ -25,8 +26,8 @@ pub(crate) struct GatewayCarrier {
     files: Current<FilesInUse>,
     changes: watch::Receiver<u64>,
     activity: BTreeMap<GroupName, Activity>,
-    /// The cached listen addresses and their expiry time.
-    listeners: (Vec<Endpoint>, Instant),
+    /// The cached addresses of this host, and their expiry time.
+    host_addresses: (Vec<IpAddr>, Instant),
 }
 
 /// A group's recent user traffic, which shows whether to expect more after a switchover.
@@ -71,28 +72,27 @@ impl GatewayCarrier {
             changes: gateway.changes(),
             gateway,
             activity: BTreeMap::new(),
-            listeners: (Vec::new(), Instant::now()),
+            host_addresses: (Vec::new(), Instant::now()),
         }
     }
 
-    fn listeners(&mut self) -> Vec<Endpoint> {
-        if Instant::now() >= self.listeners.1 {
-            let mut all = BTreeSet::new();
-            let local = local_addresses();
-            for (address, _) in self.gateway.listening() {
-                let ips =
-                    if address.ip().is_unspecified() { local.clone() } else { vec![address.ip()] };
-                all.extend(
-                    ips.into_iter()
-                        .map(|ip| Endpoint { host: ip.to_string(), port: address.port() }),
-                );
-            }
-            self.listeners = (
-                all.into_iter().take(LISTENERS_REPORTED).collect(),
-                Instant::now() + PATH_CHECK_EVERY,
-            );
+    fn host_addresses(&mut self) -> Vec<IpAddr> {
+        if Instant::now() >= self.host_addresses.1 {
+            self.host_addresses = (local_addresses(), Instant::now() + PATH_CHECK_EVERY);
         }
-        self.listeners.0.clone()
+        self.host_addresses.0.clone()
+    }
+
+    /// Returns the endpoints at which the gateway accepts users, the public ones first.
+    fn listeners(&self, public: &[IpAddr], local: &[IpAddr]) -> Vec<Endpoint> {
+        let (mut outside, mut inside) = (BTreeSet::new(), BTreeSet::new());
+        for (address, _) in self.gateway.listening() {
+            let own = [address.ip()];
+            let at = |ip: &IpAddr| Endpoint { host: ip.to_string(), port: address.port() };
+            inside.extend(if own[0].is_unspecified() { local } else { &own }.iter().map(at));
+            outside.extend(public.iter().filter(|_| !own[0].is_loopback()).map(at));
+        }
+        outside.into_iter().chain(inside).take(LISTENERS_REPORTED).collect()
     }
 }
 
@@ -154,14 +154,18 @@ impl Carrier for GatewayCarrier {
                 users.insert(group.clone(), of_group);
             }
         }
-        let FilesInUse { certificates, rejected } = self.files.get();
+        let FilesInUse { site, public_addresses, certificates, rejected } = self.files.get();
+        let host_addresses = self.host_addresses();
         CarrierReport {
             users,
             http_routes: self.gateway.http_routes(),
             mirrored: self.gateway.mirror_reports(),
             certificates,
             rejected_files: rejected,
-            listeners: self.listeners(),
+            listeners: self.listeners(&public_addresses, &host_addresses),
+            site,
+            host_addresses,
+            ports: self.gateway.ports().into_iter().take(ROUTES_CHECKED).collect(),
             ..CarrierReport::new(report.gateway, report.incarnation, CarrierKind::Gateway)
         }
     }

@@ -10,3 +10,4 @@ pub(super) mod gateway;
 mod secondaries;
 mod senders;
 pub(super) mod target;
+mod ways_in;

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_drivers::{Kind, TargetSettings};
+use biplane_drivers::{Kind, KubernetesObject, TargetSettings};
 use biplane_io::probe::{PathProber, local_addresses};
 use biplane_kernel::controller::{CarrierKind, CarrierReport, PathCheck, RequiredTarget};
 use biplane_kernel::driver::{State, Status};
-use biplane_model::{Incarnation, PlaneName, ServiceName, WatchedCertificate, whole_ms};
+use biplane_model::{Incarnation, PlaneName, ServiceName, SiteName, WatchedCertificate, whole_ms};
 use biplane_net::identity::Current;
 use biplane_net::names::Names;
 use futures_util::FutureExt as _;
@@ -39,6 +39,7 @@ pub(crate) struct TargetCarrier {
 impl TargetCarrier {
     pub(crate) fn new(
         target: &TargetSettings,
+        site: Option<SiteName>,
         incarnation: Incarnation,
         status: watch::Receiver<Status>,
         names: Names,
@@ -57,8 +58,10 @@ impl TargetCarrier {
         blank.lacks_weights = !target.kind.has_weights();
         let planes = target.kind.addresses().into_iter().flat_map(|it| &it.planes);
         blank.hosts = planes.map(|(plane, it)| (plane.clone(), it.hosts())).collect();
+        (blank.site, blank.host_addresses) = (site, local_addresses());
+        blank.lasting_target = outlives_its_driver(&target.kind).then(|| target.name.clone());
         if kind == CarrierKind::LocalTarget {
-            blank.addresses = local_addresses();
+            blank.addresses.clone_from(&blank.host_addresses);
         }
         let has_several_servers = matches!(&target.kind, Kind::Rfc2136(it) if it.servers.len() > 1);
         Self {
@@ -70,6 +73,16 @@ impl TargetCarrier {
             prober: Arc::default(),
             files,
         }
+    }
+}
+
+/// Returns whether a target would keep sending users somewhere after the loss of its driver's site.
+/// A proxy on the driver's host or in its Kubernetes cluster would not.
+const fn outlives_its_driver(kind: &Kind) -> bool {
+    match kind {
+        Kind::Rfc2136(_) | Kind::Route53(_) | Kind::External { .. } => true,
+        Kind::Kubernetes(it) => matches!(it.object, KubernetesObject::DnsEndpoint(_)),
+        Kind::File(_) => false,
     }
 }
 

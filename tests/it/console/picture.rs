@@ -69,7 +69,8 @@ fn quiet(page: &mut Page) {
     part_shows(page, EAST_SITE, &["east up", "shop users up"]);
     part_shows(page, WEST_SITE, &["west up", "shop up"]);
     part_shows(page, ".between", &["cart: manual", "pay: ready", "shop: ready"]);
-    assert_eq!(count(page, ".picture .members [data-shape=up]"), 3);
+    part_shows(page, ".elsewhere > :last-child", &["SITE UNKNOWN", "Gateway gateway-1 reports"]);
+    assert_eq!(count(page, ".picture .members [data-shape=up]"), 4);
     page.tab_to("Site west");
     page.shows("Groups on west");
     assert_eq!(page.enabled_actions(), ["Exclude west…"], "west has no users to evacuate");
@@ -166,6 +167,21 @@ fn picture_shows_a_split_a_broken_path_and_totals_of_unlisted_groups() {
 }
 
 #[test]
+#[ignore = "needs chromium and BIPLANE_AXE"]
+fn path_to_the_standby_of_one_group_is_no_outage_of_another() {
+    let mut page = Page::open(DESKTOP);
+    let world = World::steady_of(|text| {
+        let text =
+            cluster(text).replace("[groups.pay]", "[groups.pay]\npreferred_plane = \"west\"");
+        let upstream = text.lines().find(|it| it.starts_with("upstream = ")).unwrap();
+        text.replace(upstream, &upstream.replace("127.0.0.12", "127.0.0.13"))
+    });
+    page.log_in(world.api_address(0), &admin(&world));
+    page.shows("Gateway gateway-1 cannot reach west, the standby of shop");
+    part_shows(&mut page, &format!("{TO_WEST}.used.intact"), &["Users of pay"]);
+}
+
+#[test]
 #[ignore = "needs PostgreSQL, chromium and BIPLANE_AXE"]
 fn picture_follows_a_database_failover() {
     let keep = tempfile::tempdir().unwrap();
@@ -175,7 +191,8 @@ fn picture_follows_a_database_failover() {
     let mut page = Page::open(DESKTOP);
     page.visit(link.trim());
     part_shows(&mut page, EAST_SITE, &["orders users up Database: primary"]);
-    part_shows(&mut page, WEST_SITE, &["Database: standby"]);
+    part_shows(&mut page, WEST_SITE, &["Database: standby", "Agent"]);
+    part_shows(&mut page, ".elsewhere", &["SITE THIRD", "Gateway gateway-1"]);
     part_shows(&mut page, ".between", &["replicates to west"]);
 
     let server = std::fs::read_to_string(keep.path().join("east/postgres/postmaster.pid")).unwrap();

@@ -3,7 +3,8 @@
 //! Two of three checks must pass: the server's port, the agent's `/ready`, and the same request
 //! again with a long `fall`. So a lost site or a crashed server fails the two quick checks, and is
 //! down at the usual speed. An agent's restart, or a server that Biplane has stopped, fails only
-//! one. An agent that stays unready fails both of its checks after about ten seconds.
+//! one. An agent that stays unready fails both of its checks after about ten seconds, and one
+//! that times out, as on a host that hangs, after about five.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

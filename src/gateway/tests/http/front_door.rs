@@ -110,6 +110,16 @@ async fn retry_gets_the_host_and_headers_of_its_plane() {
 }
 
 #[tokio::test]
+async fn probe_is_served_but_does_not_count_as_a_user() {
+    let site = Site::start().await;
+    for (agent, counted) in [("biplane-probe/0.1.0", false), ("curl/8", true)] {
+        let request = format!("GET / HTTP/1.0\r\nUser-Agent: {agent}\r\n\r\n");
+        assert_contains(&site.world.exchange(&request).await, &[" 200 "]);
+        assert_eq!(!site.world.gateway().report().traffic.is_empty(), counted, "{agent}");
+    }
+}
+
+#[tokio::test]
 async fn rule_has_its_own_timeout_and_retries() {
     let brief = Some(Duration::from_millis(50));
     let own =

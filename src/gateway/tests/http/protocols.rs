@@ -2,10 +2,13 @@
 
 use std::path::Path;
 
-use biplane_net::identity::{CompanyFiles, api_client_tls, sites_tls};
+use biplane_net::identity::{CompanyFiles, api_client_tls, sites_tls, unused_sites};
 use hyper::server::conn::http2;
 use hyper_util::rt::TokioExecutor;
 use hyper_util::service::TowerToHyperService;
+use rustls::SignatureScheme;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -25,14 +28,19 @@ pub(super) async fn http2_client(
 
 /// Writes a self-signed certificate for `host`, and its key.
 fn certificate(dir: &Path, file: &str, host: &str) -> CompanyFiles {
-    let made = rcgen::generate_simple_self_signed([host.to_owned()]).expect("a certificate");
+    certificate_with(&rcgen::KeyPair::generate().expect("a key"), dir, file, host)
+}
+
+fn certificate_with(key: &rcgen::KeyPair, dir: &Path, file: &str, host: &str) -> CompanyFiles {
+    let named = rcgen::CertificateParams::new([host.to_owned()]).expect("a name");
+    let made = named.self_signed(key).expect("a certificate");
     let files = CompanyFiles {
         certificate: dir.join(format!("{file}.crt")),
         key: dir.join(format!("{file}.key")),
     };
-    let windows = format!("\u{feff}{}", made.cert.pem().replace('\n', "\r\n"));
+    let windows = format!("\u{feff}{}", made.pem().replace('\n', "\r\n"));
     std::fs::write(&files.certificate, windows).expect("written");
-    std::fs::write(&files.key, made.signing_key.serialize_pem()).expect("written");
+    std::fs::write(&files.key, key.serialize_pem()).expect("written");
     files
 }
 
@@ -88,6 +96,64 @@ async fn sni_selects_certificate_and_reload_picks_up_renewal() {
     // Retry, because the old listener still serves the connections in its accept queue.
     in_time(async { while secure(&site.world, (&exact, "www.shop.test"), "h2").await.is_err() {} })
         .await;
+}
+
+#[tokio::test]
+async fn client_gets_the_certificate_of_a_name_whose_key_it_can_verify() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let certificates = [("ecdsa", &rcgen::PKCS_ECDSA_P256_SHA256), ("eddsa", &rcgen::PKCS_ED25519)]
+        .map(|(file, kind)| {
+            certificate_with(
+                &rcgen::KeyPair::generate_for(kind).expect("a key"),
+                dir.path(),
+                file,
+                "shop.test",
+            )
+        });
+    assert!(unused_sites(&certificates).is_empty());
+    let site = Site::start_with(|it, _| it.certificates = certificates.to_vec()).await;
+    let schemes = [SignatureScheme::ECDSA_NISTP256_SHA256, SignatureScheme::ED25519];
+    for (files, scheme) in certificates.iter().zip(schemes) {
+        let mut provider = rustls::crypto::ring::default_provider();
+        let known = &mut provider.signature_verification_algorithms.mapping;
+        *known = known.chunks(1).find(|it| it[0].0 == scheme).expect("ring has it");
+        let mut roots = rustls::RootCertStore::empty();
+        let pem = std::fs::read_to_string(&files.certificate).expect("written");
+        let trusted = CertificateDer::from_pem_slice(pem.trim_start_matches('\u{feff}').as_bytes());
+        roots.add(trusted.expect("PEM")).expect("a certificate");
+        let tls = rustls::ClientConfig::builder_with_provider(Arc::new(provider));
+        let tls = tls.with_safe_default_protocol_versions().expect("TLS");
+        let tls =
+            TlsConnector::from(Arc::new(tls.with_root_certificates(roots).with_no_client_auth()));
+        let host = "shop.test".try_into().expect("a name");
+        in_time(tls.connect(host, site.world.connect().await)).await.expect("a handshake");
+    }
+}
+
+#[tokio::test]
+async fn tls_plane_may_close_without_notice_unless_that_truncates_its_response() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let own = certificate(dir.path(), "own", "127.0.0.1");
+    let acceptor = TlsAcceptor::from(sites_tls(std::slice::from_ref(&own)).expect("TLS"));
+    let plane = TcpListener::bind(local()).await.expect("a port");
+    let tls = Some(UpstreamTls { ca: Some(own.certificate), server_name: None });
+    let addresses = [plane.local_addr().expect("an address"); 2];
+    let world = http_world(addresses, mode(|_, it| it.tls = tls)).await;
+    for (length, is_whole) in [("", true), ("Content-Length: 9\r\n", false)] {
+        let serve = async {
+            let (stream, _) = plane.accept().await.expect("a connection");
+            let mut stream = acceptor.accept(stream).await.expect("a handshake");
+            assert!(stream.read(&mut [0; 1024]).await.expect("a request") > 0);
+            let response = format!("HTTP/1.1 200 OK\r\n{length}\r\npage");
+            stream.write_all(response.as_bytes()).await.expect("sends");
+            stream.flush().await.expect("sends");
+            // The page must not arrive together with the end.
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        };
+        let mut client = world.client().await;
+        let (response, ()) = tokio::join!(client.send("GET /", ""), serve);
+        assert_eq!(in_time(response.into_body().collect()).await.is_ok(), is_whole, "{length}");
+    }
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use super::*;
 
 impl World {
-    async fn add_to_east(&self, servers: &[SocketAddr]) {
+    pub(super) async fn add_to_east(&self, servers: &[SocketAddr]) {
         let servers =
             servers.iter().map(|at| Endpoint { host: at.ip().to_string(), port: at.port() });
         let more = [(name(PlaneName::new("east")), servers.collect())];

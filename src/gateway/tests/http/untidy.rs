@@ -1,5 +1,7 @@
 //! Tests HTTP/1 as real clients and servers speak it, byte by byte.
 
+use biplane_kernel::controller::{HttpCheck, PathCheck, PathResult};
+
 use super::*;
 use crate::{Reuse, limits};
 
@@ -203,6 +205,62 @@ async fn idle_timeout_spares_a_slow_reader() {
         body.flow_control().release_capacity(length).expect("it was received");
     }
     assert!(read > 3_000);
+}
+
+#[tokio::test]
+async fn idle_timeout_spares_a_download_that_pauses_before_its_end() {
+    const IDLE: Duration = Duration::from_millis(200);
+    let site = Site::start_with(|it, _| it.idle_timeout = IDLE).await;
+    let handshake =
+        h2::client::Builder::new().initial_window_size(100).handshake(site.world.connect().await);
+    let (mut client, connection) = handshake.await.expect("a handshake");
+    tokio::spawn(connection);
+    let request = Request::put("http://shop.test/").body(()).expect("a request");
+    let (response, mut upload) = client.send_request(request, false).expect("sends");
+    upload.send_data(Bytes::from(vec![b'x'; 1_000]), true).expect("sends");
+    let mut body = in_time(response).await.expect("a response").into_body();
+    tokio::time::sleep(5 * IDLE).await;
+    let mut read = 0;
+    while let Some(piece) = in_time(body.data()).await {
+        let length = piece.expect("it is not cut").len();
+        read += length;
+        body.flow_control().release_capacity(length).expect("it was received");
+    }
+    assert!(read > 1_000);
+}
+
+#[tokio::test]
+async fn server_of_the_other_plane_fails_the_path_check_of_its_list() {
+    let answer = async |mut stream: TcpStream| {
+        read_head(&mut stream).await?;
+        let west = stream.local_addr().ok()?.ip() == std::net::Ipv4Addr::new(127, 0, 0, 2);
+        let plane = if west { "west" } else { "east" };
+        stream.write_all(format!("HTTP/1.1 200 OK\r\n\r\n{plane}").as_bytes()).await.ok()
+    };
+    let world = scripted(mode(|_, _| {}), answer).await;
+    let stray = TcpListener::bind("127.0.0.2:0").await.expect("a port");
+    let address = stray.local_addr().expect("an address");
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = stray.accept().await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+            answer(stream).await;
+        }
+    });
+    world.add_to_east(&[address]).await;
+    let expects = |plane: &str| {
+        let (path, host, body_contains) = ("/".into(), "shop.test".into(), plane.into());
+        Some(HttpCheck {
+            path,
+            host,
+            body_contains,
+            statuses: vec![(200, 200)],
+            ..HttpCheck::default()
+        })
+    };
+    let check = PathCheck { http: expects("east"), other_plane: expects("west") };
+    let (route, plane) = (name(ServiceName::new("web")), name(PlaneName::new("east")));
+    let checked = world.gateway().check_path(&route, &plane, check).expect("a route").await;
+    assert_eq!(checked, (PathResult::OtherPlane, Some(address.ip())));
 }
 
 #[tokio::test]

@@ -89,6 +89,7 @@ mod tests {
             timeout: MS * 1_000,
             alive: None,
             console: None,
+            site: None,
         };
         cluster.notify.insert(NotifyName::new("pager").unwrap(), pager);
         let mut f = Fixture::new(cluster);

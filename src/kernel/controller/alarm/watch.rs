@@ -220,10 +220,7 @@ impl AlarmSources<'_> {
                 Evidence::Reports
             }
         };
-        match self.cx.ledger.decision(group, evidence)? {
-            Decision::Hold(reasons) => Some(reasons),
-            Decision::Switch | Decision::Ask | Decision::Stay => None,
-        }
+        holds_to_report(&self.cx.ledger, group, evidence)
     }
 
     fn conditions_of_controllers(&self, all: &mut Conditions) {
@@ -335,6 +332,24 @@ impl AlarmSources<'_> {
         for (name, text) in self.notifying.failing(self.cx.now) {
             all.add(AlarmKind::Notify, name.as_str(), text);
         }
+    }
+}
+
+/// Returns the holds of a decision. An observer casts no vote while a check has failed fewer than
+/// `fall` times, so missing votes count only if the reports do not explain them.
+pub(crate) fn holds_to_report(
+    ledger: &Ledger,
+    group: &GroupName,
+    evidence: Evidence,
+) -> Option<Vec<Hold>> {
+    let Decision::Hold(holds) = ledger.decision(group, evidence)? else { return None };
+    if holds != [Hold::NoData] {
+        return Some(holds);
+    }
+    match ledger.decision(group, Evidence::Reports)? {
+        Decision::Stay => None,
+        Decision::Hold(reported) => Some(reported),
+        Decision::Switch | Decision::Ask => Some(holds),
     }
 }
 

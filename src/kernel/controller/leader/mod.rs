@@ -44,6 +44,7 @@ use super::switchover::steps::Steps;
 use super::switchover::verify::Verifying;
 use super::switchover::wake::WakeHooks;
 use super::switchover::witnesses::RouteEvidence;
+use super::users::way_in::propose_ways_in;
 use super::{Context, Level, Receipt, Sink, limits};
 use crate::consensus::Consensus;
 use crate::ledger::{
@@ -217,6 +218,9 @@ impl Leader {
         }
         self.approvals.watch(cx, out, &mut self.questions);
         self.reach.watch(cx, &soft.peers);
+        if let Some(survey) = soft.survey(cx) {
+            propose_ways_in(cx, out, &survey);
+        }
         if let Some(inspector) =
             soft.inspector(cx).filter(|_| cx.ledger.ruleset() >= EVIDENCE_SINCE)
         {

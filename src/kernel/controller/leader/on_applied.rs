@@ -62,6 +62,7 @@ impl Leader {
                 self.questions.on_new_evidence(cx, &group);
                 // A round may be open already, in which all health votes were good.
                 self.decisions.on_asked(&group);
+                self.standby.review(&cx.ledger, &group);
             }
             Applied::Database(group) => {
                 self.decisions.recheck_held(&cx.ledger);

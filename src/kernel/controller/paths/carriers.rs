@@ -66,7 +66,15 @@ struct Leg<'a> {
 }
 
 impl Survey<'_> {
+    /// Returns the group's carriers, except those that are out of service.
     pub(super) fn carriers<'s>(&'s self, target: Target<'s>) -> impl Iterator<Item = Carrier<'s>> {
+        self.all_carriers(target).filter(move |it| !self.is_out_of_service(target, it.name))
+    }
+
+    pub(super) fn all_carriers<'s>(
+        &'s self,
+        target: Target<'s>,
+    ) -> impl Iterator<Item = Carrier<'s>> {
         self.gateways.iter().filter_map(move |(name, (groups, last_contact))| {
             Some(Carrier {
                 name,
@@ -183,7 +191,14 @@ impl Survey<'_> {
             checked.filter(|it| it.upstream == *leg.upstream && target.is_current(it.epoch));
         let result = checked.map(|checked| &checked.result);
         let reaches = || Finding::ok(topic, format!("{path} reaches {plane} at {}", leg.upstream));
-        if result == Some(&PathResult::Identified) || mutants::active(Mutant::M105PathsNotJudged) {
+        if mutants::active(Mutant::M105PathsNotJudged) {
+            return reaches();
+        }
+        if let Some(server) = self.stray_server(target, leg, checked) {
+            let text = reasons::path_leads_to_other_plane(&path, plane, &server, target.other);
+            return Finding::no(topic, text, CORRECT_UPSTREAM);
+        }
+        if result == Some(&PathResult::Identified) {
             return reaches();
         }
         if let Some(finding) = self.judge_hosts(target, leg) {
@@ -212,6 +227,29 @@ impl Survey<'_> {
             Some(PathResult::Passed) => unknown(),
             Some(failure) => self.judge_failure(target, leg, failure),
         }
+    }
+
+    /// Returns a server in a gateway's list for the plane that belongs to the other plane.
+    fn stray_server(
+        &self,
+        target: Target<'_>,
+        leg: &Leg<'_>,
+        checked: Option<&PlaneChecked>,
+    ) -> Option<String> {
+        let Target { plane, group, .. } = target;
+        let more = leg.route.more_servers.get(plane);
+        let more = more.filter(|_| leg.carrier.kind == CarrierKind::Gateway)?;
+        let locator = self.locator(group);
+        if let Some(peer) =
+            checked.filter(|it| it.result == PathResult::OtherPlane).and_then(|it| it.peer)
+        {
+            let peer = peer.to_string();
+            let server = leg.route.servers(plane).find(|it| locator.same_host(&it.host, &peer));
+            return Some(server.map_or(peer, ToString::to_string));
+        }
+        let is_stray =
+            |server: &&Endpoint| locator.endpoint(plane, server) == Some(Location::Other);
+        more.iter().find(is_stray).map(ToString::to_string)
     }
 
     /// Judges the hosts that a driver's target gives users instead of the route's upstream. Returns

@@ -3,6 +3,7 @@
 //! A *secondary* is a name server that copies the zones from the controllers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
 
 use biplane_model::{MemberId, reasons};
 
@@ -12,11 +13,13 @@ use super::finding::ReadinessTopic::{Address, Dns, Secondary};
 use super::location::Location;
 use super::report::{AddressChecked, CarrierKind, PathResult, SecondaryChecked};
 use super::survey::{Survey, Target};
+use super::way_in::Listener;
 use crate::zone::is_newer;
 
 const CORRECT_ADDRESS: &str = "correct the plane's address for this name in the cluster file";
 const OPEN_THE_ADDRESS: &str =
     "check the address in the cluster file, and the firewalls in front of it";
+pub(super) const RUN_A_GATEWAY: &str = "start the gateway at that address; if it runs, check its `[[listen]]` and the firewalls in front of it";
 const CHECK_SECONDARY: &str = "check that it lists every controller as a primary, with the same key, and may transfer the zone";
 
 impl Survey<'_> {
@@ -28,12 +31,22 @@ impl Survey<'_> {
 
     fn judge_address(&self, target: Target<'_>, host: &str) -> Finding {
         let Target { plane, other, .. } = target;
+        let entrance = self.entrance(target, host).filter(|it| it.listener != Listener::Unknown);
+        if let Some(why) = entrance.as_ref().and_then(|it| self.way_in_fault(target, &it.way_in)) {
+            return Finding::no(
+                Address,
+                reasons::address_unreachable(&host, plane, &why),
+                RUN_A_GATEWAY,
+            );
+        }
         let location = self.locator(target.group).host(plane, host);
         if location == Location::Own {
             return self.by_health(target, Address, &format_args!("the DNS address {host}"));
         }
         let wrong_plane = reasons::address_of_other_plane(&host, plane, other);
-        if self.is_gateway_address(target, host) {
+        if entrance.is_some_and(|it| it.listener == Listener::Gateway)
+            || self.is_gateway_address(target, host)
+        {
             if location == Location::Other {
                 let advice = "a gateway listens there, but it fails with that plane: publish another address";
                 return Finding::unproven(Address, wrong_plane, advice);
@@ -100,7 +113,8 @@ impl Survey<'_> {
         let mut published = target.wiring.addresses.iter();
         let covered = published
             .any(|(plane, hosts)| hosts.iter().any(|it| locator.host(plane, it) == Location::Own));
-        if covered || self.address_results(target).any(|it| it.has_passed) {
+        let has_passed = self.address_results(target).any(|it| it.has_passed);
+        if covered || has_passed || self.reaches_a_way_in(target) {
             return Finding::no(Address, text, OPEN_THE_ADDRESS);
         }
         let advice = "they reach no address of this group: check the addresses, or let the controllers connect to them";
@@ -160,13 +174,21 @@ impl Survey<'_> {
         findings
     }
 
+    /// Returns whether controllers have asked the name server at this address, and got no answer.
+    pub(super) fn is_name_server_silent(&self, ip: IpAddr) -> bool {
+        let server = SocketAddr::new(ip, 53).to_string();
+        let results = || self.controllers.iter().filter_map(|(_, it)| it.name_servers.get(&server));
+        results().next().is_some() && results().all(Option::is_some)
+    }
+
     fn silent_name_server(&self, server: &str, why: &str) -> Finding {
         let text = reasons::dns_server_silent(&server, &why);
         let lost = |id| self.ledger.observers().get(&id).is_some_and(|state| state.lost);
         match self.dns_controller(server) {
             Some(id) => {
                 let advice = "check `dns` of this controller in the cluster file, and open that port for UDP and TCP";
-                Finding::no(Dns, text, advice).quiet_if(lost(id))
+                let site = self.config.members.get(&id).map(|it| it.site.clone());
+                Finding::no(Dns, text, advice).quiet_if(lost(id)).at(site)
             }
             None => {
                 let advice = "check `name_servers` of the zone; behind NAT, controllers may not reach a correct address";

@@ -1,6 +1,6 @@
 //! A finding: the result of judging one path, or another precondition of a failover.
 
-use biplane_model::{Reason, named};
+use biplane_model::{Reason, SiteName, named};
 use serde::{Deserialize, Serialize};
 
 named! {
@@ -68,11 +68,13 @@ pub(crate) struct Finding {
     /// Whether to omit the finding from the `not-ready` alarm, because it has its own alarm or an
     /// operator intends it.
     pub(crate) quiet: bool,
+    /// The site of the server that is at fault, if the loss of that site would explain the finding.
+    pub(crate) site: Option<SiteName>,
 }
 
 impl Finding {
     fn new(topic: ReadinessTopic, result: ReadinessResult, text: Reason) -> Self {
-        Self { topic, result, text, advice: "", pending: false, quiet: false }
+        Self { topic, result, text, advice: "", pending: false, quiet: false, site: None }
     }
 
     pub(super) fn ok(topic: ReadinessTopic, text: String) -> Self {
@@ -97,6 +99,10 @@ impl Finding {
 
     pub(super) fn quiet_if(self, quiet: bool) -> Self {
         Self { quiet, ..self }
+    }
+
+    pub(super) fn at(self, site: Option<SiteName>) -> Self {
+        Self { site, ..self }
     }
 
     pub(crate) fn is_no(&self) -> bool {

@@ -4,7 +4,7 @@
 //! a wrong port or a firewall in its way, and a DNS answer may have a wrong address. So gateways,
 //! drivers and controllers check their own paths and report the results. Verification, the precheck
 //! of a planned switchover and readiness all judge the same reports. No automatic failover waits
-//! for them.
+//! for them, and only a dead way in causes one.
 //!
 //! | file | job |
 //! |---|---|
@@ -12,6 +12,8 @@
 //! | `wiring` | the routes and addresses of each group, from the configuration |
 //! | `registry`, `received` | the newest report of each sender |
 //! | `survey` | the findings about one group and plane; `carriers` and `dns` judge each kind of path |
+//! | `way_in` | whether the addresses that DNS gives to users answer |
+//! | `sites` | the site of each host, gateway and driver, and what is lost with a site |
 //! | `required` | the drivers' targets without which a switchover is not done |
 //! | `mirrored` | the standby plane's responses to copies of users' requests |
 //! | `faults` | whether gateways could inject the fault of a drill, and notice it |
@@ -33,8 +35,10 @@ pub(crate) mod received;
 pub(crate) mod registry;
 pub(crate) mod report;
 pub(crate) mod required;
+pub(crate) mod sites;
 pub(crate) mod survey;
 pub(crate) mod verdict;
+mod way_in;
 pub(crate) mod wiring;
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use biplane_model::{
 use serde::{Deserialize, Serialize};
 
 use super::carriers::Carrier;
+use super::dns::RUN_A_GATEWAY;
 use super::finding::ReadinessTopic::{
     Agents, Alarms, Database, Endpoint, Gateway, Policy, Quorum, Route, Standby, Users,
 };
@@ -25,6 +26,7 @@ use crate::ledger::{AlarmKind, Evidence, Group, Mode};
 use crate::policy::{Hold, holds_in_outage};
 use crate::switchover::FailedCheck;
 
+mod site;
 mod split;
 mod users;
 mod wake;
@@ -236,6 +238,7 @@ impl<'a> Inspector<'a> {
             }
         }
         all.extend(self.of_cluster.iter().cloned());
+        self.answer_for_site(group, &mut all);
         all
     }
 
@@ -249,6 +252,7 @@ impl<'a> Inspector<'a> {
             let text = reasons::plane_not_healthy(standby, &health.reason())
                 .with_detail(FailedCheck::brief(&saw));
             let advice = match health.users_fail {
+                Some(_) if health.no_way_in && health.down == 0 => RUN_A_GATEWAY,
                 Some(_) => "the log of PLANE shows the requests that fail: repair it",
                 None if ledger.was_left_broken(name, standby) => {
                     "PLANE had failed when the group left it, so it does not count as asleep: repair it, and keep it up for a minute"
@@ -257,7 +261,8 @@ impl<'a> Inspector<'a> {
                     "`biplane explain GROUP` shows what the checks see: repair the plane, or correct its endpoints"
                 }
             };
-            return Finding::no(Standby, text, advice).quiet_if(health.down > 0);
+            return Finding::no(Standby, text, advice)
+                .quiet_if(health.down > 0 || health.no_way_in);
         }
         let same_on_both = |service: &ServiceName| {
             let checks = &config.services.get(service).filter(|it| it.critical)?.checks;
@@ -603,7 +608,7 @@ fn receivers(survey: &Survey<'_>) -> Vec<Finding> {
         return vec![Finding::note(Alarms, "no receiver is configured, so alarms reach nobody")];
     }
     let mut findings = Vec::new();
-    for name in survey.config.notify.keys() {
+    for (name, receiver) in &survey.config.notify {
         let checked = || {
             survey.controllers.iter().filter_map(|(id, it)| Some((*id, it.receivers.get(name)?)))
         };
@@ -619,6 +624,9 @@ fn receivers(survey: &Survey<'_>) -> Vec<Finding> {
         if let Some(alarm) = survey.ledger.alarms_kept().about(AlarmKind::Notify, name.as_str()) {
             let advice = "check the receiver's address and secret with `biplane notify test`";
             findings.push(Finding::no(Alarms, alarm.condition.text.clone(), advice).quiet_if(true));
+        }
+        for finding in &mut findings[before..] {
+            finding.site = survey.site_of_receiver(receiver);
         }
         if findings.len() == before {
             let able = checked().count();

@@ -42,12 +42,17 @@ impl PathReports {
         Some(&self.carriers.get(name)?.report)
     }
 
+    /// Returns the last report of each gateway and driver, however old.
+    pub(super) fn last_reports(&self) -> impl Iterator<Item = &CarrierReport> {
+        self.carriers.values().map(|it| &*it.report)
+    }
+
     /// Returns the last reports of the gateways that have signed off.
     pub(crate) fn departed<'a>(
         &'a self,
         present: &'a GatewaysShown,
     ) -> impl Iterator<Item = &'a CarrierReport> {
-        let reports = self.carriers.values().map(|it| &*it.report);
+        let reports = self.last_reports();
         reports.filter(|it| it.kind == CarrierKind::Gateway && !present.contains_key(&it.gateway))
     }
 

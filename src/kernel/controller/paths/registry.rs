@@ -89,9 +89,11 @@ impl Paths {
         if let Some(known) = &known {
             note_served(cx, &self.wiring, reports, &known.report, &report);
         }
-        if known
-            .is_none_or(|it| it.report.routes != report.routes || it.report.fault != report.fault)
-        {
+        let is_news = |it: &CarrierReport| {
+            (&it.routes, &it.fault, &it.site, &it.listeners)
+                != (&report.routes, &report.fault, &report.site, &report.listeners)
+        };
+        if known.is_none_or(|it| is_news(&it.report)) {
             out.view_changed();
         }
         let received = Received { report: Arc::clone(&report), at: cx.now };
@@ -179,6 +181,11 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
     report.rejected_files.iter_mut().for_each(shorten);
     report.listeners.truncate(limits::LISTENERS_REPORTED);
     report.addresses.truncate(limits::LISTENERS_REPORTED);
+    report.host_addresses.truncate(limits::LISTENERS_REPORTED);
+    report.ports.retain(|route, ports| {
+        report.routes.contains_key(route) && ports.len() <= limits::LISTENERS_REPORTED
+    });
+    report.lasting_target.iter_mut().for_each(shorten);
     report.hosts.retain(|plane, _| is_plane(plane));
     for hosts in report.hosts.values_mut() {
         hosts.truncate(limits::ADDRESSES_CHECKED);

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use biplane_model::{
     Endpoint, Epoch, Expiry, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
-    PlaneName, ServiceName, WatchedCertificate,
+    PlaneName, ServiceName, SiteName, WatchedCertificate, pairs,
 };
 use serde::{Deserialize, Serialize};
 
@@ -203,6 +203,19 @@ pub struct CarrierReport {
     /// `driver.toml` names them. They replace the route's upstreams.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hosts: BTreeMap<PlaneName, Vec<String>>,
+    /// The site that the sender's file names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<SiteName>,
+    /// The addresses of the sender's host. They may show its site.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub host_addresses: Vec<IpAddr>,
+    /// The ports at which a gateway serves each route.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ports: BTreeMap<ServiceName, BTreeSet<u16>>,
+    /// The name in `driver.toml` of a target that outlives the driver's site, such as a DNS record.
+    /// Only another driver with this target can take over. Absent for a proxy beside the driver.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lasting_target: Option<String>,
 }
 
 /// A driver's target with `required = true`.
@@ -237,6 +250,10 @@ impl CarrierReport {
             required: None,
             lacks_weights: false,
             hosts: BTreeMap::new(),
+            site: None,
+            host_addresses: Vec::new(),
+            ports: BTreeMap::new(),
+            lasting_target: None,
         }
     }
 }
@@ -280,6 +297,39 @@ pub struct AddressChecked {
     pub has_passed: bool,
 }
 
+/// A way in: an address that DNS gives to users, with the ports at which they may connect.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct WayIn {
+    /// The address, or the target of a CNAME.
+    pub host: String,
+    /// The way in answers if one of these does.
+    pub ports: Vec<u16>,
+}
+
+/// How a controller checks a [`WayIn`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WayInCheck {
+    /// A TCP handshake that the server's program does not see.
+    Handshake,
+    /// An empty connection, which the server must close. The operating system completes handshakes
+    /// for a process that hangs.
+    Close,
+}
+
+/// What one controller finds at a [`WayIn`]. Each failure has the last error.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum WayInState {
+    /// It answers.
+    Open,
+    /// It has never answered this controller, which may have no path there.
+    Unreached(String),
+    /// It has stopped answering.
+    Failing(String),
+    /// It has not answered for longer than a restart takes.
+    Dead(String),
+}
+
 /// The check result for one zone at one address of a secondary name server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecondaryChecked {
@@ -303,6 +353,9 @@ pub struct SecondaryChecked {
 pub struct ControllerReport {
     /// The results for the addresses in DNS answers, by group.
     pub addresses: BTreeMap<GroupName, Vec<AddressChecked>>,
+    /// The state of each way in.
+    #[serde(with = "pairs", skip_serializing_if = "BTreeMap::is_empty")]
+    pub ways_in: BTreeMap<WayIn, WayInState>,
     /// The addresses of the host names in endpoints, upstreams and CNAMEs.
     pub resolved: BTreeMap<String, Vec<IpAddr>>,
     /// The result for each route's public endpoint: the error, or `None` if it passed.

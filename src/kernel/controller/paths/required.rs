@@ -66,7 +66,7 @@ impl Survey<'_> {
         if self.ledger.ruleset() < DATABASES_SINCE {
             return targets;
         }
-        for report in self.reports.carriers.values().map(|it| &*it.report) {
+        for report in self.reports.last_reports() {
             let Some(required) = &report.required else { continue };
             let mut routes = report.routes.keys().filter_map(|name| self.config.routes.get(name));
             if routes.any(|route| route.group == *group) {

@@ -1,5 +1,6 @@
 //! A survey: all evidence about the paths of groups at one moment.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use biplane_model::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, reasons};
@@ -8,6 +9,7 @@ use super::finding::{Finding, ReadinessTopic};
 use super::location::{Locator, Resolved};
 use super::received::PathReports;
 use super::report::ControllerReport;
+use super::sites::Placements;
 use super::wiring::{GroupWiring, Wiring};
 use crate::controller::gateway::shown::GatewaysShown;
 use crate::controller::{Context, limits};
@@ -21,8 +23,10 @@ pub(crate) struct Survey<'a> {
     pub(super) reports: &'a PathReports,
     pub(super) gateways: Arc<GatewaysShown>,
     pub(super) controllers: Vec<(MemberId, &'a ControllerReport)>,
-    resolved: Vec<&'a Resolved>,
+    pub(super) resolved: Vec<&'a Resolved>,
     pub(super) now: Moment,
+    /// Computed at the first use, because most surveys need no site.
+    pub(super) placements: OnceCell<Placements>,
 }
 
 /// The group and plane whose paths are being judged.
@@ -37,6 +41,11 @@ pub(super) struct Target<'a> {
 }
 
 impl Target<'_> {
+    /// Returns the same group with the other plane.
+    pub(super) const fn reversed(self) -> Self {
+        Self { plane: self.other, other: self.plane, ..self }
+    }
+
     pub(super) fn is_current(&self, checked_at: Epoch) -> bool {
         self.since.is_none_or(|since| checked_at >= since)
     }
@@ -62,7 +71,18 @@ impl<'a> Survey<'a> {
         let config = ledger.config()?;
         let controllers: Vec<_> = reports.controllers(now).collect();
         let resolved = controllers.iter().map(|(_, report)| &report.resolved).collect();
-        Some(Self { ledger, config, wiring, reports, gateways, controllers, resolved, now })
+        let placements = OnceCell::new();
+        Some(Self {
+            ledger,
+            config,
+            wiring,
+            reports,
+            gateways,
+            controllers,
+            resolved,
+            now,
+            placements,
+        })
     }
 
     pub(super) fn locator<'s>(&'s self, group: &'s GroupName) -> Locator<'s> {

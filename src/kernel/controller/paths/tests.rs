@@ -19,6 +19,8 @@ use crate::ledger::{Cluster, Command, ConfigCommand, GatewayRoute};
 use crate::policy::{Demand, Mode, Rule};
 use crate::switchover::{Kind, State};
 
+mod sites;
+
 /// The endpoints of the health checks.
 const EAST: &str = "10.0.0.1:80";
 const WEST: &str = "10.0.0.2:80";
@@ -194,6 +196,16 @@ fn gateway_that_cannot_connect_breaks_route_and_is_named() {
         verification.broken[0].to_string(),
         "gateway front cannot reach west at 10.0.0.2:8: connection refused"
     );
+}
+
+#[test]
+fn further_server_that_belongs_to_the_other_plane_is_named() {
+    let mut cluster = routed(WEST);
+    cluster.routes.get_mut(&web()).unwrap().more_servers =
+        [(plane("west"), vec![endpoint(EAST)])].into();
+    let mut f = Fixture::new(cluster);
+    gateway_reports(&mut f, PathResult::Identified, &[]);
+    assert!(readiness(&f).checks[0].text.contains("10.0.0.1:80 of west leads to east"));
 }
 
 #[test]

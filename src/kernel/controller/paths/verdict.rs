@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    Epoch, GroupName, MemberName, PlaneName, Reason, ServiceName, Verification, VerificationResult,
-    reasons,
+    Epoch, GroupName, PlaneName, Reason, ServiceName, Verification, VerificationResult, reasons,
 };
 
 use super::carriers::{Carrier, NAME_THE_PLANE};
@@ -15,7 +14,7 @@ use super::registry::own_requests;
 use super::report::{GroupUsers, UserCounts};
 use super::survey::{Survey, Target, texts};
 use crate::controller::limits;
-use crate::ledger::{Evidence, GatewayRoute};
+use crate::ledger::{Evidence, GatewayRoute, Member};
 
 /// A route whose paths are to be judged.
 pub(crate) struct NewRoute<'a> {
@@ -25,7 +24,7 @@ pub(crate) struct NewRoute<'a> {
     /// The serials of the zones that hold the route.
     pub(crate) serials: &'a BTreeMap<String, u32>,
     /// The controllers whose DNS servers may still answer with the old route.
-    pub(crate) late_dns_servers: Vec<&'a MemberName>,
+    pub(crate) late_dns_servers: Vec<LateDnsServer<'a>>,
     /// How long the verification has been waiting for evidence.
     pub(crate) age: Duration,
     /// Whether a path was broken a moment ago. A gateway restarts its counts of users at a repair,
@@ -35,6 +34,13 @@ pub(crate) struct NewRoute<'a> {
     /// any who stay on the old plane make it broken. Otherwise a minority of them only leaves it
     /// unverified.
     pub(crate) drill: bool,
+}
+
+/// A controller whose DNS server has not shown the new route.
+pub(crate) struct LateDnsServer<'a> {
+    pub(crate) controller: &'a Member,
+    /// Whether the controller has answered no query, and has missed a heartbeat.
+    pub(crate) is_silent: bool,
 }
 
 /// The interim result of a verification.
@@ -150,10 +156,24 @@ impl Survey<'_> {
             .extend(unreported.map(|text| Finding::unproven(ReadinessTopic::Gateway, text, "")));
         findings.extend(self.without_route());
         findings.extend(self.secondaries_following(target, route.serials, overdue));
-        let late =
-            route.late_dns_servers.iter().map(|name| reasons::dns_server_not_following(name));
-        findings.extend(late.map(|text| Finding::unproven(ReadinessTopic::Dns, text, "")));
+        let late = route.late_dns_servers.iter();
+        findings.extend(late.filter_map(|server| self.late_dns_server(target, server)));
         findings
+    }
+
+    /// Returns `None` for a DNS server that was lost with the site that the group has left.
+    fn late_dns_server(&self, target: Target<'_>, server: &LateDnsServer<'_>) -> Option<Finding> {
+        let Member { name, site, .. } = server.controller;
+        let source = self.config.plane_index(target.other)?;
+        let may_be_lost = server.is_silent
+            && self.config.planes[source].site == *site
+            && self.ledger.sum(target.group, source, Evidence::Reports).down > 0;
+        if may_be_lost && self.is_site_lost(target.group, site) {
+            return None;
+        }
+        // A failover can be quicker than the finding that a site is lost.
+        let text = reasons::dns_server_not_following(name);
+        Some(Finding::unproven(ReadinessTopic::Dns, text, "").pending_if(may_be_lost))
     }
 
     /// Judges the routes that no gateway or driver reports on. Their public endpoint, if any, has

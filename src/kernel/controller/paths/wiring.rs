@@ -9,9 +9,11 @@ use biplane_model::{
 
 use super::location::{Location, Locator, checks_of};
 use super::report::{AddressCheck, HttpCheck, PathCheck};
+use super::sites::{HostSites, receiver_host};
 use crate::controller::limits;
 use crate::health::Check;
 use crate::ledger::{Cluster, GatewayRoute};
+use crate::zone::ZoneName;
 
 /// The routes and DNS addresses by which users reach one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,6 +23,8 @@ pub(crate) struct GroupWiring {
     pub(crate) zones: BTreeSet<String>,
     /// The addresses and CNAME targets of the group's DNS names, by plane.
     pub(crate) addresses: BTreeMap<PlaneName, BTreeSet<String>>,
+    /// The same for each name. Names with equal addresses share an entry.
+    pub(crate) names: BTreeSet<BTreeMap<PlaneName, BTreeSet<String>>>,
     /// Whether controllers check the group's addresses that no health check covers. False once the
     /// limit on such checks is reached.
     pub(crate) addresses_checked: bool,
@@ -34,11 +38,15 @@ pub struct Wiring {
     groups: BTreeMap<GroupName, GroupWiring>,
     address_checks: Vec<AddressCheck>,
     host_names: BTreeSet<String>,
+    pub(super) host_sites: HostSites,
 }
 
 impl Wiring {
     pub(crate) fn new(config: &Cluster, version: u64) -> Self {
-        let mut wiring = Self { version, ..Self::default() };
+        let mut wiring = Self { version, host_sites: HostSites::new(config), ..Self::default() };
+        let controllers = config.members.values().map(|it| it.member_address.endpoint().host);
+        let hosts = controllers.chain(config.notify.values().filter_map(receiver_host));
+        wiring.host_names.extend(hosts.filter(|host| host.parse::<std::net::IpAddr>().is_err()));
         for (name, route) in &config.routes {
             wiring.groups.entry(route.group.clone()).or_default().routes.push(name.clone());
         }
@@ -46,13 +54,11 @@ impl Wiring {
             for name in &zone.names {
                 let group = wiring.groups.entry(name.group.clone()).or_default();
                 group.zones.insert(origin.clone());
-                for (plane, ips) in &name.addresses {
-                    let known = group.addresses.entry(plane.clone()).or_default();
-                    known.extend(ips.iter().map(ToString::to_string));
+                let hosts = hosts_of(name);
+                for (plane, hosts) in &hosts {
+                    group.addresses.entry(plane.clone()).or_default().extend(hosts.iter().cloned());
                 }
-                for (plane, alias) in &name.aliases {
-                    group.addresses.entry(plane.clone()).or_default().insert(alias.clone());
-                }
+                group.names.insert(hosts);
             }
         }
         for (name, group) in wiring.groups.iter_mut() {
@@ -81,6 +87,18 @@ impl Wiring {
     pub const fn host_names(&self) -> &BTreeSet<String> {
         &self.host_names
     }
+}
+
+/// Returns the addresses or the CNAME target of a name on each plane.
+pub(super) fn hosts_of(name: &ZoneName) -> BTreeMap<PlaneName, BTreeSet<String>> {
+    let addresses = name.addresses.iter();
+    let mut hosts: BTreeMap<_, BTreeSet<_>> = addresses
+        .map(|(plane, ips)| (plane.clone(), ips.iter().map(ToString::to_string).collect()))
+        .collect();
+    for (plane, alias) in &name.aliases {
+        hosts.entry(plane.clone()).or_default().insert(alias.clone());
+    }
+    hosts
 }
 
 fn host_names<'a>(
@@ -177,7 +195,7 @@ fn address_checks(config: &Cluster, name: &GroupName, group: &GroupWiring) -> Ve
 }
 
 /// Returns the ports at which users may connect to an address in a DNS answer.
-fn user_ports(
+pub(super) fn user_ports(
     config: &Cluster,
     name: &GroupName,
     group: &GroupWiring,

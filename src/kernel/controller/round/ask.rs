@@ -155,6 +155,9 @@ impl Questions {
         {
             return Some(reasons::suspected_by_users());
         }
+        if cx.ledger.dead_way_in(group).is_some_and(|it| cx.ledger.is_active(group, &it.plane)) {
+            return Some(reasons::suspected_by_way_in());
+        }
         is_reported(&cx.ledger, group).then(reasons::suspected_by_report)
     }
 

@@ -42,7 +42,8 @@ pub(crate) fn standby_down_reason(ledger: &Ledger, group: &GroupName) -> Option<
     if let Some(why) = ledger.waking_failure(group, other).filter(|_| well && wanted) {
         return Some(reasons::waking_alarm(&group, &why));
     }
-    (standby.down > 0 && well && wanted && !ledger.is_asleep(group, other)).then(|| {
+    let is_down = standby.down > 0 || standby.no_way_in;
+    (is_down && well && wanted && !ledger.is_asleep(group, other)).then(|| {
         let checks = ledger.failed_checks(group, 1 - active, Evidence::Reports);
         reasons::standby_down(&group, &other, &standby.reason())
             .with_detail(FailedCheck::brief(&checks))

@@ -260,7 +260,7 @@ fn voting_until(cx: &Context, round: QuestionId, decision: &Decision) -> Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::alarm::watch::held_groups;
+    use crate::controller::alarm::watch::{held_groups, holds_to_report};
     use crate::controller::round::ask::Questions;
     use crate::controller::tests::fixture::*;
 
@@ -293,6 +293,22 @@ mod tests {
         decide(&mut f, &mut decisions);
         assert_eq!((f.out.commands().len(), f.out.outputs().len()), (0, 1));
         assert!(decisions.is_waiting());
+    }
+
+    #[test]
+    fn missing_votes_are_reported_only_if_the_reports_do_not_explain_them() {
+        let cases = [
+            ([Up, Up], None),
+            ([Down, Up], Some(Hold::NoData)),
+            ([Down, Down], Some(Hold::BothDown)),
+        ];
+        for (reported, hold) in cases {
+            let mut f = Fixture::new(shared());
+            f.report(reported);
+            f.log(Command::Question { groups: [shop()].into(), config: 1, why: "".into() });
+            let votes = Evidence::Ballots(f.cx.ledger.groups()[&shop()].question.unwrap());
+            assert_eq!(holds_to_report(&f.cx.ledger, &shop(), votes), hold.map(|it| vec![it]));
+        }
     }
 
     #[test]

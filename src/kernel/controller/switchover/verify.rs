@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    Endpoint, GroupName, MemberId, MemberName, Moment, ProbeTarget, Quorum, Reason, SwitchoverId,
-    Verification, VerificationResult, pairs, reasons,
+    Endpoint, GroupName, MemberId, Moment, ProbeTarget, Quorum, Reason, SwitchoverId, Verification,
+    VerificationResult, pairs, reasons,
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +29,7 @@ use super::steps::{Conclusion, Steps};
 use super::witnesses::RouteEvidence;
 use crate::controller::member::peers::Peers;
 use crate::controller::paths::survey::Survey;
-use crate::controller::paths::verdict::{NewRoute, VerificationProgress};
+use crate::controller::paths::verdict::{LateDnsServer, NewRoute, VerificationProgress};
 use crate::controller::round::standby::is_up_by_reports;
 use crate::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
 use crate::health::limits::TRAVEL;
@@ -66,6 +66,9 @@ struct RunningVerification {
     /// The controllers at whose DNS address nothing listens. They send no user anywhere.
     #[serde(default)]
     absent: BTreeSet<MemberId>,
+    /// The controllers whose DNS servers have answered, with any route.
+    #[serde(default)]
+    answered: BTreeSet<MemberId>,
     /// The last error of each public endpoint.
     shut: BTreeMap<String, String>,
     /// The earliest time for the next query of each vantage.
@@ -102,7 +105,7 @@ struct Propagation<'a> {
     /// a moment later is not reported as late.
     dns_missing: bool,
     /// The controllers whose DNS servers may still answer with the old route.
-    late_dns_servers: Vec<&'a MemberName>,
+    late_dns_servers: Vec<LateDnsServer<'a>>,
 }
 
 impl Verifying {
@@ -154,6 +157,7 @@ impl Verifying {
         let running = RunningVerification {
             serials: zones.filter_map(serial).collect(),
             absent: BTreeSet::new(),
+            answered: BTreeSet::new(),
             since: cx.ledger.index(),
             started: vantages.is_empty().then_some(cx.now),
             last_broken: None,
@@ -199,6 +203,9 @@ impl Verifying {
                 running.absent.insert(controller);
             } else {
                 running.absent.remove(&controller);
+            }
+            if matches!(receipt.outcome, Ok(ReceiptOutcome::Dns(_))) {
+                running.answered.insert(controller);
             }
         }
         let shows = match receipt.outcome {
@@ -252,7 +259,7 @@ impl Verifying {
             let Some((config, running)) = cx.ledger.config().zip(self.running.get_mut(&id)) else {
                 continue;
             };
-            let standing = standing(cx, witnesses, config, &switchover, running);
+            let standing = standing(cx, witnesses, survey.as_ref(), config, &switchover, running);
             match conclusion(cx, survey.as_ref(), &switchover, running, standing) {
                 Some(end) => steps.conclude(out, id, end),
                 None => self.ask_vantages(cx, out, config, &switchover),
@@ -271,7 +278,8 @@ impl Verifying {
             running.started.filter(|at| cx.now.since(*at) >= limits::VERIFY_LINGERS)?;
             let config = cx.ledger.config()?;
             let switchover = cx.ledger.switchovers().get(id)?;
-            let mut missing = standing(cx, witnesses, config, switchover, running).missing;
+            let mut missing =
+                standing(cx, witnesses, survey.as_ref(), config, switchover, running).missing;
             if let Some(judged) =
                 survey.as_ref().and_then(|it| judge(cx, it, switchover, running, Vec::new()))
             {
@@ -417,7 +425,7 @@ fn judge(
     survey: &Survey<'_>,
     switchover: &Switchover,
     running: &RunningVerification,
-    late_dns_servers: Vec<&MemberName>,
+    late_dns_servers: Vec<LateDnsServer<'_>>,
 ) -> Option<VerificationProgress> {
     Some(survey.verify(&NewRoute {
         group: &switchover.group,
@@ -452,6 +460,7 @@ fn after_failure(ledger: &Ledger, switchover: &Switchover, missing: &[Reason]) -
 fn standing<'a>(
     cx: &Context,
     witnesses: &RouteEvidence<'a>,
+    survey: Option<&Survey<'_>>,
     config: &'a Cluster,
     switchover: &Switchover,
     running: &RunningVerification,
@@ -474,8 +483,13 @@ fn standing<'a>(
             showing += 1;
         } else {
             missing.push(reasons::member(&settings.name));
-            late_dns_servers
-                .extend((named && !running.absent.contains(controller)).then_some(&settings.name));
+            if named && !running.absent.contains(controller) {
+                let heard = peers.last_contact().get(controller);
+                let is_silent = *controller != cx.me
+                    && !running.answered.contains(controller)
+                    && heard.is_none_or(|at| cx.now.since(*at) > limits::HEARTBEAT);
+                late_dns_servers.push(LateDnsServer { controller: settings, is_silent });
+            }
         }
     }
     let mut shown = showing >= dns_servers_needed(serving);
@@ -487,7 +501,12 @@ fn standing<'a>(
     let in_time = config.timing.verify_timeout;
     let followers =
         switchover.epoch.map(|new| followers(cx, gateways, &switchover.group, new, in_time));
-    let followers = followers.unwrap_or_default();
+    let mut followers = followers.unwrap_or_default();
+    if let Some(survey) = survey {
+        let matters = |name| !survey.is_out_of_service_for(&switchover.group, name);
+        followers.behind.retain(|(name, _)| matters(name));
+        followers.silent.retain(|name| matters(name));
+    }
     missing.extend(followers.missing());
     for vantage in vantages.iter() {
         if let Vantage::FrontDoor(endpoint) = vantage

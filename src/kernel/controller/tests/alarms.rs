@@ -13,7 +13,9 @@ pub(super) fn with_pager(mode: Mode) -> Trio {
     let timeout = Duration::from_secs(1);
     let alive = Some(Duration::from_secs(30));
     let pager = NotifyName::new("pager").expect("a good name");
-    cluster.notify.insert(pager, Notify { kind, format: None, timeout, alive, console: None });
+    cluster
+        .notify
+        .insert(pager, Notify { kind, format: None, timeout, alive, console: None, site: None });
     let mut trio = Trio::of(cluster);
     trio.run_until("both planes up", |t| {
         t.configured() && t.view(1).status(t.now).groups.iter().all(|g| g.decision == "stay")

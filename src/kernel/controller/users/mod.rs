@@ -2,3 +2,4 @@
 
 pub(super) mod errors;
 pub(super) mod slow;
+pub(super) mod way_in;

@@ -7,8 +7,7 @@ use biplane_model::{MemberId, RoundTrip, SiteName, span_words, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
-use crate::health::{Check, Require};
-use crate::lease::Database;
+use crate::health::Check;
 use crate::ledger::{Cluster, Plane};
 
 /// Number of round trips between controllers that a lease must outlast when the leader is lost: the
@@ -149,8 +148,7 @@ pub(crate) fn short_group_timers(config: &Cluster, pairs: &[SiteRoundTrip]) -> V
                 let effect = "distant observers may report the service as degraded";
                 slow.extend(way.require(&key("slow"), is, travel, effect));
             }
-            let is_of_database = matches!(settings.require, Require::Sufficient(_));
-            if !is_of_database || name.as_str() != Database::SLOW_CHECK {
+            if !settings.is_lasting_check(name) {
                 window = window.max(time_to_vote(check, target.timeout + travel, far.time()));
             }
         }

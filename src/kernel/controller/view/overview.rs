@@ -119,6 +119,12 @@ pub struct OpenAsk {
 pub struct GatewayRow {
     /// The gateway's name.
     pub name: GatewayName,
+    /// Whether it is a driver's target.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub driver: bool,
+    /// Its site. Absent if it is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<biplane_model::SiteName>,
     /// Whether the gateway has stopped reporting.
     pub silent: bool,
     /// The number of groups for which the gateway follows an old epoch.
@@ -200,6 +206,9 @@ pub struct PlaneHealth {
     /// The gateways' evidence that the plane fails its users, whatever the verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users_fail: Option<String>,
+    /// Whether that evidence is a DNS address that does not answer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_way_in: bool,
     /// Set if the plane is not healthy because it is asleep or waking.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sleep: Option<crate::switchover::Sleep>,

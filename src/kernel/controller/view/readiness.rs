@@ -1,14 +1,18 @@
 //! Readiness and path checks, as the API shows them.
 
+use std::collections::BTreeMap;
+
 use biplane_model::{Endpoint, GatewayName, GroupName, Moment, PlaneName};
 
 use super::published::View;
 use crate::controller::lease::contacts::HolderLiveness;
-use crate::controller::limits;
 use crate::controller::paths::readiness::{Inspector, Readiness};
-use crate::controller::paths::report::{CarrierChecks, CarrierReport};
+use crate::controller::paths::report::{
+    AddressCheck, CarrierChecks, CarrierReport, WayIn, WayInCheck,
+};
 use crate::controller::paths::survey::Survey;
 use crate::controller::paths::wiring::route_checks;
+use crate::controller::{HolderStatus, limits};
 
 impl View {
     pub(crate) fn survey(&self, now: Moment) -> Option<Survey<'_>> {
@@ -34,6 +38,36 @@ impl View {
     /// Returns why a planned switchover would refuse this plane, if users cannot reach it.
     pub fn unreachable(&self, group: &GroupName, plane: &PlaneName) -> Option<String> {
         Some(self.survey(self.made)?.unreachable(group, plane)?.to_string())
+    }
+
+    /// Returns the agents of a group.
+    pub fn agents_of(&self, group: &GroupName) -> Vec<HolderStatus> {
+        let liveness =
+            HolderLiveness { contacts: &self.holders, since: self.started, now: self.made };
+        let status =
+            self.cluster.as_ref().and_then(|it| liveness.lease_status(&self.ledger, it, group));
+        let seats = || self.ledger.tenure(group).into_iter().flat_map(|lease| lease.seats());
+        let is_agent = |holder: &HolderStatus| {
+            seats().any(|(seat, known)| seat.holder.name == holder.name && !known.gateway)
+        };
+        status.into_iter().flat_map(|it| it.holders).filter(is_agent).collect()
+    }
+
+    /// Returns the ways in that this controller must check.
+    pub fn way_in_checks(&self) -> BTreeMap<WayIn, WayInCheck> {
+        self.survey(self.made).map(|it| it.way_in_checks()).unwrap_or_default()
+    }
+
+    /// Returns the addresses in DNS answers at which this controller must find out which plane
+    /// answers.
+    pub fn address_checks(&self) -> Vec<AddressCheck> {
+        let Some(survey) = self.survey(self.made) else { return Vec::new() };
+        self.wiring
+            .address_checks()
+            .iter()
+            .filter(|it| !survey.is_at_gateway(it))
+            .cloned()
+            .collect()
     }
 
     /// Returns the former listen addresses of gateways that have signed off. A gateway restarted

@@ -256,10 +256,12 @@ impl View {
     }
 
     fn gateway_statuses(&self, now: Moment) -> Vec<GatewayStatus> {
+        let survey = self.survey(now);
         self.gateways
             .iter()
             .map(|(name, (groups, at))| GatewayStatus {
                 name: name.clone(),
+                site: survey.as_ref().and_then(|it| it.placement(name).site().cloned()),
                 silent_ms: whole_ms(now.since(*at)),
                 groups: groups.clone(),
             })

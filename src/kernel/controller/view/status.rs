@@ -257,6 +257,9 @@ pub struct ServiceOnPlane {
 pub struct GatewayStatus {
     /// The gateway's name.
     pub name: GatewayName,
+    /// The site of the gateway or driver. Absent if it is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<SiteName>,
     /// The milliseconds since the gateway's last report.
     pub silent_ms: u64,
     /// The epoch that the gateway follows, by group.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_model::{Address, EngineKind, MaxLoss, PlaneName, ServiceName, named};
+use biplane_model::{Address, CheckName, EngineKind, MaxLoss, PlaneName, ServiceName, named};
 use serde::{Deserialize, Serialize};
 
 named! {
@@ -42,5 +42,5 @@ pub struct Database {
 impl Database {
     /// The name of the check of the database's service that fails only if the agent stays unready.
     /// Confirmation rounds need not stay open for it: its failures are counted without them.
-    pub const SLOW_CHECK: &str = "agent-lasting";
+    pub const SLOW_CHECK: &str = CheckName::LASTING;
 }

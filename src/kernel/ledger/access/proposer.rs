@@ -80,6 +80,7 @@ fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::WakeEnded { .. }
         | Command::Lag { .. }
         | Command::UsersFail { .. }
+        | Command::WayIn { .. }
         | Command::Relieve(_)
         | Command::Lost { .. }
         | Command::FreezeWindow { .. }

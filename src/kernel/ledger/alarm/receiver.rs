@@ -150,7 +150,14 @@ mod tests {
 
     fn webhook(url: &str, format: Option<Format>) -> Notify {
         let kind = NotifyKind::Webhook { url: url.to_owned() };
-        Notify { kind, format, timeout: Duration::from_secs(1), alive: None, console: None }
+        Notify {
+            kind,
+            format,
+            timeout: Duration::from_secs(1),
+            alive: None,
+            console: None,
+            site: None,
+        }
     }
 
     fn wording(name: &str, url: &str, format: Option<Format>) -> Wording {

@@ -116,6 +116,8 @@ fn look_at_source(ledger: &mut Ledger, group: &GroupName, moved: bool) {
     match out {
         Some(located) => {
             let seen = first_seen(ledger, group, ill, located);
+            let earlier = ledger.way_in_first_seen(group, located).filter(|it| it.at < seen.at);
+            let seen = earlier.unwrap_or(seen);
             begin_outage(ledger, group, seen, located);
         }
         // While a switchover is in progress or stuck, there is no evidence yet that users are

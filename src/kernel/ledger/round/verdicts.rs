@@ -67,6 +67,9 @@ impl Ledger {
         if settings.policy.max_errors.is_some() {
             sum.users_fail = self.users_against(group, plane, evidence);
         }
+        if let Some(dead) = self.way_in_against(group, plane, evidence) {
+            (sum.users_fail, sum.no_way_in) = (Some(dead.text.clone()), true);
+        }
         sum
     }
 }

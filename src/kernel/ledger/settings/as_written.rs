@@ -165,7 +165,7 @@ fn service(service: &Service) -> Value {
 fn check(check: &Check, own: &Endpoints<'_>) -> Value {
     let Check { targets, interval, fast_interval, fall, rise, slow } = check;
     let target = targets.values().next();
-    let mut words = target.map_or_else(|| json!({}), |target| probe(&target.kind));
+    let mut words = kind_for_both_planes(check).map_or_else(|| json!({}), |kind| probe(&kind));
     let timeout = |target: &std::sync::Arc<ProbeTarget>| span(target.timeout);
     let at = endpoints(check);
     put(&mut words, "endpoints", (at != *own).then(|| json!(at)));
@@ -176,6 +176,44 @@ fn check(check: &Check, own: &Endpoints<'_>) -> Value {
     put(&mut words, "rise", Some(json!(rise)));
     put(&mut words, "slow", slow.map(span));
     words
+}
+
+/// Returns a check's kind with `${plane}` where each plane has its own name.
+fn kind_for_both_planes(check: &Check) -> Option<ProbeKind> {
+    let mut targets = check.targets.iter();
+    let ((one, first), second) = (targets.next()?, targets.next());
+    let mut kind = first.kind.clone();
+    if let (ProbeKind::Http(http), Some((other, second))) = (&mut kind, second)
+        && let ProbeKind::Http(theirs) = &second.kind
+    {
+        let planes = [one.as_str(), other.as_str()];
+        let values = http.header.as_mut().zip(theirs.header.as_ref());
+        let values = values.map(|((_, own), (_, theirs))| (own, theirs));
+        for (own, theirs) in
+            values.into_iter().chain([(&mut http.body_contains, &theirs.body_contains)])
+        {
+            if let Some(template) = with_plane_variable([own, theirs], planes) {
+                *own = template;
+            }
+        }
+    }
+    Some(kind)
+}
+
+/// Returns the text from which `${plane}` has made these two, if there is one.
+fn with_plane_variable([mut one, mut other]: [&str; 2], planes: [&str; 2]) -> Option<String> {
+    let mut template = String::new();
+    while one != other {
+        if let Some(rests) = one.strip_prefix(planes[0]).zip(other.strip_prefix(planes[1])) {
+            template.push_str("${plane}");
+            (one, other) = rests;
+        } else {
+            let common = one.chars().next()?;
+            template.push(common);
+            (one, other) = (one.strip_prefix(common)?, other.strip_prefix(common)?);
+        }
+    }
+    Some(template + one)
 }
 
 fn probe(kind: &ProbeKind) -> Value {
@@ -446,7 +484,7 @@ fn route(route: &GatewayRoute) -> Value {
 }
 
 fn notify(notify: &Notify) -> Value {
-    let Notify { kind, format, timeout, alive, console } = notify;
+    let Notify { kind, format, timeout, alive, console, site } = notify;
     let mut words = match kind {
         NotifyKind::Webhook { url } => json!({ "webhook": url }),
         NotifyKind::Program {} => json!({ "program": true }),
@@ -459,6 +497,7 @@ fn notify(notify: &Notify) -> Value {
     put(&mut words, "timeout", Some(span(*timeout)));
     put(&mut words, "alive", alive.map(span));
     put(&mut words, "console", console.as_ref().map(|url| json!(url)));
+    put(&mut words, "site", site.as_ref().map(|site| json!(site)));
     words
 }
 

@@ -191,6 +191,9 @@ pub struct Notify {
     /// The console URL for links, if it differs from a controller's API address. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub console: Option<String>,
+    /// The site with which the receiver would be lost, if the file names one. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<SiteName>,
 }
 
 /// A fencing device, which cuts off hosts so that their services stop. Each controller configures

@@ -64,12 +64,46 @@ pub(super) fn changes_with_renames<'a>(
             found.push(Change { path, was, is, ..Change::default() });
         }
     }
-    tables("", &written, &as_written(&new), &mut found);
+    let mut next = as_written(&new);
+    attribute_endpoints(&mut written, &mut next);
+    tables("", &written, &next, &mut found);
     found.extend(order_only_changes(old, &new, &found));
     found.sort_by(|one, other| one.path.cmp(&other.path));
     let all = found.len();
     found.truncate(CHANGES_SHOWN);
     (found, all)
+}
+
+/// Moves a service's endpoints into its checks if they differ, unless all checks change with them.
+/// The settings do not record which endpoints the file gave to the service itself, so a new check
+/// with its own could otherwise read as a change of the service's.
+fn attribute_endpoints(old: &mut Map<String, Value>, new: &mut Map<String, Value>) {
+    let (Some(Value::Object(old)), Some(new)) = (old.get_mut("services"), new.get_mut("services"))
+    else {
+        return;
+    };
+    for (name, was) in old {
+        let Some(is) = new.get_mut(name).filter(|is| is["endpoints"] != was["endpoints"]) else {
+            continue;
+        };
+        let checks = |service: &Value| service["checks"].as_object().cloned().unwrap_or_default();
+        let (before, after) = (checks(was), checks(is));
+        let all_follow = before.values().chain(after.values()).all(|it| it["endpoints"].is_null());
+        if !all_follow || !before.keys().any(|check| after.contains_key(check)) {
+            [was, is]
+                .into_iter()
+                .filter_map(Value::as_object_mut)
+                .for_each(move_endpoints_to_checks);
+        }
+    }
+}
+
+fn move_endpoints_to_checks(service: &mut Map<String, Value>) {
+    let endpoints = service.remove("endpoints").unwrap_or_default();
+    let checks = service.get_mut("checks").and_then(Value::as_object_mut).into_iter();
+    for check in checks.flat_map(Map::values_mut).filter_map(Value::as_object_mut) {
+        check.entry("endpoints").or_insert_with(|| endpoints.clone());
+    }
 }
 
 /// Returns a change for each table in which only the order differs. Order matters for the planes,

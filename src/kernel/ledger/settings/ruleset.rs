@@ -22,8 +22,8 @@ use crate::lease::{Database, Enforcement, Exclusive, Rejoin, Terms};
 use crate::ledger::alarm::format::Format;
 use crate::ledger::since::{
     ALARMS_SINCE, CHATS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE,
-    KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, SERVERS_SINCE, SPLITS_SINCE,
-    USERS_SINCE, WAKE_SINCE, WATCHED_SINCE, WITNESS_SINCE,
+    KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, SERVERS_SINCE, SITES_SINCE,
+    SPLITS_SINCE, USERS_SINCE, WAKE_SINCE, WATCHED_SINCE, WITNESS_SINCE,
 };
 use crate::policy::{
     ASK_EXPIRES, Budget, Demand, FlapLimit, Mode, OutWhen, Policy, Rule, WhenBothDown, WhenSlow,
@@ -308,6 +308,7 @@ fields! {
         timeout: ORIGINAL,
         alive: ORIGINAL,
         console: since(EVIDENCE_SINCE, console.is_some()),
+        site: since(SITES_SINCE, site.is_some()),
     }
     Device {
         hosts: LEASES_SINCE,

@@ -1,5 +1,7 @@
 //! Tests of replacing the configuration: its effects, its refusals and its diff.
 
+use std::sync::Arc;
+
 use biplane_model::{CheckName, Endpoint, ProbeKind, ProbeTarget, TlsProbe};
 
 use super::*;
@@ -311,6 +313,35 @@ fn diff_lists_file_keys_with_old_and_new_values() {
     assert!(found[1].is.is_none() && found[0].was.is_none());
     assert_eq!((&found[3].was, &found[3].is), (&Some("5s".into()), &Some("9s".into())));
     assert_eq!(changes(&new, &new), (Vec::new(), 0));
+}
+
+#[test]
+fn diff_names_the_endpoints_of_a_service_only_if_all_its_checks_move() {
+    let moved = |check: &Check| {
+        let mut check = check.clone();
+        check.targets.values_mut().for_each(|it| Arc::make_mut(it).endpoint.port += 1);
+        check
+    };
+    let usual = cluster().services["web"].checks.values().next().unwrap().clone();
+    let with = |checks: &[(&str, &Check)]| {
+        let mut cluster = cluster();
+        let named =
+            |(name, check): &(&str, &Check)| (CheckName::new(name).unwrap(), (*check).clone());
+        cluster.services.get_mut("web").unwrap().checks = checks.iter().map(named).collect();
+        cluster
+    };
+    let (edge, farther) = (moved(&usual), moved(&moved(&usual)));
+    let both = with(&[("edge", &edge), ("page", &usual)]);
+    for (old, new, path) in [
+        (with(&[("page", &usual)]), both.clone(), "checks.edge"),
+        (both.clone(), with(&[("page", &usual)]), "checks.edge"),
+        (both, with(&[("edge", &farther), ("page", &usual)]), "checks.edge.endpoints"),
+        (with(&[("page", &usual)]), with(&[("page", &edge)]), "endpoints"),
+    ] {
+        let found = changes(&old, &new).0;
+        let is_expected = |it: &Change| it.path.starts_with(&format!("services.web.{path}"));
+        assert!(!found.is_empty() && found.iter().all(is_expected), "{found:?}");
+    }
 }
 
 #[test]

@@ -280,6 +280,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     databases::story_of_databases(&mut each);
     users::story_of_users(&mut each);
     wakings::story_of_wakings(&mut each);
+    ways_in::story_of_ways_in(&mut each);
 }
 
 #[test]
@@ -324,6 +325,7 @@ fn there_is_a_golden_file_for_each_command() {
         Command::WakeEnded { .. } => "wake-ended",
         Command::Lag { .. } => "lag",
         Command::UsersFail { .. } => "users-fail",
+        Command::WayIn { .. } => "way-in",
         Command::Relieve(_) => "relieve",
         Command::Intervene(_) => "intervene",
         Command::AskDevice { .. } => "ask-device",
@@ -356,7 +358,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let reported: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(reported.len(), 58);
+    assert_eq!(reported.len(), 59);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

@@ -48,6 +48,7 @@ mod succession;
 mod switchovers;
 mod users;
 mod wakings;
+mod ways_in;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -475,7 +476,8 @@ fn asking() -> Cluster {
         group.policy.mode = Mode::Ask;
     }
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/hook".to_owned() };
-    let notify = Notify { kind, format: None, timeout: secs(5), alive: None, console: None };
+    let notify =
+        Notify { kind, format: None, timeout: secs(5), alive: None, console: None, site: None };
     asking.notify.insert(NotifyName::new("pager").expect("a good name"), notify);
     asking
 }

@@ -48,7 +48,7 @@ fn decision(book: &TestLedger) -> Decision {
 }
 
 /// Runs a confirmation round with these votes, and returns the holds of the decided move.
-fn decide(book: &mut TestLedger, votes: &str, to: &str) -> Vec<Hold> {
+pub(super) fn decide(book: &mut TestLedger, votes: &str, to: &str) -> Vec<Hold> {
     let round = book.ask("shop");
     book.all_vote(round, votes);
     match refused(&book.decide(round, "shop", to))[..] {

@@ -43,8 +43,17 @@ impl Ledger {
 
     /// Describes the current evidence that users fail on a plane to which they are still sent.
     pub fn failing_users(&self, group: &GroupName) -> Option<Reason> {
+        if let Some(dead) = self.dead_way_in(group).filter(|it| self.is_active(group, &it.plane)) {
+            return Some(dead.text.clone());
+        }
         let errors = self.user_errors(group).filter(|it| self.is_active(group, &it.plane))?;
         Some(errors.proof.reason(&errors.plane, self.settings.other_plane(&errors.plane)?))
+    }
+
+    /// Returns whether there is evidence that the group's users fail, or would fail, on `plane`.
+    pub fn fails_users(&self, group: &GroupName, plane: &PlaneName) -> bool {
+        self.user_errors(group).is_some_and(|it| it.plane == *plane)
+            || self.dead_way_in(group).is_some_and(|it| it.plane == *plane)
     }
 
     /// Returns the current evidence that this drill has caused, or with `None` the real one.

@@ -1,6 +1,8 @@
-//! Acts on errors that gateways have proven while the health checks pass.
+//! Acts on evidence that users fail while the health checks pass: errors that gateways have proven,
+//! and a dead way in.
 
 pub(super) mod errors;
+pub(super) mod way_in;
 
 /// A key type that grants write access to the fields of `GroupState` that this directory's modules
 /// own. Only those modules can construct it.

@@ -3,6 +3,7 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
+    address_at_site(address, plane, site) = "the DNS address {address} of {plane} belongs to a gateway at site {site}, and would be lost with it";
     address_not_checked(address) = "the DNS address {address} has not been checked";
     address_of_other_plane(address, plane, other) = "the DNS address {address} of {plane} leads to {other}";
     address_plane_unknown(address, plane) = "the DNS address {address} answers, but no check shows that it leads to {plane}";
@@ -35,6 +36,7 @@ catalogue! {
     group_not_ready(group, plane, why) = "{group} could not fail over to {plane} now: {why:clauses}; `biplane ready {group}` says what to do";
     listener_without_route(path, route) = "{path} is set up for the route `{route}`, which the configuration lacks";
     more_paths(count) = "{count} more paths";
+    name_servers_only_at_site(zone, site) = "{zone} has no working name server outside site {site}";
     no_agent_on_standby(group, plane) = "no agent of {group} is registered on {plane}";
     observers_miss_standby(observers, plane, site) =
         "{observers} cannot confirm that {plane} is up, so too few health votes would remain without site {site}";
@@ -53,14 +55,20 @@ catalogue! {
     public_endpoint_fails(endpoint, why) = "the public endpoint {endpoint} fails its check: {why}";
     public_endpoint_plane_unknown(endpoint, plane) = "the public endpoint {endpoint} answers, but no check shows that it leads to {plane}";
     receiver_unusable(controller, receiver, why) = "controller {controller} cannot deliver alarms to `{receiver}`: {why}";
+    receivers_only_at_site(site) = "every receiver of alarms is at site {site}, so nobody would hear of its loss";
     route_broken(to, why) = "route changed, but not all users reach {to}: {why:clauses}";
     route_not_carried(route) = "no gateway or driver carries the route {route}";
     route_not_verified(why) = "route changed, not verified: {why:clauses}";
+    route_only_at_site(path, site, route) = "{path} is at site {site}, and nothing at another site takes its place for the route {route}";
     secondary_behind(name, zone, serial) = "secondary {name} still has serial {serial} of {zone}";
     secondary_not_notified(name, controller, why) = "controller {controller} cannot notify secondary {name}: {why}";
     secondary_silent(name, why) = "secondary {name} does not tell its serial: {why}";
+    site_doubted(path, named, likely) = "{path} names the site {named}, but seems to be at {likely}";
+    site_unknown(path, site) = "the site of {path} is unknown, so it may be lost with site {site}";
     standby_lags(plane, lag_ms, max_ms) = "{plane} is {lag_ms:lag} behind, and max_lag is {max_ms:span}";
     standby_service_stopped(path, plane) = "{path} cannot check {plane} while the service is stopped or fenced there";
-    users_cut_off(group, plane, why) = "not all users of {group} reach {plane}, its active plane: {why:clauses}; `biplane ready {group}` says what to do";
+    users_cut_off(group, plane, why) = "not all users of {group} reach {plane}, its active plane: {why:clauses}; `biplane ready {group}` says what to do"
+        => "a path to {plane}, the active plane of {group}, is broken: {why:clauses}; \
+            `biplane ready {group}` says what to do";
     verification_skipped() = "an operator skipped the verification";
 }

@@ -1,5 +1,5 @@
-//! Reasons from what users get at the gateways: a plane that fails them, or serves them slowly,
-//! while its health checks pass.
+//! Reasons from what users get at the gateways: a plane that fails them, serves them slowly or
+//! has no way in, while its health checks pass.
 
 use super::entry::{Entry, build, catalogue};
 
@@ -16,6 +16,7 @@ catalogue! {
             them apart with `sticky`";
     relief_turned_off() = "`when_slow` is no longer \"auto\"";
     suspected_by_users() = "gateways report that users fail";
+    suspected_by_way_in() = "its DNS address does not answer";
     users_control(passed, all, plane) = "{passed} of {all} passed on {plane} again";
     users_evidence_ended(plane) = "gateways no longer report that users fail on {plane}";
     users_fail(plane, results, gateways) = "users fail on {plane}: {results} (gateways: {gateways})";
@@ -27,4 +28,6 @@ catalogue! {
     users_retried(passed, all, plane, other) = "{passed} of {all} requests that failed on {plane} passed on {other}";
     users_sampled(failed, all, plane, other_failed, other_all, other) =
         "in a random sample, {failed} of {all} failed on {plane} and {other_failed} of {other_all} on {other}";
+    way_in_dead(address, plane, controllers, why) = "the DNS address {address} of {plane} does not answer the controllers {controllers}: {why}";
+    way_in_evidence_ended(plane) = "the DNS address of {plane} no longer counts against it";
 }

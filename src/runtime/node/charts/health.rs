@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use biplane_api::{ChartHealth, HealthPeriod, Period};
 use biplane_kernel::health::Verdict;
-use biplane_kernel::ledger::{Cluster, Evidence, Group, Ledger};
+use biplane_kernel::ledger::{Cluster, Group, Ledger};
 use biplane_kernel::switchover::Sleep;
 use biplane_model::{GroupName, WallTime};
 
@@ -146,7 +146,6 @@ pub(super) fn health_of(
     let verdicts: Vec<[Verdict; 2]> = critical.map(|service| ledger.verdicts(service)).collect();
     [0, 1].map(|plane| {
         let any = |verdict| verdicts.iter().any(|planes| planes[plane] == verdict);
-        let users_fail = || ledger.sum(name, plane, Evidence::Reports).users_fail.is_some();
         match ledger.sleep(name, &config.planes[plane].name) {
             Some(Sleep::Asleep) => ChartHealth::Asleep,
             Some(Sleep::Waking) => ChartHealth::Waking,
@@ -154,7 +153,7 @@ pub(super) fn health_of(
             None if any(Verdict::Degraded) => ChartHealth::Degraded,
             None if any(Verdict::Partial) => ChartHealth::Partial,
             None if any(Verdict::NoData) || verdicts.is_empty() => ChartHealth::NoData,
-            None if group.policy.max_errors.is_some() && users_fail() => ChartHealth::UsersFail,
+            None if ledger.fails_users(name, &config.planes[plane].name) => ChartHealth::UsersFail,
             None => ChartHealth::Up,
         }
     })

@@ -12,7 +12,7 @@ use crate::controller::view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
 use crate::controller::{
-    AlarmStatus, DatabaseSummary, MemberStatus, SwitchoverRecord, View, limits,
+    AlarmStatus, CarrierKind, DatabaseSummary, MemberStatus, SwitchoverRecord, View, limits,
 };
 use crate::health::Verdict;
 use crate::ledger::{AlarmKind, ApprovalRequest, AskState, Cluster, Evidence, GroupState};
@@ -79,9 +79,12 @@ struct OverviewBuilder<'a> {
 
 impl OverviewBuilder<'_> {
     fn gateways(&self, counts: &mut Counts) -> Vec<GatewayRow> {
-        let View { gateways, routes, .. } = self.view;
+        let View { gateways, routes, paths, .. } = self.view;
+        let survey = self.view.survey(self.now);
         let rows = gateways.iter().map(|(name, (groups, at))| GatewayRow {
             name: name.clone(),
+            driver: paths.last_of(name).is_some_and(|it| it.kind != CarrierKind::Gateway),
+            site: survey.as_ref().and_then(|it| it.placement(name).site().cloned()),
             silent: self.now.since(*at) > limits::GATEWAY_LOST,
             behind: (groups.iter())
                 .filter(|(group, epoch)| routes.get(*group).is_some_and(|it| it.epoch > **epoch))
@@ -197,9 +200,7 @@ impl OverviewBuilder<'_> {
             let verdicts = ledger.verdicts(service);
             bad = [0, 1].map(|plane| bad[plane] || verdicts[plane] != Verdict::Up);
         }
-        if let Some(errors) = ledger.user_errors(name) {
-            bad[self.config.plane_index(&errors.plane)?] = true;
-        }
+        bad = [0, 1].map(|at| bad[at] || ledger.fails_users(name, &self.config.planes[at].name));
         let idle = ledger.tenure(name).is_some_and(|lease| {
             let contacts = &self.view.holders;
             let since = self.view.started;
@@ -288,6 +289,7 @@ impl OverviewBuilder<'_> {
                 .filter(|reported| matches!(reported, HealthState::Down | HealthState::Degraded))
                 .count()
         };
+        let sum = ledger.sum(group, plane, Evidence::Reports);
         Some(PlaneHealth {
             verdict: verdict.to_string(),
             since: since.flatten(),
@@ -296,10 +298,8 @@ impl OverviewBuilder<'_> {
             worst: worst.cloned(),
             votes: worst.map_or(0, against),
             sleep: ledger.sleep(group, &self.config.planes[plane].name),
-            users_fail: ledger
-                .sum(group, plane, Evidence::Reports)
-                .users_fail
-                .map(|it| it.to_string()),
+            users_fail: sum.users_fail.map(|it| it.to_string()),
+            no_way_in: sum.no_way_in,
         })
     }
 }

@@ -1,0 +1,149 @@
+//! The readiness checks that ask what would remain without the active plane's whole site.
+
+use std::collections::BTreeMap;
+
+use biplane_model::{ServiceName, reasons};
+
+use super::super::carriers::Carrier;
+use super::super::finding::{Finding, ReadinessTopic};
+use super::super::sites::{Job, Placement};
+use super::super::survey::Target;
+use super::{Inspector, Subject};
+use crate::zone::NameServer;
+
+impl Inspector<'_> {
+    /// Adds a finding for everything that only the active site has. If that site is lost already,
+    /// also removes the findings that its silence explains.
+    pub(super) fn answer_for_site(&self, group: Subject<'_>, findings: &mut Vec<Finding>) {
+        let (survey, site) = (&self.survey, group.active_site);
+        let elsewhere = survey.config.members.values().filter(|it| it.site != *site).count();
+        // The finding on the quorum says so if no failover could follow the loss.
+        if !survey.config.voting().reached(elsewhere)
+            || survey.config.planes[group.standby_index].site == *site
+        {
+            return;
+        }
+        if survey.is_site_lost(group.name, site) {
+            findings.retain(|it| it.site.as_ref() != Some(site));
+            let text = format!("site {site} is lost, so its silent servers do not count");
+            findings.push(Finding::note(ReadinessTopic::Quorum, text));
+        } else {
+            findings.extend(self.receivers_at_site(group));
+        }
+        let Some(target) = survey.target(group.name, group.standby) else { return };
+        for route in &target.wiring.routes {
+            findings.extend(self.carriers_at_site(group, target, route));
+        }
+        findings.extend(self.addresses_at_site(group, target));
+        findings.extend(self.name_servers_at_site(group, target));
+    }
+
+    /// Judges whether each job that is done for a route is also done at another site.
+    fn carriers_at_site(
+        &self,
+        group: Subject<'_>,
+        target: Target<'_>,
+        route: &ServiceName,
+    ) -> Vec<Finding> {
+        let mut jobs: BTreeMap<Job<'_>, Vec<Carrier<'_>>> = BTreeMap::new();
+        for carrier in self.survey.carriers(target) {
+            if let Some(job) = self.survey.job_of(&carrier, route) {
+                jobs.entry(job).or_default().push(carrier);
+            }
+        }
+        jobs.iter().filter_map(|(job, carriers)| self.job(group, route, *job, carriers)).collect()
+    }
+
+    fn job(
+        &self,
+        group: Subject<'_>,
+        route: &ServiceName,
+        job: Job<'_>,
+        carriers: &[Carrier<'_>],
+    ) -> Option<Finding> {
+        let site = group.active_site;
+        let elsewhere = carriers.iter().filter_map(|it| {
+            self.survey.placement(it.name).site().filter(|at| *at != site).map(|at| (it, at))
+        });
+        // A silent carrier has a finding of its own.
+        if let Some((carrier, at)) = elsewhere.min_by_key(|(it, _)| it.silent) {
+            let text = format!("{} at site {at} would remain without site {site}", carrier.label());
+            return (!carrier.silent).then(|| Finding::ok(carrier.topic(), text));
+        }
+        let heard = || carriers.iter().filter(|it| !it.silent);
+        let placed = || heard().map(|it| (it, self.survey.placement(it.name)));
+        let unsure = placed().find(|(_, placement)| placement.site().is_none());
+        let (carrier, placement) = unsure.or_else(|| placed().next())?;
+        let (topic, path) = (carrier.topic(), carrier.label());
+        match placement {
+            Placement::At(_) => {
+                let advice = match job {
+                    Job::Proxy => "run another one for this route at the site of PLANE",
+                    Job::Target(_) => {
+                        "run a driver at another site, and give its target the same name"
+                    }
+                };
+                Some(Finding::no(topic, reasons::route_only_at_site(&path, site, route), advice))
+            }
+            Placement::Doubted { named, likely } => {
+                let text = reasons::site_doubted(&path, named, likely);
+                Some(Finding::unproven(topic, text, "correct `site` in its file"))
+            }
+            Placement::Unknown if self.survey.is_on_one_machine() => None,
+            Placement::Unknown => {
+                let text = reasons::site_unknown(&path, site);
+                Some(Finding::unproven(topic, text, "write `site` into its file"))
+            }
+        }
+    }
+
+    /// Names the standby's DNS addresses whose gateways are all at the active site.
+    fn addresses_at_site(&self, group: Subject<'_>, target: Target<'_>) -> Vec<Finding> {
+        let site = group.active_site;
+        let is_at_site = |host: &&String| {
+            let mut gateways = self.survey.listeners_at(target, host).peekable();
+            gateways.peek().is_some()
+                && gateways.all(|(it, _)| self.survey.placement(&it.gateway).site() == Some(site))
+        };
+        let names = target.wiring.names.iter().filter_map(|name| name.get(group.standby));
+        let lost = names.filter(|hosts| hosts.iter().all(|host| is_at_site(&host)));
+        let finding = |host: &String| {
+            let text = reasons::address_at_site(host, group.standby, site);
+            let advice = "give the name the address of a gateway at the site of PLANE";
+            Finding::no(ReadinessTopic::Address, text, advice)
+        };
+        lost.filter_map(|hosts| hosts.first()).map(finding).collect()
+    }
+
+    fn name_servers_at_site(&self, group: Subject<'_>, target: Target<'_>) -> Vec<Finding> {
+        let (survey, site) = (&self.survey, group.active_site);
+        let is_here = |host: &str| survey.site_of_host(host).as_ref() == Some(site);
+        let is_at_site = |server: &NameServer| match &server.addresses[..] {
+            [] => is_here(&server.name),
+            addresses => addresses.iter().all(|ip| is_here(&ip.to_string())),
+        };
+        let is_silent = |server: &NameServer| {
+            !server.addresses.is_empty()
+                && server.addresses.iter().all(|ip| survey.is_name_server_silent(*ip))
+        };
+        let zones = target.wiring.zones.iter().filter_map(|it| survey.config.zones.get(it));
+        let lost = zones.filter(|zone| {
+            zone.name_servers.iter().any(is_at_site)
+                && zone.name_servers.iter().all(|it| is_at_site(it) || is_silent(it))
+        });
+        let advice =
+            "add the other controllers to the zone's `name_servers`, and to its delegation";
+        let text = |origin| reasons::name_servers_only_at_site(origin, site);
+        lost.map(|zone| Finding::no(ReadinessTopic::Dns, text(&zone.origin), advice)).collect()
+    }
+
+    /// A receiver that does not work has a finding of its own, so only the sites matter here.
+    fn receivers_at_site(&self, group: Subject<'_>) -> Option<Finding> {
+        let (receivers, site) = (&self.survey.config.notify, group.active_site);
+        let mut sites = receivers.values().map(|it| self.survey.site_of_receiver(it));
+        let advice = "add a receiver at another site, or outside all of them";
+        (!receivers.is_empty() && sites.all(|at| at.as_ref() == Some(site))).then(|| {
+            Finding::no(ReadinessTopic::Alarms, reasons::receivers_only_at_site(site), advice)
+        })
+    }
+}

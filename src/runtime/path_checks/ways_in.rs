@@ -1,0 +1,174 @@
+//! A controller's checks of the ways in: the addresses that DNS gives to users.
+
+use std::collections::BTreeMap;
+
+use biplane_io::probe::unconnected;
+use biplane_kernel::controller::{ControllerReport, WayIn, WayInCheck, WayInState};
+use biplane_kernel::ledger::limits::WAY_IN_DEAD;
+use biplane_model::Endpoint;
+use biplane_net::names::{Names, Unconnected, knock};
+use futures_util::future::select_ok;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::sync::watch;
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+
+use super::controller::Views;
+use crate::limits::{PATH_QUERY, WAY_IN_CHECK_EVERY};
+
+/// The result of one check.
+enum Outcome {
+    Passed,
+    Failed(String),
+    /// This host could not run the check.
+    Skipped,
+}
+
+/// The past checks of one way in.
+#[derive(Default)]
+struct History {
+    is_running: bool,
+    has_passed: bool,
+    /// When the first of the present run of failed checks began.
+    failing_since: Option<Instant>,
+}
+
+impl History {
+    /// Records a check. Returns `None` if the state stays as it was.
+    fn record(&mut self, began: Instant, ended: Instant, outcome: Outcome) -> Option<WayInState> {
+        self.is_running = false;
+        let why = match outcome {
+            Outcome::Passed => {
+                (self.has_passed, self.failing_since) = (true, None);
+                return Some(WayInState::Open);
+            }
+            Outcome::Failed(why) => why,
+            Outcome::Skipped => return None,
+        };
+        // One failure proves nothing, however long it took: this process may have been paused.
+        let Some(since) = self.failing_since else {
+            self.failing_since = Some(began);
+            return None;
+        };
+        Some(match self.has_passed {
+            false => WayInState::Unreached(why),
+            true if ended - since >= WAY_IN_DEAD => WayInState::Dead(why),
+            true => WayInState::Failing(why),
+        })
+    }
+}
+
+/// Checks each way in once a second, and keeps the states in `report`. One that is silent delays no
+/// other.
+pub(super) async fn watch(views: Views, names: &Names, report: &watch::Sender<ControllerReport>) {
+    let mut histories: BTreeMap<WayIn, History> = BTreeMap::new();
+    let mut running = FuturesUnordered::new();
+    let mut ticks = interval(WAY_IN_CHECK_EVERY);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            _ = ticks.tick() => {
+                let view = views.borrow().clone();
+                let wanted = view.map(|view| view.way_in_checks()).unwrap_or_default();
+                histories.retain(|way_in, _| wanted.contains_key(way_in));
+                report.send_if_modified(|report| {
+                    let before = report.ways_in.len();
+                    report.ways_in.retain(|way_in, _| wanted.contains_key(way_in));
+                    report.ways_in.len() < before
+                });
+                for (way_in, how) in wanted {
+                    let history = histories.entry(way_in.clone()).or_default();
+                    if !std::mem::replace(&mut history.is_running, true) {
+                        let began = Instant::now();
+                        running.push(async move { (check(names, &way_in, how).await, way_in, began) });
+                    }
+                }
+            }
+            Some((outcome, way_in, began)) = running.next() => {
+                let history = histories.get_mut(&way_in);
+                if let Some(state) = history.and_then(|it| it.record(began, Instant::now(), outcome)) {
+                    report.send_if_modified(|it| it.ways_in.insert(way_in, state.clone()) != Some(state));
+                }
+            }
+        }
+    }
+}
+
+async fn check(names: &Names, way_in: &WayIn, how: WayInCheck) -> Outcome {
+    let at_port = |port: &u16| {
+        let endpoint = Endpoint { host: way_in.host.clone(), port: *port };
+        check_port(names, endpoint, how).boxed()
+    };
+    match select_ok(way_in.ports.iter().map(at_port)).await {
+        Ok(_) => Outcome::Passed,
+        Err(Outcome::Failed(why)) => {
+            let ports: Vec<String> = way_in.ports.iter().map(u16::to_string).collect();
+            let noun = if ports.len() == 1 { "port" } else { "ports" };
+            Outcome::Failed(format!("{why} ({noun} {})", ports.join(", ")))
+        }
+        Err(other) => other,
+    }
+}
+
+async fn check_port(names: &Names, endpoint: Endpoint, how: WayInCheck) -> Result<(), Outcome> {
+    let failure = |error: Unconnected| match error.is_own() {
+        true => Outcome::Skipped,
+        false => Outcome::Failed(unconnected(&error).to_string()),
+    };
+    if how == WayInCheck::Handshake {
+        return knock(names, &endpoint, PATH_QUERY).await.map(drop).map_err(failure);
+    }
+    let mut stream =
+        names.connect(&endpoint, Instant::now() + PATH_QUERY).await.map_err(failure)?;
+    let reacts = async {
+        // Data, the end of the stream and a reset all show that the process runs.
+        let _ = stream.shutdown().await;
+        let _ = stream.read(&mut [0]).await;
+    };
+    let hangs = || Outcome::Failed("it accepts connections, but does not react".to_owned());
+    timeout(PATH_QUERY, reacts).await.map_err(|_| hangs())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    /// Returns the state after each check. They are one second apart, and `+` passes.
+    fn states(checks: &str) -> String {
+        let (start, mut history) = (Instant::now(), History::default());
+        let letter = |(second, check): (u64, char)| {
+            let at = start + Duration::from_secs(second);
+            let outcome =
+                if check == '+' { Outcome::Passed } else { Outcome::Failed(String::new()) };
+            match history.record(at, at, outcome) {
+                None => '.',
+                Some(WayInState::Open) => 'o',
+                Some(WayInState::Unreached(_)) => 'u',
+                Some(WayInState::Failing(_)) => 'f',
+                Some(WayInState::Dead(_)) => 'd',
+            }
+        };
+        (0..).zip(checks.chars()).map(letter).collect()
+    }
+
+    #[test]
+    fn way_in_is_dead_only_after_it_has_worked_and_then_failed_for_longer_than_a_restart() {
+        assert_eq!(states("+------"), "o.ffffd");
+        assert_eq!(states("+----+----"), "o.fffo.fff");
+        assert_eq!(states("-------"), ".uuuuuu");
+    }
+
+    #[tokio::test]
+    async fn process_that_hangs_passes_a_handshake_but_closes_no_connection() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let ports = vec![listener.local_addr().unwrap().port()];
+        let (way_in, names) = (WayIn { host: "127.0.0.1".to_owned(), ports }, Names::default());
+        assert!(matches!(check(&names, &way_in, WayInCheck::Handshake).await, Outcome::Passed));
+        assert!(matches!(check(&names, &way_in, WayInCheck::Close).await, Outcome::Failed(_)));
+        tokio::spawn(async move { while listener.accept().await.is_ok() {} });
+        assert!(matches!(check(&names, &way_in, WayInCheck::Close).await, Outcome::Passed));
+    }
+}
