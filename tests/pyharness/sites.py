@@ -31,22 +31,23 @@ def enter(site):
 
 
 class Sites(Processes):
-    """Connects the sites through the namespace `hub`, and moves this process to the third site."""
+    """Connects the sites through the namespace `hub`, and moves this process to one of them."""
 
-    def __init__(self, directory, round_trips):
-        """`round_trips` has the milliseconds for each of PAIRS."""
+    def __init__(self, directory, round_trips, address=ADDRESS, home="third"):
+        """`round_trips` has the milliseconds for each pair of sites. Each address is in a /24 whose router ends with 1."""
         super().__init__(directory)
+        self.address = address
         os.makedirs("/run/netns", exist_ok=True)
         run("mount", "-t", "tmpfs", "none", "/run/netns")
         # Servers look up their clients' names, and the machine's name servers are out of reach.
-        hosts = "".join(f"{address} {site}\n" for site, address in ADDRESS.items())
+        hosts = "".join(f"{address} {site}\n" for site, address in self.address.items())
         for name, text in ("hosts", Path("/etc/hosts").read_text() + "\n" + hosts), ("resolv.conf", "nameserver 127.0.0.1\n"):
             (directory / name).write_text(text)
             run("mount", "--bind", directory / name, f"/etc/{name}")
         run("ip", "netns", "add", "hub")
         run(*inside("hub"), "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
-        for site, address in ADDRESS.items():
-            router = address.removesuffix("2") + "1"
+        for site, address in self.address.items():
+            router = address.rpartition(".")[0] + ".1"
             run("ip", "netns", "add", site)
             outer = f"link add {site} type veth peer eth0 netns {site}\naddr add {router}/24 dev {site}\nlink set {site} up"
             inner = f"link set lo up\naddr add {address}/24 dev eth0\nlink set eth0 up\nroute add default via {router}"
@@ -55,15 +56,15 @@ class Sites(Processes):
         self.filter("add table ip faults", "add chain ip faults cuts { type filter hook forward priority 0; }")
         if any(round_trips.values()):
             self.delay(round_trips)
-        enter("third")
+        enter(home)
 
     def delay(self, round_trips):
         """Uses netem if the kernel has it and all round trips are equal, and otherwise a process."""
         if len(times := set(round_trips.values())) == 1:
-            netem = "\n".join(f"qdisc add dev {site} root netem delay {max(times) / 2}ms limit 100000" for site in ADDRESS)
+            netem = "\n".join(f"qdisc add dev {site} root netem delay {max(times) / 2}ms limit 100000" for site in self.address)
             if not subprocess.run([*inside("hub"), "tc", "-batch", "-"], input=netem, text=True, capture_output=True).returncode:
                 return
-        pairs = [f"{ADDRESS[one]},{ADDRESS[other]},{ms}" for (one, other), ms in round_trips.items()]
+        pairs = [f"{self.address[one]},{self.address[other]},{ms}" for (one, other), ms in round_trips.items()]
         self.start("delay", sys.executable, "-B", DELAY_LINE, *pairs, site="hub")
         until("the delay line", lambda: "ready" in self.log("delay"))
 
@@ -75,11 +76,11 @@ class Sites(Processes):
         self.filter(*(f"add rule ip faults cuts {match} drop" for match in matches))
 
     def cut_off(self, site):
-        self.drop(f"ip saddr {ADDRESS[site]}", f"ip daddr {ADDRESS[site]}")
+        self.drop(f"ip saddr {self.address[site]}", f"ip daddr {self.address[site]}")
 
     def cut_link(self, port=None):
         """Drops the packets between east and west: all, or those to and from one TCP port."""
-        planes = f"{{ {ADDRESS['east']}, {ADDRESS['west']} }}"
+        planes = f"{{ {self.address['east']}, {self.address['west']} }}"
         ports = [f"tcp sport {port}", f"tcp dport {port}"] if port else [""]
         self.drop(*(f"ip saddr {planes} ip daddr {planes} {match}" for match in ports))
 

@@ -247,8 +247,9 @@ pub(crate) fn write_clients(
     let client = format!("{controllers}\nca = \"ca.crt\"\ntoken = \"token\"\n");
     writer.public("client.toml", &client)?;
     let mut gateway = format!(
-        "# A gateway for all routes of the cluster file. docs/reference/configuration.md explains every key.\n\
+        "# A gateway. Give it a [[listen]] table for each route that you add. docs/reference/configuration.md explains every key.\n\
          name = \"gateway-1\"           # unique for each gateway\n\
+         # site = \"east\"              # where it runs, if its address does not show that\n\
          admin = \"{GATEWAY_ADMIN}\"    # unique for each gateway of a host\n\
          {controllers}\nca = \"ca.crt\"\ntoken = \"gateway.token\"\n\
          data_dir = \"gateway-1\"       # unique for each gateway; keep it across restarts\n"
@@ -349,14 +350,20 @@ fn name_servers(controllers: &[NewMember]) -> String {
 
 /// Returns the start of a cluster file: the given controllers, and two example planes.
 pub(super) fn template_head(options: &InitOptions) -> String {
-    let mut text = format!(
+    format!(
         "# The cluster file: the same on every controller. docs/reference/configuration.md explains every key.\n\
          # Edit planes, services, groups and zones before the first start: then the first leader stores this file\n\
          # in the replicated log.\ncluster = \"{}\"\n\n\
-         [planes.east]\nsite = \"east\"\n[planes.west]\nsite = \"west\"\n\n",
-        options.cluster
-    );
-    for member in &options.members {
+         [planes.east]\nsite = \"east\"\n[planes.west]\nsite = \"west\"\n\n{}",
+        options.cluster,
+        controller_tables(&options.members)
+    )
+}
+
+/// Returns the `[controllers.NAME]` tables of a cluster file.
+pub(super) fn controller_tables(controllers: &[NewMember]) -> String {
+    let mut text = String::new();
+    for member in controllers {
         let NewMember { name, id, site, member, api, dns } = member;
         let _ = write!(
             text,

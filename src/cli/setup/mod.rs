@@ -10,6 +10,7 @@ mod kubernetes;
 pub(crate) mod member_text;
 pub(crate) mod new_cluster;
 pub(crate) mod programs;
+mod public_site;
 pub(crate) mod start_check;
 pub(crate) mod tls_files;
 pub(crate) mod toml_values;

@@ -11,6 +11,7 @@ use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::setup::init::{InitError, InitOptions, InitReport, NewMember, entropy_needed, init};
 use crate::setup::kubernetes::Kubernetes;
+use crate::setup::public_site::{PublicSite, SiteAddress};
 use crate::token::{day_of, in_days};
 use crate::{Context, print};
 
@@ -36,6 +37,13 @@ pub struct InitArgs {
     /// Lifetime of the controllers' certificates in days. `status` warns before they expire
     #[arg(long, value_name = "N", default_value_t = 3650, value_parser = clap::value_parser!(u16).range(1..=36_500))]
     certificate_days: u16,
+    /// Write the files of the production guide for the site with this DNS name. The first two hosts of --controllers each get
+    /// a gateway, a web front end, an API and PostgreSQL
+    #[arg(long, value_name = "NAME", value_parser = SiteAddress::parse, conflicts_with_all = ["cluster_file", "kubernetes"])]
+    public_site: Option<SiteAddress>,
+    /// The major version of PostgreSQL on those hosts
+    #[arg(long, value_name = "VERSION", default_value_t = 15, requires = "public_site")]
+    postgresql: u16,
     /// Also write values and Secrets for the Helm chart, for each site. Without hosts in --controllers, they are for a trial in
     /// one Kubernetes cluster
     #[arg(long)]
@@ -52,6 +60,7 @@ pub(crate) fn run(args: InitArgs, context: &Context) -> Result<Exit, Failure> {
     let kubernetes = args
         .kubernetes
         .then(|| Kubernetes { namespace: args.namespace.clone(), image: args.image.clone() });
+    let (public_site, postgresql) = (args.public_site.clone(), args.postgresql);
     let options = match &args.cluster_file {
         Some(file) => of_file(args.dir.clone(), file, args.certificate_days)?,
         None => of_arguments(args, kubernetes.as_ref())?,
@@ -61,8 +70,17 @@ pub(crate) fn run(args: InitArgs, context: &Context) -> Result<Exit, Failure> {
         before: format!("edit {dir}/cluster.toml (planes, services, groups, routes), then run"),
         after: format!("optional, a gateway: biplane gateway {dir}/gateway.toml"),
     };
-    let report = match &kubernetes {
-        Some(kubernetes) => {
+    let report = match (&kubernetes, public_site) {
+        (_, Some(address)) => {
+            let next =
+                "give three hosts at three sites: --controllers a=ADDRESS,b=ADDRESS,c=ADDRESS";
+            let site = PublicSite::new(address, &options.members, postgresql);
+            advice.before =
+                format!("put your ports and health pages into {dir}/cluster.toml, then run");
+            "then install the hosts: docs/guides/production.md".clone_into(&mut advice.after);
+            site.map_err(|what| Failure::usage(what, next))?.init(options)
+        }
+        (Some(kubernetes), None) => {
             check_reachable(kubernetes, &options.members)?;
             if kubernetes.is_trial(&options.members) {
                 "for a trial in one Kubernetes cluster, run".clone_into(&mut advice.before);
@@ -70,7 +88,7 @@ pub(crate) fn run(args: InitArgs, context: &Context) -> Result<Exit, Failure> {
             "guide: docs/guides/kubernetes.md".clone_into(&mut advice.after);
             kubernetes.init(options)
         }
-        None => init(&options),
+        (None, None) => init(&options),
     };
     show(&report.map_err(|error| refused(&error))?, &advice, context);
     Ok(Exit::Done)

@@ -98,6 +98,11 @@ kind = "dns"
 name = "www.shop.example"
 type = "AAAA"
 contains = "2001:db8::1"
+[services.web.checks.named]
+kind = "http"
+path = "/"
+body_contains = "east or ${plane}: ${plane}"
+header = { name = "x-plane", value = "${plane}" }
 [services.web.checks.rpc]
 kind = "grpc"
 service = "a.B"
@@ -134,6 +139,7 @@ site = "fourth"
 webhook = "https://pager.example/x"
 timeout = "3s"
 alive = "2m"
+site = "third"
 [notify.mail]
 program = true
 "#;

@@ -40,6 +40,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("exclusive-groups", "cat > activate", EXAMPLE),
     ("exclusive-groups", "biplane agent", EXAMPLE),
     ("exclusive-groups", "biplane switch job", EXAMPLE),
+    ("failover-policy", "the DNS address 192.0.2.10", "sample output, not compared"),
     (
         "docs/quick-start/kubernetes",
         "podman push",
@@ -131,6 +132,8 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         assert_eq!(coverage(block, &named), None, "{}", block.fault("remove it from LISTED"));
         named.push((block, reason));
     }
+    let production = manual.blocks.iter().filter(|block| block.page == "production");
+    named.extend(production.map(|block| (block, "run by tests/production")));
     named
 }
 

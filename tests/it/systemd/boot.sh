@@ -1,5 +1,6 @@
 #!/bin/sh
-# Runs systemd as process 1 on an overlay of this system. All changes are discarded when it exits.
+# Runs systemd as process 1 on an overlay of this system. All changes are discarded when it exits,
+# unless DIR/disk exists: that then keeps them for the next boot.
 # Usage: boot.sh DIR BIPLANE [SYSTEM], in new mount, PID, cgroup, UTS and IPC namespaces.
 # The files in DIR/seed are laid over the system. BIPLANE, unless empty, is mounted at
 # /usr/bin/biplane. SYSTEM is the root directory of another system to use instead of this one.
@@ -8,15 +9,20 @@ dir=$1
 biplane=$2
 system=${3:-/}
 mount --make-rprivate /
-mount -t tmpfs none "$dir/over"
-mkdir "$dir/over/upper" "$dir/over/work" "$dir/over/root"
-cp -a "$dir/seed/." "$dir/over/upper/"
+if [ -d "$dir/disk" ]; then mount --bind "$dir/disk" "$dir/over"; else mount -t tmpfs none "$dir/over"; fi
+first_boot=
+if [ ! -d "$dir/over/upper" ]; then
+    first_boot=1
+    mkdir "$dir/over/upper" "$dir/over/work" "$dir/over/root"
+    cp -a "$dir/seed/." "$dir/over/upper/"
+fi
 mount -t overlay -o "lowerdir=$system,upperdir=$dir/over/upper,workdir=$dir/over/work" overlay "$dir/over/root"
 cd "$dir/over/root"
 # Disable every unit that starts at boot, except the journal. Neither this machine's services nor
 # units that configure the kernel may run.
 keep=systemd-journald
 for wants in etc/systemd/system/*.wants usr/lib/systemd/system/*.wants; do
+    [ -n "$first_boot" ] || break
     for unit in "$wants"/*; do
         case "$unit" in *"$keep"*) ;; *) rm -rf "$unit" ;; esac
     done
@@ -41,7 +47,7 @@ done
 mknod -m 666 dev/tty c 5 0
 mount -t devpts -o newinstance,ptmxmode=666 none dev/pts
 ln -s pts/ptmx dev/ptmx
-mkdir old
+mkdir -p old
 pivot_root . old
 umount -l old
 container=lxc exec chroot . /lib/systemd/systemd --system --unit=basic.target --log-target=journal-or-kmsg --show-status=no

@@ -1,0 +1,366 @@
+//! `biplane init --public-site`: the files of the deployment in `docs/guides/production.md`.
+//!
+//! There are three hosts, each with a controller. The first two also have a plane: a gateway, a web
+//! front end, an API, and PostgreSQL with its agent. The third has Alertmanager.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::net::{IpAddr, SocketAddr};
+
+use biplane_config::cluster::domain_name;
+use biplane_net::identity::new_token;
+use biplane_runtime::clock::Clock;
+
+use super::init::{InitError, InitOptions, InitReport, NewMember, Writer};
+use super::init::{controller_tables, init_with_tokens};
+
+/// The name of a public site, such as `www.example.com`.
+#[derive(Clone, Debug)]
+pub(super) struct SiteAddress {
+    label: String,
+    domain: String,
+}
+
+impl SiteAddress {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        if text.contains(['/', ':']) || text.parse::<IpAddr>().is_ok() {
+            return Err("write only the DNS name, such as www.example.com".to_owned());
+        }
+        let name = domain_name(text).map_err(|error| error.to_string())?;
+        match name.split_once('.').filter(|(_, domain)| domain.contains('.')) {
+            Some((label, domain)) => {
+                Ok(Self { label: label.to_owned(), domain: domain.to_owned() })
+            }
+            None => Err(format!(
+                "a domain itself cannot be an alias of another name: write www.{name}, and redirect {name} to it"
+            )),
+        }
+    }
+
+    /// Returns the zone that is delegated to the controllers.
+    fn zone(&self) -> String {
+        format!("gslb.{}", self.domain)
+    }
+}
+
+/// One of the three hosts.
+pub(super) struct Host {
+    controller: NewMember,
+    ip: IpAddr,
+}
+
+impl Host {
+    fn at(&self, port: u16) -> SocketAddr {
+        SocketAddr::new(self.ip, port)
+    }
+}
+
+/// The layout of a public site.
+pub(super) struct PublicSite {
+    address: SiteAddress,
+    hosts: [Host; 3],
+    /// The major version of PostgreSQL, which Debian's paths contain.
+    postgresql: u16,
+}
+
+impl PublicSite {
+    /// Fails unless the controllers have three addresses at three sites.
+    pub(super) fn new(
+        address: SiteAddress,
+        controllers: &[NewMember],
+        postgresql: u16,
+    ) -> Result<Self, String> {
+        let host = |controller: &NewMember| {
+            let ip = controller.member.socket().map(|at| at.ip()).filter(|ip| !ip.is_loopback());
+            let lacks = || {
+                format!("controller `{}` has no IP address that users can reach", controller.name)
+            };
+            Ok(Host { controller: controller.clone(), ip: ip.ok_or_else(lacks)? })
+        };
+        let hosts: Vec<Host> = controllers.iter().map(host).collect::<Result<_, String>>()?;
+        let hosts: [Host; 3] =
+            hosts.try_into().map_err(|_| "a public site has exactly three controllers")?;
+        for (one, other) in [(0, 1), (0, 2), (1, 2)].map(|(a, b)| (&hosts[a], &hosts[b])) {
+            if one.ip == other.ip || one.controller.site == other.controller.site {
+                let names = (&one.controller.name, &other.controller.name);
+                return Err(format!(
+                    "controllers `{}` and `{}` share a host or a site",
+                    names.0, names.1
+                ));
+            }
+        }
+        Ok(Self { address, hosts, postgresql })
+    }
+
+    fn planes(&self) -> &[Host] {
+        &self.hosts[..2]
+    }
+
+    /// Writes what `init` writes, and into each controller's directory the other files of its host.
+    pub(super) fn init(&self, options: InitOptions) -> Result<InitReport, InitError> {
+        let options = InitOptions { cluster_toml: Some(self.cluster_file(&options)), ..options };
+        let (mut secrets, mut tokens) = (Vec::new(), String::new());
+        let password = new_token(Clock.entropy()).1;
+        for Host { controller: NewMember { name, site, .. }, .. } in self.planes() {
+            for (process, limit) in [("gateway", ""), ("agent", " groups=db")] {
+                let (token, hash) = new_token(Clock.entropy());
+                let _ = writeln!(tokens, "{process}-{site} gateway {hash}{limit}");
+                secrets.push((format!("{name}/{process}.token"), token));
+            }
+            secrets.push((format!("{name}/db.password"), password.clone()));
+        }
+        let report = init_with_tokens(&options, &tokens)?;
+        let writer = Writer { dir: &options.dir };
+        for (file, secret) in secrets {
+            writer.secret(&file, &format!("{secret}\n"))?;
+        }
+        for host in self.planes() {
+            let name = &host.controller.name;
+            writer.public(&format!("{name}/gateway.toml"), &self.gateway_file(host))?;
+            writer.public(&format!("{name}/agent.toml"), &self.agent_file(host))?;
+        }
+        for host in &self.hosts {
+            use_installed_paths(&writer, &host.controller)?;
+        }
+        writer.public("delegation.zone", &self.delegation())?;
+        let unused = options.dir.join("gateway.toml");
+        fs::remove_file(&unused).map_err(|error| writer.fault(unused, error))?;
+        let next = vec![format!("biplane config check {}/cluster.toml", options.dir.display())];
+        Ok(InitReport { next, ..report })
+    }
+
+    /// Returns an inline table with a value for each plane.
+    fn per_plane(&self, value: impl Fn(&Host) -> String) -> String {
+        let entry = |host: &Host| format!("{} = {}", host.controller.site, value(host));
+        format!("{{ {} }}", self.planes().iter().map(entry).collect::<Vec<_>>().join(", "))
+    }
+
+    fn cluster_file(&self, options: &InitOptions) -> String {
+        let endpoints = |port| self.per_plane(|host| format!("\"{}\"", host.at(port)));
+        let (web, api, db) = (endpoints(8080), endpoints(8081), endpoints(5432));
+        let (zone, label) = (self.address.zone(), &self.address.label);
+        let [first, second, _] = self.hosts.each_ref().map(|host| &host.controller.site);
+        let name_servers: String = (1..)
+            .zip(&self.hosts)
+            .map(|(number, host)| format!("\"ns{number}.{zone}\" = [\"{}\"]\n", host.ip))
+            .collect();
+        let gateways: String = (self.planes().iter())
+            .map(|host| format!("{} = [\"{}\"]\n", host.controller.site, host.ip))
+            .collect();
+        let (cluster, controllers) = (&options.cluster, controller_tables(&options.members));
+        let alertmanager = self.hosts[2].at(9093);
+        format!(
+            r#"# The cluster file: the same on every controller. Guide: docs/guides/production.md
+# Edit it before the first start. Later changes need `biplane config apply`.
+cluster = "{cluster}"
+
+[planes.{first}]
+site = "{first}"
+[planes.{second}]
+site = "{second}"
+
+{controllers}
+# Put in the ports and health pages of your front end and your API.
+[services.web]
+endpoints = {web}
+[services.web.checks.page]
+kind = "http"
+path = "/"
+
+[services.api]
+endpoints = {api}
+[services.api.checks.process]
+kind = "http"
+path = "/api/health"
+# This page fails if the API cannot reach the primary. It must outlast a failover of the database.
+[services.api.checks.database]
+kind = "http"
+path = "/api/ready"
+fast_interval = "1s"
+fall = 10
+
+[groups.app]
+services = ["web", "api"]
+preferred_plane = "{first}"
+mode = "auto"
+
+[databases.db]
+engine = "postgresql"
+endpoints = {db}
+max_loss = "10s"
+
+[groups.db]
+preferred_plane = "{first}"
+mode = "auto"
+
+# The gateways carry these routes. Each API reaches the primary through its own gateway.
+[routes.web]
+group = "app"
+[routes.api]
+group = "app"
+[routes.db]
+group = "db"
+
+[zones."{zone}".name_servers]
+{name_servers}
+# The name leads to the gateway of the active plane.
+[zones."{zone}".names."{label}.{zone}"]
+group = "app"
+{gateways}
+[notify.alertmanager]
+webhook = "http://{alertmanager}/api/v2/alerts"
+alive = "1m"
+"#
+        )
+    }
+
+    /// Returns the keys with which a gateway or an agent reaches the controllers, its own first.
+    fn access(&self, host: &Host, token: &str) -> String {
+        let others = self.hosts.iter().filter(|it| it.ip != host.ip);
+        let addresses =
+            [host].into_iter().chain(others).filter_map(|it| it.controller.api.as_ref());
+        let list: Vec<String> = addresses.map(|at| format!("\"{at}\"")).collect();
+        format!("controllers = [{}]\nca = \"ca.crt\"\ntoken = \"{token}\"", list.join(", "))
+    }
+
+    fn gateway_file(&self, host: &Host) -> String {
+        let (site, access) = (&host.controller.site, self.access(host, "gateway.token"));
+        let any = if host.ip.is_ipv6() { "[::]" } else { "0.0.0.0" };
+        format!(
+            r#"# The gateway of site {site}. docs/reference/configuration.md explains every key.
+name = "gateway-{site}"
+site = "{site}"
+{access}
+data_dir = "/var/lib/biplane-gateway"
+
+[[listen]]
+address = "{any}:80"
+mode = "http"
+route = "web"
+redirect_to_https = true
+
+[[listen]]
+address = "{any}:443"
+mode = "http"
+route = "web"
+rules = [{{ path = "/api", route = "api" }}]
+certificates = [{{ certificate = "site.crt", key = "site.key" }}]
+
+# The API connects here, and gets the primary.
+[[listen]]
+address = "127.0.0.1:6432"
+route = "db"
+"#
+        )
+    }
+
+    fn agent_file(&self, host: &Host) -> String {
+        let (site, access) = (&host.controller.site, self.access(host, "agent.token"));
+        let version = self.postgresql;
+        format!(
+            r#"# The agent of the database on {site}. docs/reference/configuration.md explains every key.
+name = "db-{site}"
+plane = "{site}"
+{access}
+data_dir = "/var/lib/biplane-agent"
+
+[databases.db]
+engine = "postgresql"
+login = {{ user = "biplane", password = {{ file = "db.password" }} }}
+data_dir = "/var/lib/postgresql/{version}/main"
+unit = "postgresql@{version}-main"
+"#
+        )
+    }
+
+    /// Returns the records that the domain's own DNS provider needs.
+    fn delegation(&self) -> String {
+        let (SiteAddress { label, domain }, zone) = (&self.address, self.address.zone());
+        let mut text = String::new();
+        for (number, host) in (1..).zip(&self.hosts) {
+            let kind = if host.ip.is_ipv6() { "AAAA" } else { "A" };
+            let _ = writeln!(text, "{zone}. NS ns{number}.{zone}.");
+            let _ = writeln!(text, "ns{number}.{zone}. {kind} {}", host.ip);
+        }
+        text + &format!("{label}.{domain}. CNAME {label}.{zone}.\n")
+    }
+}
+
+/// Points a controller's `node.toml` to where the guide installs its files.
+fn use_installed_paths(writer: &Writer<'_>, controller: &NewMember) -> Result<(), InitError> {
+    let path = writer.dir.join(controller.name.as_str()).join("node.toml");
+    let edited = fs::read_to_string(&path).and_then(|text| {
+        let text = text.replace("\"../cluster.toml\"", "\"cluster.toml\"");
+        fs::write(&path, text.replace("data_dir = \"data\"", "data_dir = \"/var/lib/biplane\""))
+    });
+    edited.map_err(|error| writer.fault(path, error))
+}
+
+#[cfg(test)]
+mod tests {
+    use biplane_config::parse_cluster;
+    use biplane_model::{MemberId, MemberName, SiteName};
+    use biplane_runtime::config::{parse_agent, parse_gateway};
+
+    use super::*;
+
+    fn controllers(hosts: [&str; 3]) -> Vec<NewMember> {
+        let controller = |((name, host), id): ((&str, &str), u64)| {
+            let at = |port| SocketAddr::new(host.parse().unwrap(), port).into();
+            NewMember {
+                name: MemberName::new(name).unwrap(),
+                id: MemberId(id),
+                site: SiteName::new(&format!("site-{name}")).unwrap(),
+                member: at(7410),
+                api: Some(at(7400)),
+                dns: Some(at(53)),
+            }
+        };
+        ["a", "b", "c"].into_iter().zip(hosts).zip(1..).map(controller).collect()
+    }
+
+    fn site(controllers: &[NewMember]) -> Result<PublicSite, String> {
+        PublicSite::new(SiteAddress::parse("WWW.Example.com.")?, controllers, 17)
+    }
+
+    #[test]
+    fn files_parse_without_a_warning_for_both_kinds_of_address() {
+        for hosts in
+            [["192.0.2.1", "192.0.2.2", "192.0.2.3"], ["2001:db8::1", "2001:db8::2", "2001:db8::3"]]
+        {
+            let temp = tempfile::tempdir().unwrap();
+            let options = InitOptions {
+                certificates_until: (2099, 1, 1),
+                dir: temp.path().to_owned(),
+                cluster: MemberName::new("shop").unwrap(),
+                members: controllers(hosts),
+                cluster_toml: None,
+                entropy: (0..=255).collect(),
+            };
+            let report = site(&options.members).unwrap().init(options).unwrap();
+            assert_eq!(report.warnings, Vec::<String>::new());
+            let read = |name: &str| fs::read_to_string(temp.path().join(name)).unwrap();
+            let cluster = parse_cluster("cluster.toml", &read("cluster.toml")).unwrap().cluster;
+            assert_eq!(cluster.zones["gslb.example.com"].name_servers.len(), 3);
+            let gateway = parse_gateway(temp.path(), &read("b/gateway.toml")).unwrap();
+            assert_eq!(gateway.site.unwrap().as_str(), "site-b");
+            assert_eq!(gateway.controllers[0].endpoint().host, hosts[1]);
+            parse_agent(temp.path(), &read("a/agent.toml")).unwrap();
+            assert_eq!(read("a/db.password"), read("b/db.password"));
+            assert_ne!(read("a/gateway.token"), read("b/gateway.token"));
+            assert!(
+                read("delegation.zone").ends_with("www.example.com. CNAME www.gslb.example.com.\n")
+            );
+        }
+    }
+
+    #[test]
+    fn layout_that_cannot_work_is_refused() {
+        for name in ["example.com", "https://www.example.com", "192.0.2.1", "www.exa mple.com"] {
+            assert!(SiteAddress::parse(name).is_err(), "{name}");
+        }
+        for third in ["192.0.2.1", "127.0.0.1"] {
+            assert!(site(&controllers(["192.0.2.1", "192.0.2.2", third])).is_err(), "{third}");
+        }
+    }
+}

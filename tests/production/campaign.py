@@ -1,0 +1,158 @@
+"""Sets up the reference deployment from its guide, strikes it, and lets browsers judge. `tests/campaign` has the usage."""
+
+import argparse
+import concurrent.futures
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+from browsers import Browsers
+from deployment import GROUPS, Deployment
+from faults import FAULTS, power_loss
+from judge import Strike
+from pyharness import namespaces, sites
+from pyharness.steps import binary_or_build, exit_unless_installed, require, run_script, until
+
+PROGRAMS = ["/lib/systemd/systemd", "pg_ctlcluster", "nginx", "prometheus-alertmanager", "unbound", "knotd", "node", "curl", "openssl"]
+OTHER = sites.OTHER
+
+
+def report(result):
+    moves, alerts = (", ".join(it) or "none" for it in (result.moves, result.alerts))
+    verdict = "FAILED" if result.violations else "ok"
+    lines = [f"{verdict:6} {result.name:32} outage {result.outage:4.1f} s, {result.lost_orders} lost; moves: {moves}; alerts: {alerts}"]
+    if result.violations or os.environ.get("BIPLANE_SHOW"):
+        lines += [*dict.fromkeys(result.violations), *(f"console: {it}" for it in result.headlines), *(f"user: {it}" for it in result.errors)]
+    print("\n         ".join(lines))
+    return not result.violations
+
+
+def end_cooldown(deployment, group, plane):
+    """Leaves a group on `plane`. A failover within the cooldown of the last one would wait, unless that ended with a switchover."""
+    last = next((it for it in deployment.get("/v1/switchovers") if it["group"] == group), None)
+    if last and last["kind"] == "automatic":
+        deployment.switch(group, OTHER[deployment.planes()[group]])
+    deployment.switch(group, plane)
+
+
+def strike_in_turn(deployment, browsers, name, only=None):
+    """Strikes each site of a fault, with all groups in the east at first. Later they stay where the last strike has left them."""
+    fault, passed = FAULTS[name], True
+    for number, site in enumerate(only or fault.sites):
+        for group in GROUPS:
+            if number == 0 or not fault.is_total:
+                end_cooldown(deployment, group, deployment.planes()[group] if number else "east")
+        until("users to be served", lambda: browsers.are_served(3))
+        strike = Strike(deployment, browsers, name, site)
+        with fault.strike(deployment, site):
+            strike.watch()
+        deployment.settle()
+        passed &= report(strike.judge(fault.is_routine))
+    return passed
+
+
+def approval(deployment, browsers):
+    """While failovers wait for a person, `ready` must not advise against leaving the lost site."""
+    for group in GROUPS:
+        end_cooldown(deployment, group, "east")
+    deployment.shell("""sed 's/^mode = "auto"/mode = "ask"/' prod/cluster.toml > ask.toml""")
+    deployment.biplane("config apply ask.toml --yes")
+    deployment.settle()
+    with power_loss(deployment, "east"):
+        for group in "db", "app":
+            until(f"the request for {group}", lambda: any(it["ask"]["group"] == group for it in deployment.get("/v1/overview")["asks"]))
+            until("the lost site", lambda: deployment.get("/v1/overview")["topology"]["lost_sites"])
+            time.sleep(10)
+            deployment.biplane(f"ready {group}")
+            deployment.biplane(f"approve {group}")
+        until("users to be served", lambda: browsers.are_served(3))
+    deployment.settle()
+    deployment.biplane("config apply prod/cluster.toml --yes")
+    print("ok     approval: `ready` said yes during the loss of east, and was right")
+    return True
+
+
+def placement(deployment, _):
+    """Without its gateway in the west, neither group is ready."""
+    for group in GROUPS:
+        end_cooldown(deployment, group, "east")
+    deployment.on("west", "systemctl stop biplane-gateway")
+    deployment.biplane("gateway remove gateway-west")
+    for group in GROUPS:
+        until(f"the objection of {group}", lambda: "gateway-east is at site east" in deployment.biplane(f"ready {group}", code=1))
+    deployment.on("west", "systemctl start biplane-gateway")
+    deployment.settle()
+    print("ok     placement: `ready` objects to a gateway at only the active site")
+    return True
+
+
+def quiet(deployment, browsers, seconds):
+    until("users to be served", lambda: browsers.are_served(3))
+    strike, end = Strike(deployment, browsers, f"{seconds} quiet seconds", "third"), time.time() + seconds
+    while time.time() < end:
+        strike.watch(min(30, end - time.time()))
+    result = strike.judge(is_routine=True)
+    result.expect(not result.errors, "visits failed")
+    return report(result)
+
+
+SCENARIOS = {"approval": approval, "placement": placement}
+
+
+def run_deployment(options):
+    directory, passed = namespaces.directory_in_memory("production"), False
+    try:
+        with Deployment(directory, options.binary) as deployment:
+            try:
+                print(f"ok     the guide, from empty hosts to the drills, in {deployment.install():.0f} s")
+                deployment.settle()
+                passed = run_part(deployment, Browsers(directory / "web-ca.crt"), options)
+            finally:
+                deployment.heal()
+                deployment.save_logs()
+    finally:
+        if passed and not options.keep:
+            shutil.rmtree(directory, ignore_errors=True)
+        else:
+            print(f"the files and logs are in {directory}")
+    return int(not passed)
+
+
+def run_part(deployment, browsers, options):
+    if options.part == "quiet":
+        return quiet(deployment, browsers, int(*options.names or [1800]))
+    if options.part == "quick":
+        strikes = [("gateway-restarted", ["east"]), ("gateway-hung", ["east"]), ("site-killed", ["east"])]
+        return all([strike_in_turn(deployment, browsers, name, only) for name, only in strikes])
+    # Each strike stands for a single fault. The default budget would end the failovers after the third.
+    deployment.shell("""sed -i '/^mode = /a budget = { switches = 100, window = "1h" }' prod/cluster.toml""")
+    deployment.biplane("config apply prod/cluster.toml --yes")
+    results = [SCENARIOS[it](deployment, browsers) if it in SCENARIOS else strike_in_turn(deployment, browsers, it) for it in options.names]
+    return all(results)
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="tests/campaign production")
+    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "quiet", "quick"])
+    parser.add_argument("names", nargs="*")
+    parser.add_argument("--jobs", type=int, default=1)
+    parser.add_argument("--binary", type=Path)
+    parser.add_argument("--keep", action="store_true")
+    options = parser.parse_args()
+    if os.environ.get(namespaces.INSIDE):
+        return run_deployment(options)
+    shares = [options.names]
+    if options.part == "faults":
+        known = [*FAULTS, *SCENARIOS]
+        require(set(options.names) <= set(known), f"the faults are: {', '.join(known)}")
+        shares = [share for job in range(options.jobs) if (share := (options.names or known)[job :: options.jobs])]
+    exit_unless_installed(PROGRAMS + sites.TOOLS, ["psycopg2"], root=True)
+    common = ["--binary", binary_or_build(options.binary, "release"), *["--keep"] * options.keep]
+    with concurrent.futures.ThreadPoolExecutor(len(shares)) as pool:
+        return max(pool.map(lambda names: subprocess.call(namespaces.isolated(options.part, *names, *common)), shares))
+
+
+if __name__ == "__main__":
+    run_script(main)

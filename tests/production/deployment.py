@@ -1,0 +1,142 @@
+"""Follows docs/guides/production.md on empty hosts, and then operates what it has set up."""
+
+import json
+import os
+import re
+import ssl
+import time
+import urllib.request
+
+from hosts import ADDRESS, SITE_OF, Hosts
+from pyharness.steps import ROOT, Failed, require, run, until
+
+GUIDE = ROOT / "docs/guides/production.md"
+NAME = "www.example.com"
+GROUPS = ["app", "db"]
+
+# The hosts run no SSH server. This copies the files to where `scp FILE... root@ADDRESS:` would.
+SCP = """#!/bin/bash -e
+host=${!#} && host=${host#root@}
+cp -r "${@:2:$#-2}" "$(dirname "$0")/root-of-${host%:}/"
+"""
+
+
+def guide_blocks():
+    """Returns the guide's shell blocks, each with the place that its first line names."""
+    blocks = re.findall(r"^```sh\n(.*?)^```", GUIDE.read_text(), re.M | re.S)
+    require(blocks and all(block.startswith("# on ") for block in blocks), "each block must begin with the place to run it")
+    return [(block.partition("\n")[0].removeprefix("# on "), block) for block in blocks]
+
+
+class Deployment(Hosts):
+    def install(self):
+        """Runs the whole guide. Returns the seconds that it took."""
+        for name in SITE_OF:
+            self.create(name)
+        self.prepare_operator()
+        began = time.monotonic()
+        for place, block in guide_blocks():
+            if place == "your machine":
+                self.shell(block)
+            elif place == "your machine, until it succeeds":
+                self.delegate()
+                until("the site and its readiness", lambda: self.shell(block), seconds=90, every=1)
+            else:
+                for name in re.split(", | and ", place):
+                    self.on(SITE_OF[name], block)
+        return time.monotonic() - began
+
+    def prepare_operator(self):
+        """Gives the operator's machine what the guide expects: the program, its package and a certificate."""
+        tools = self.dir / "bin"
+        tools.mkdir()
+        (tools / "biplane").symlink_to(self.binary)
+        (tools / "scp").write_text(SCP)
+        (tools / "scp").chmod(0o755)
+        for site in SITE_OF.values():
+            (tools / f"root-of-{ADDRESS[site]}").symlink_to(f"/proc/{self.init_of(site)}/root/root")
+        (self.dir / "biplane_0_all.deb").touch()
+        new_key = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30"
+        self.shell(f"{new_key} -subj /CN=authority -keyout web-ca.key -out web-ca.crt")
+        extensions = f"-addext subjectAltName=DNS:{NAME} -addext basicConstraints=CA:FALSE"
+        self.shell(f"{new_key} -subj /CN={NAME} {extensions} -CA web-ca.crt -CAkey web-ca.key -keyout site.key -out site.crt")
+
+    def shell(self, commands, **options):
+        """Runs commands on the operator's machine."""
+        environment = {"PATH": f"{self.dir}/bin:{os.environ['PATH']}", "HOME": self.dir, "CURL_CA_BUNDLE": self.dir / "web-ca.crt"}
+        return run("bash", "-ec", commands, cwd=self.dir, env=environment, **options)
+
+    def delegate(self):
+        """Starts the domain's DNS provider with the records from `init`, and the users' resolver."""
+        provider, delegation = ADDRESS["users"], (self.dir / "prod/delegation.zone").read_text()
+        (self.dir / "example.com.zone").write_text(f"$TTL 3600\n@ SOA ns hostmaster 1 3600 600 86400 60\n@ NS ns\nns A {provider}\n{delegation}")
+        (self.dir / "knot.conf").write_text(
+            f"server:\n  listen: {provider}@53\n  rundir: {self.dir}\ndatabase:\n  storage: {self.dir}\n"
+            f"zone:\n  - domain: example.com\n    storage: {self.dir}\n"
+        )
+        self.start("provider", "knotd", "-c", "knot.conf")
+        # The stub takes the place of the root servers. Caching and the choice of name servers keep their defaults.
+        (self.dir / "unbound.conf").write_text(
+            f'server:\n  username: ""\n  chroot: ""\n  pidfile: ""\n  use-syslog: no\n  directory: "{self.dir}"\n'
+            f'stub-zone:\n  name: "."\n  stub-addr: {provider}\nstub-zone:\n  name: "example.com"\n  stub-addr: {provider}\n'
+        )
+        self.start("resolver", "unbound", "-d", "-c", "unbound.conf")
+
+    def biplane(self, words, code=0):
+        return self.shell(f"biplane --dir prod {words}", code=code)
+
+    def get(self, path, site="third"):
+        """Reads from the API of one site's controller."""
+        token = (self.dir / "prod/token").read_text().strip()
+        request = urllib.request.Request(f"https://{ADDRESS[site]}:7400{path}", headers={"Authorization": f"Bearer {token}"})
+        return read_json(request, ssl.create_default_context(cafile=self.dir / "prod/ca.crt"))
+
+    def alerts(self):
+        """Returns the alerts that Alertmanager has, without the heartbeat."""
+        alerts = read_json(f"http://{ADDRESS['third']}:9093/api/v2/alerts")
+        return [alert for alert in alerts if alert["labels"].get("severity") != "none"]
+
+    def planes(self):
+        """Returns the active plane of each group."""
+        return {group["name"]: group["plane"] for group in self.get("/v1/status")["groups"]}
+
+    def orders(self):
+        """Returns the items of all orders on the primary."""
+        return set(self.on(self.planes()["db"], "cd /; runuser -u postgres -- psql -XAt shop -c 'SELECT item FROM orders'").split())
+
+    def settle(self):
+        """Does what the alarms ask of an operator after a repair, until both groups are ready and no alarm is left."""
+
+        def is_settled():
+            alarms = self.get("/v1/alarms")
+            for alarm in alarms:
+                if "biplane database rejoin" in alarm["text"]:
+                    self.biplane("database rejoin db --yes", code=None)
+                elif alarm["kind"] in ("unstable", "failover") and not alarm.get("acknowledged"):
+                    self.biplane(f"ack {alarm['id']}", code=None)
+            require(not (left := [it["text"] for it in alarms if it["kind"] != "failover"]), f"alarms: {left}")
+            against = [check["text"] for it in self.get("/v1/readiness") for check in it["checks"] if check["result"] in ("no", "unproven")]
+            require(not against, f"not ready: {against}")
+            return True
+
+        until("the cluster to settle", is_settled, seconds=100, every=1)
+
+    def switch(self, group, plane):
+        if self.planes()[group] != plane:
+            self.biplane(f"switch {group} --to {plane}")
+            self.settle()
+
+    def save_logs(self):
+        for site in set(SITE_OF.values()) & set(self.started):
+            self.freeze(site, False)
+            (self.dir / f"{site}.journal").write_text(self.on(site, "journalctl --no-pager -o short-precise", code=None))
+        (self.dir / "events.txt").write_text(self.biplane("events", code=None))
+
+
+def read_json(request, context=None):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+    try:
+        with opener.open(request, timeout=4) as response:
+            return json.load(response)
+    except OSError as error:
+        raise Failed(f"{getattr(request, 'full_url', request)}: {error}") from None
