@@ -89,7 +89,7 @@ fn consequences(Forked { database, plane, fork, .. }: &Forked<'_>) -> String {
         transactions(fork.transactions)
     );
     let copy = match &fork.saved {
-        Some(path) => format!("They are saved on that host in {}", printable(path)),
+        Some(path) => format!("That host keeps them in {}", printable(path)),
         None => "They are NOT saved. If you need them, back up that server first.".to_owned(),
     };
     wrapped(&what, "") + &wrapped(&copy, "")

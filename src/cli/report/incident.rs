@@ -114,7 +114,9 @@ impl Incident {
             let what: Vec<&str> = what.into_iter().collect();
             sentences.push(if what.is_empty() {
                 // Without votes against it, the source may be a plane that never ran the group.
-                format!("From {began}, {group} had an outage.")
+                let by_quorum = Kind::from_name(&record.kind).is_some_and(Kind::by_ballots);
+                let reason = if by_quorum { reason.as_str() } else { "" };
+                format!("From {began}, {group} had an outage{reason}.")
             } else {
                 format!(
                     "From {began}, {group} had an outage on its active plane. Unhealthy on {from}: {}.",
@@ -174,7 +176,11 @@ impl Incident {
             sentences.push(format!("Skipped{by}: {}.", skipped.join(", ")));
         }
         sentences.extend(data::sentences(record));
-        sentences.extend(record.impact.connections_lost.map(connections_lost));
+        if let Some(lost) = record.impact.connections_lost {
+            let missed =
+                if self.outage { " Users who reached no gateway are not counted." } else { "" };
+            sentences.push(connections_lost(lost) + missed);
+        }
         sentences.extend((*state == State::Done).then(|| next_step(record)));
         sentences
     }
@@ -234,7 +240,7 @@ fn next_step(SwitchoverRecord { group, from, impact, .. }: &SwitchoverRecord) ->
 
 fn connections_lost(lost: u64) -> String {
     match lost {
-        0 => "No connection was refused or cut at the gateways.".to_owned(),
+        0 => "The gateways counted no refused or cut connection.".to_owned(),
         1 => "One connection was lost at the gateways: this user must connect again.".to_owned(),
         lost => {
             format!("{lost} connections were lost at the gateways: these users must connect again.")

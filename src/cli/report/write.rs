@@ -192,6 +192,17 @@ mod tests {
     }
 
     #[test]
+    fn report_of_a_dead_way_in_names_it_and_does_not_claim_that_nobody_was_refused() {
+        let cause = "the DNS address of east does not answer";
+        let more = serde_json::json!({ "ballots": {}, "cause": cause, "connections_lost": 0 });
+        let output = Incident::of(&record(4, &more), &GOALS).summary.join(" ");
+        assert!(
+            output.contains(cause) && output.contains("no gateway are not counted"),
+            "{output}"
+        );
+    }
+
+    #[test]
     fn forced_switchover_report_claims_no_evidence_about_users() {
         let forced = serde_json::json!({ "kind": "forced", "by": "ann", "skipped": ["target"] });
         let output = Incident::of(&record(4, &forced), &GOALS).summary.join(" ");

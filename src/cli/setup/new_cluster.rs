@@ -184,6 +184,9 @@ fn new_controller(
     kubernetes: Option<&Kubernetes>,
 ) -> Result<NewMember, String> {
     let (name, host) = text.split_once('=').map_or((text, None), |(n, h)| (n, Some(h.to_owned())));
+    if host.is_none() && name.contains(['.', ':']) {
+        return Err(format!("give the controller at {name} a name, such as a={name}"));
+    }
     let name = MemberName::new(name).map_err(|error| error.to_string())?;
     let (host, [controller, api, dns]) =
         match host.or_else(|| Some(kubernetes?.service(name.as_str()))) {

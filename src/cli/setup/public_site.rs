@@ -26,7 +26,7 @@ impl SiteAddress {
         if text.contains(['/', ':']) || text.parse::<IpAddr>().is_ok() {
             return Err("write only the DNS name, such as www.example.com".to_owned());
         }
-        let name = domain_name(text).map_err(|error| error.to_string())?;
+        let name = domain_name(text)?;
         match name.split_once('.').filter(|(_, domain)| domain.contains('.')) {
             Some((label, domain)) => {
                 Ok(Self { label: label.to_owned(), domain: domain.to_owned() })
@@ -126,7 +126,8 @@ impl PublicSite {
         let unused = options.dir.join("gateway.toml");
         fs::remove_file(&unused).map_err(|error| writer.fault(unused, error))?;
         let next = vec![format!("biplane config check {}/cluster.toml", options.dir.display())];
-        Ok(InitReport { next, ..report })
+        // The file has only notes, which that command prints as such.
+        Ok(InitReport { next, warnings: Vec::new(), ..report })
     }
 
     /// Returns an inline table with a value for each plane.
@@ -337,11 +338,11 @@ mod tests {
                 cluster_toml: None,
                 entropy: (0..=255).collect(),
             };
-            let report = site(&options.members).unwrap().init(options).unwrap();
-            assert_eq!(report.warnings, Vec::<String>::new());
+            site(&options.members).unwrap().init(options).unwrap();
             let read = |name: &str| fs::read_to_string(temp.path().join(name)).unwrap();
-            let cluster = parse_cluster("cluster.toml", &read("cluster.toml")).unwrap().cluster;
-            assert_eq!(cluster.zones["gslb.example.com"].name_servers.len(), 3);
+            let checked = parse_cluster("cluster.toml", &read("cluster.toml")).unwrap();
+            assert_eq!(checked.warnings, checked.notes);
+            assert_eq!(checked.cluster.zones["gslb.example.com"].name_servers.len(), 3);
             let gateway = parse_gateway(temp.path(), &read("b/gateway.toml")).unwrap();
             assert_eq!(gateway.site.unwrap().as_str(), "site-b");
             assert_eq!(gateway.controllers[0].endpoint().host, hosts[1]);

@@ -50,7 +50,8 @@ function risk() {
   const [last] = switchovers;
   const down = planes.find(isAllDown);
   const [path] = planes.flatMap(it => brokenPaths(it.name));
-  const exposed = groups.find(it => Object.values(it.health).some(health => (health.verdict !== "up" || health.no_way_in) && !health.sleep));
+  const fails = health => (health.verdict !== "up" || health.no_way_in) && !health.sleep;
+  const exposed = groups.find(it => Object.values(it.health).some(fails));
   const notReady = counts.not_ready && groups.find(it => it.readiness?.ready === false);
   const lost = members.find(it => it.role === "lost");
   if (counts.unusual) return `${groupsAre(counts.unusual)} worse than usual`;

@@ -107,7 +107,7 @@ export function summary(record) {
     !record.verification && converging.length > 0 && `These had not confirmed the new route yet: ${converging.join(", ")}.`,
     skipped.length > 0 && `Skipped: ${skipped.join("; ")}.`,
     lossWords(record),
-    lost != null && (lost ? `Gateways lost ${count(lost, "connection")}.` : "Gateways refused or cut no connection."),
+    lost != null && (lost ? `Gateways lost ${count(lost, "connection")}.` : "Gateways counted no lost connection."),
   ].filter(Boolean);
 }
 

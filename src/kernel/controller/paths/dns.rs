@@ -19,7 +19,7 @@ use crate::zone::is_newer;
 const CORRECT_ADDRESS: &str = "correct the plane's address for this name in the cluster file";
 const OPEN_THE_ADDRESS: &str =
     "check the address in the cluster file, and the firewalls in front of it";
-pub(super) const RUN_A_GATEWAY: &str = "start the gateway at that address; if it runs, check its `[[listen]]` and the firewalls in front of it";
+pub(super) const RUN_A_GATEWAY: &str = "start the gateway at the DNS address of PLANE; if it runs, check its `[[listen]]` and the firewalls in front of it";
 const CHECK_SECONDARY: &str = "check that it lists every controller as a primary, with the same key, and may transfer the zone";
 
 impl Survey<'_> {
@@ -186,7 +186,11 @@ impl Survey<'_> {
         let lost = |id| self.ledger.observers().get(&id).is_some_and(|state| state.lost);
         match self.dns_controller(server) {
             Some(id) => {
-                let advice = "check `dns` of this controller in the cluster file, and open that port for UDP and TCP";
+                let advice = if lost(id) {
+                    "bring its controller back"
+                } else {
+                    "check `dns` of this controller in the cluster file, and open that port for UDP and TCP"
+                };
                 let site = self.config.members.get(&id).map(|it| it.site.clone());
                 Finding::no(Dns, text, advice).quiet_if(lost(id)).at(site)
             }

@@ -252,7 +252,7 @@ impl<'a> Inspector<'a> {
             let text = reasons::plane_not_healthy(standby, &health.reason())
                 .with_detail(FailedCheck::brief(&saw));
             let advice = match health.users_fail {
-                Some(_) if health.no_way_in && health.down == 0 => RUN_A_GATEWAY,
+                Some(_) if health.no_way_in => RUN_A_GATEWAY,
                 Some(_) => "the log of PLANE shows the requests that fail: repair it",
                 None if ledger.was_left_broken(name, standby) => {
                     "PLANE had failed when the group left it, so it does not count as asleep: repair it, and keep it up for a minute"
@@ -391,10 +391,10 @@ impl<'a> Inspector<'a> {
                 Hold::TargetDrained(_) => "`biplane include PLANE` allows the plane again",
                 Hold::TooFewSites => "run an observer at a third site, or set mode = \"ask\"",
                 Hold::Unproven(_) => "`biplane explain GROUP` shows what the checks see",
-                Hold::InFlight
-                | Hold::Dwell { .. }
-                | Hold::Budget { .. }
-                | Hold::TargetUnstable => {
+                Hold::Budget { .. } => {
+                    "wait, or raise `budget`; in an outage, `biplane ack` of the alarm `budget` allows the failover"
+                }
+                Hold::InFlight | Hold::Dwell { .. } | Hold::TargetUnstable => {
                     "wait for it to end; `biplane explain GROUP` shows the details"
                 }
                 _ => "`biplane explain GROUP` shows what must change",

@@ -165,7 +165,7 @@ impl Survey<'_> {
         let meant = nearest(named.as_str(), self.config.planes.iter().map(|it| it.site.as_str()));
         let meant = known.iter().find(|it| !known.contains(&named) && Some(it.as_str()) == meant);
         let beside = clue.as_ref().filter(|it| it.used_as == Use::Controller).and_then(Clue::site);
-        match beside.or(meant.copied()).filter(|likely| **likely != named) {
+        match beside.or_else(|| meant.copied()).filter(|likely| **likely != named) {
             Some(likely) => Placement::Doubted { named, likely: likely.clone() },
             None => Placement::At(named),
         }

@@ -461,7 +461,8 @@ fn failing_driver_target_has_one_readiness_check_with_all_its_advice() {
     for (fault, result) in [(None, ReadinessResult::Ok), (Some(&*fault), ReadinessResult::No)] {
         target_reports(&mut f, current, fault);
         let mut checks = readiness(&f).checks;
-        checks.retain(|check| check.topic == ReadinessTopic::Driver);
+        // The driver names no site, which is a finding of its own.
+        checks.retain(|it| it.topic == ReadinessTopic::Driver && !it.text.contains("the site of"));
         assert_eq!(checks.iter().map(|check| check.result).collect::<Vec<_>>(), [result]);
         assert!(checks[0].text.ends_with(fault.unwrap_or("leads to west")), "{checks:?}");
     }

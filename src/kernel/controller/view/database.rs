@@ -191,7 +191,11 @@ impl<'a> DatabaseView<'a> {
             "read the agent's log on PLANE, and run `biplane database check agent.toml` there";
         if server.role != DatabaseRole::Standby {
             let rejoins = server.role == DatabaseRole::Rejoining;
-            let advice = if rejoins { "wait until it has rejoined" } else { check };
+            let advice = if rejoins {
+                "wait until it has rejoined, or repair what made an attempt fail"
+            } else {
+                check
+            };
             return no(
                 noted(reasons::database_target_no_standby(name, standby, &server.role)),
                 advice,

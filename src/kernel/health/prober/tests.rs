@@ -210,7 +210,7 @@ fn outage_is_suspected_and_reported_after_fall_fast_probes() {
 #[test]
 fn silent_agent_of_a_database_is_down_sooner_than_one_that_restarts() {
     for (fault, is_down) in [(ProbeFault::TimedOut, true), (ProbeFault::Refused, false)] {
-        let lasting = [(biplane_model::CheckName::LASTING, Check { fall: 50, ..check("agent") })];
+        let lasting = [(CheckName::LASTING, Check { fall: 50, ..check("agent") })];
         let mut world = World::new(&[("db", service(&lasting, Require::Sufficient(1)))]);
         world.run(ms(5_000));
         let healthy = world.report("db");

@@ -24,7 +24,7 @@ fn refusal(outcome: Outcome) -> RefusalReason {
 
 fn check(port: u16) -> Check {
     let target = |host: &str| {
-        std::sync::Arc::new(ProbeTarget {
+        Arc::new(ProbeTarget {
             endpoint: Endpoint { host: host.to_owned(), port },
             kind: ProbeKind::Tcp,
             timeout: secs(1),
@@ -51,7 +51,7 @@ fn newer_probe_kind_raises_the_required_ruleset() {
     let mut newer = check(443);
     let tls = TlsProbe { tls_verify: true, days: 14, ..TlsProbe::default() };
     let target = newer.targets.values_mut().last().expect("it has targets");
-    std::sync::Arc::make_mut(target).kind = ProbeKind::Tls(tls);
+    Arc::make_mut(target).kind = ProbeKind::Tls(tls);
     service.checks.insert(CheckName::new("certificate").expect("a name"), newer);
     assert_eq!(cluster.needs_ruleset(), 3, "one target is enough");
 }
@@ -322,7 +322,7 @@ fn diff_names_the_endpoints_of_a_service_only_if_all_its_checks_move() {
         check.targets.values_mut().for_each(|it| Arc::make_mut(it).endpoint.port += 1);
         check
     };
-    let usual = cluster().services["web"].checks.values().next().unwrap().clone();
+    let usual = check(80);
     let with = |checks: &[(&str, &Check)]| {
         let mut cluster = cluster();
         let named =

@@ -63,6 +63,7 @@ fn cooldown_keeps_nobody_at_a_dead_way_in() {
     for (from, to) in [("east", "west"), ("west", "east")] {
         book.log(vec![dead(from, &[1, 2, 3])]);
         fail_over(&mut book, to);
+        book.pass(secs(60));
     }
 }
 

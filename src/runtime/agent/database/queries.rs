@@ -24,11 +24,14 @@ impl Database {
     /// note, because operators see that in `biplane status`.
     pub(in crate::agent) async fn noted_state(&self) -> DatabaseState {
         let mut state = self.state().await;
+        let failure = locked(&self.failure).clone();
         if state.note.as_ref().is_none_or(String::is_empty) {
-            let failure = locked(&self.failure).clone();
             state.note = failure.map(|(hook, why)| format!("{}: {why}", hook.as_str()));
+        } else if let Some((_, why)) = failure.filter(|_| state.role == DatabaseRole::Rejoining) {
+            // The engine's note names the stage, and would read as progress.
+            state.note = Some(format!("the last attempt failed: {why}"));
         }
-        state
+        state.bounded()
     }
 
     /// Reads the server's state. This always ends, and describes a failure by role and note.

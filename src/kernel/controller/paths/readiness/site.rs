@@ -62,23 +62,26 @@ impl Inspector<'_> {
         carriers: &[Carrier<'_>],
     ) -> Option<Finding> {
         let site = group.active_site;
+        let heard = || carriers.iter().filter(|it| !it.silent);
+        let placed = || heard().map(|it| (it, self.survey.placement(it.name)));
+        let doubted = placed().find(|(_, it)| matches!(it, Placement::Doubted { .. }));
         let elsewhere = carriers.iter().filter_map(|it| {
             self.survey.placement(it.name).site().filter(|at| *at != site).map(|at| (it, at))
         });
         // A silent carrier has a finding of its own.
-        if let Some((carrier, at)) = elsewhere.min_by_key(|(it, _)| it.silent) {
+        if let Some((carrier, at)) = elsewhere.min_by_key(|(it, _)| it.silent)
+            && doubted.is_none()
+        {
             let text = format!("{} at site {at} would remain without site {site}", carrier.label());
             return (!carrier.silent).then(|| Finding::ok(carrier.topic(), text));
         }
-        let heard = || carriers.iter().filter(|it| !it.silent);
-        let placed = || heard().map(|it| (it, self.survey.placement(it.name)));
-        let unsure = placed().find(|(_, placement)| placement.site().is_none());
+        let unsure = doubted.or_else(|| placed().find(|(_, it)| it.site().is_none()));
         let (carrier, placement) = unsure.or_else(|| placed().next())?;
         let (topic, path) = (carrier.topic(), carrier.label());
         match placement {
             Placement::At(_) => {
                 let advice = match job {
-                    Job::Proxy => "run another one for this route at the site of PLANE",
+                    Job::Proxy => "start the one at the site of PLANE, or add one there",
                     Job::Target(_) => {
                         "run a driver at another site, and give its target the same name"
                     }

@@ -195,6 +195,15 @@ fn site_is_named_or_derived_and_otherwise_unknown() {
 }
 
 #[test]
+fn typo_in_a_site_is_named_although_another_gateway_would_remain() {
+    let mut f = Fixture::new(routed(WEST));
+    for report in [carrier(&f, "east", Some("eats")), carrier(&f, "west", Some("west"))] {
+        deliver(&mut f, report);
+    }
+    assert!(with_result(&f, ReadinessResult::Unproven).iter().any(|it| it.contains("eats")));
+}
+
+#[test]
 fn name_servers_and_receivers_must_not_all_be_at_the_active_site() {
     for (hosts, is_ready) in [(&["10.1.0.1"][..], false), (&["10.1.0.1", "10.1.0.3"], true)] {
         let (mut with_servers, mut with_receivers) = (shared(), shared());
