@@ -517,10 +517,12 @@ fn zone<'a>(groups: impl Iterator<Item = &'a GroupName>) -> ZoneSettings {
             expire: 3600,
             negative_ttl: 5,
         },
-        name_servers: vec![NameServer {
-            name: "ns1.biplane.test".to_owned(),
-            addresses: vec![std::net::IpAddr::from([10, 1, 0, 1])],
-        }],
+        name_servers: [1, 2, 3]
+            .map(|id| NameServer {
+                name: format!("ns{id}.biplane.test"),
+                addresses: vec![std::net::IpAddr::from([10, 1, 0, id])],
+            })
+            .into(),
         names,
         fixed: Fixed::default(),
         cut_off: CutOff::ServeStale,

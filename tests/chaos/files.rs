@@ -120,8 +120,8 @@ fn cluster_file() -> String {
     };
     let _ = writeln!(
         text,
-        "[zones.\"{ZONE}\"]\nttl = 1\nname_servers = {{ \"ns.{ZONE}\" = [\"{}\"] }}",
-        Host::Node(0).address()
+        "[zones.\"{ZONE}\"]\nttl = 1\nname_servers = {{ \"ns.{ZONE}\" = {:?} }}",
+        [0, 1, 2].map(|node| Host::Node(node).address().to_string())
     );
     for (group, (name_of, services, front_door)) in GROUPS.iter().enumerate() {
         for service in *services {

@@ -247,7 +247,7 @@ pub(crate) fn write_clients(
     let client = format!("{controllers}\nca = \"ca.crt\"\ntoken = \"token\"\n");
     writer.public("client.toml", &client)?;
     let mut gateway = format!(
-        "# A gateway. Give it a [[listen]] table for each route that you add. docs/reference/configuration.md explains every key.\n\
+        "# A gateway. Give it a listener for each route that you add. docs/reference/configuration.md explains every key.\n\
          name = \"gateway-1\"           # unique for each gateway\n\
          # site = \"east\"              # where it runs, if its address does not show that\n\
          admin = \"{GATEWAY_ADMIN}\"    # unique for each gateway of a host\n\

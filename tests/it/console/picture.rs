@@ -156,29 +156,15 @@ fn picture_shows_a_split_a_broken_path_and_totals_of_unlisted_groups() {
     let world = World::steady_of(split_with_broken_path);
     page.log_in(world.api_address(0), &admin(&world));
     part_shows(&mut page, &format!("{TO_EAST}.intact"), &["Users of 9 groups"]);
-    let texts = ["Users of pay (30 %)", "Gateway gateway-1 cannot reach west"];
-    part_shows(&mut page, &format!("{TO_WEST}.used.broken"), &texts);
+    // The broken path is one of `shop`, so it is no outage for the users of `pay`.
+    let texts = ["Users of pay (30 %)", "Gateway gateway-1 cannot reach west, the standby of shop"];
+    part_shows(&mut page, &format!("{TO_WEST}.used.intact"), &texts);
     part_shows(&mut page, EAST_SITE, &["pay 70 % up", "All groups: 9 up"]);
     part_shows(&mut page, WEST_SITE, &["pay 30 % up"]);
     part_shows(&mut page, ".between", &["shop: not ready", "3 more"]);
     page.wait_until("document.body.innerText.includes('Next step: Check the firewall')");
     is_accessible_at_both_sizes(&mut page, "a split");
     page.logged_no_error(false);
-}
-
-#[test]
-#[ignore = "needs chromium and BIPLANE_AXE"]
-fn path_to_the_standby_of_one_group_is_no_outage_of_another() {
-    let mut page = Page::open(DESKTOP);
-    let world = World::steady_of(|text| {
-        let text =
-            cluster(text).replace("[groups.pay]", "[groups.pay]\npreferred_plane = \"west\"");
-        let upstream = text.lines().find(|it| it.starts_with("upstream = ")).unwrap();
-        text.replace(upstream, &upstream.replace("127.0.0.12", "127.0.0.13"))
-    });
-    page.log_in(world.api_address(0), &admin(&world));
-    page.shows("Gateway gateway-1 cannot reach west, the standby of shop");
-    part_shows(&mut page, &format!("{TO_WEST}.used.intact"), &["Users of pay"]);
 }
 
 #[test]

@@ -18,6 +18,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("alerting", "secret =", "node"),
     ("alerting", "# node.toml", "node"),
     ("public-sites", "[[listen]]", "gateway"),
+    ("readiness", "site =", "gateway"),
     ("chats", "token =", "node"),
     ("database-hooks", "controllers =", "agent"),
     ("docs/quick-start/database", "controllers =", "agent"),
