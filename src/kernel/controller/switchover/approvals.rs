@@ -4,7 +4,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use biplane_model::{AskId, Reason, reasons};
+use biplane_model::{AskId, Reason, reasons, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::round::ask::Questions;
@@ -72,9 +72,16 @@ fn why_over(ledger: &Ledger, ask: &ApprovalRequest) -> Option<Reason> {
     // only reopen it at once.
     let round = ledger.groups().get(&ask.group).and_then(|state| state.question);
     let voted = round.and_then(|q| ledger.facts_toward(&ask.group, &ask.to, Evidence::Ballots(q)));
+    let voted_good = voted.as_ref().is_some_and(|voted| voted.source.good());
     let voted_out =
         voted.is_some_and(|voted| voted.source.out(voted.out_when, voted.policy.degraded_is_out));
-    (facts.source.good() && !voted_out).then_some(reasons::active_plane_recovered())
+    // An approval ends the round whose votes had found the fault. Until the next round has votes,
+    // the reports may still be those from before the fault.
+    let window = whole_ms(ledger.config()?.timing.question_window);
+    let is_just_approved = matches!(&ask.state, AskState::Approved { done, .. }
+        if ledger.wall().0.saturating_sub(done.at.0) < window);
+    let has_recovered = facts.source.good() && !voted_out && (voted_good || !is_just_approved);
+    has_recovered.then_some(reasons::active_plane_recovered())
 }
 
 #[cfg(test)]
@@ -99,5 +106,27 @@ mod tests {
         f.report([Up, Up]);
         Approvals::default().watch(&f.cx, &mut f.out, &mut Questions::default());
         assert!(matches!(f.out.commands(), [Command::AskOver { .. }]));
+    }
+
+    #[test]
+    fn quick_approval_outlasts_reports_from_before_the_fault() {
+        let mut f = Fixture::new(many(1, Mode::Ask));
+        f.vote([Down, Up]);
+        let question = f.cx.ledger.groups()[&shop()].question.unwrap();
+        let base = f.cx.ledger.routes()[&shop()].epoch;
+        let moves = vec![Move { group: shop(), to: plane("west"), base }];
+        f.log(Command::Ask { question, moves });
+        let ask = f.cx.ledger.groups()[&shop()].ask.unwrap();
+        let (by, reason) = ("operator".to_owned(), String::new());
+        f.log(Command::Answer { request: f.key(), by, ask, approve: true, reason });
+        f.log(Command::Question { groups: [shop()].into(), config: 1, why: Reason::default() });
+        for observer in [1, 2, 3].map(biplane_model::MemberId) {
+            f.report_of(observer, [Up, Up]);
+        }
+        Approvals::default().watch(&f.cx, &mut f.out, &mut Questions::default());
+        assert_eq!(f.out.commands(), []);
+        f.report([Up, Up]);
+        Approvals::default().watch(&f.cx, &mut f.out, &mut Questions::default());
+        assert!(matches!(f.out.commands(), [Command::AskOver { .. }]), "the new votes close it");
     }
 }

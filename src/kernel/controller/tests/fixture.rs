@@ -124,19 +124,10 @@ impl Fixture {
     /// confirmation round is open.
     pub(crate) fn report(&mut self, planes: [HealthState; 2]) {
         for observer in [1, 2, 3].map(MemberId) {
-            let incarnation = Incarnation(1);
-            let seq = self.cx.ledger.index();
-            let isolated = false;
-            let states = BTreeMap::from([(web(), StatePair(planes))]);
-            self.log(Command::Report {
-                observer,
-                incarnation,
-                seq,
-                isolated,
-                states: states.clone(),
-            });
+            self.report_of(observer, planes);
             if let Some(question) = self.cx.ledger.groups()[&shop()].question {
-                let seq = seq + 1;
+                let (incarnation, seq, isolated) = (Incarnation(1), self.cx.ledger.index(), false);
+                let states = BTreeMap::from([(web(), StatePair(planes))]);
                 self.log(Command::Ballot {
                     question,
                     observer,
@@ -147,6 +138,13 @@ impl Fixture {
                 });
             }
         }
+    }
+
+    /// Logs these states of east and west as one observer's report.
+    pub(crate) fn report_of(&mut self, observer: MemberId, planes: [HealthState; 2]) {
+        let (incarnation, seq) = (Incarnation(1), self.cx.ledger.index());
+        let states = BTreeMap::from([(web(), StatePair(planes))]);
+        self.log(Command::Report { observer, incarnation, seq, isolated: false, states });
     }
 
     /// Opens a confirmation round for the group, and logs these states as all votes.
