@@ -162,6 +162,8 @@ fn picture_shows_a_split_a_broken_path_and_totals_of_unlisted_groups() {
     part_shows(&mut page, EAST_SITE, &["pay 70 % up", "All groups: 9 up"]);
     part_shows(&mut page, WEST_SITE, &["pay 30 % up"]);
     part_shows(&mut page, ".between", &["shop: not ready", "3 more"]);
+    world.biplane(&["switch", "shop", "--to", "west", "--forced", "--reason", "test"]);
+    part_shows(&mut page, &format!("{TO_WEST}.used.broken"), &["gateway-1 cannot reach west"]);
     page.wait_until("document.body.innerText.includes('Next step: Check the firewall')");
     is_accessible_at_both_sizes(&mut page, "a split");
     page.logged_no_error(false);
