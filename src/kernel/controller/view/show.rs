@@ -30,7 +30,7 @@ use crate::ledger::{
     self, AlarmKind, ApprovalRequest, Attribution, Cluster, Evidence, GoesHome, GroupState,
     RestrictionAuthor, Role,
 };
-use crate::policy::{Decision, Hold};
+use crate::policy::Decision;
 use crate::switchover::{State, Switchover};
 
 impl View {
@@ -275,13 +275,7 @@ impl View {
             self.ledger.groups().get(group).and_then(|state: &GroupState| state.question);
         let voted = round
             .filter(|id| self.ledger.questions().get(id).is_some_and(|q| !q.ballots.is_empty()));
-        let Some(votes) = voted.map(Evidence::Ballots) else { return Evidence::Reports };
-        // An observer casts no vote while a check has failed fewer than `fall` times. It still sees
-        // the plane.
-        let decides = |evidence, decision| self.ledger.decision(group, evidence) == Some(decision);
-        let is_early = decides(votes, Decision::Hold(vec![Hold::NoData]))
-            && decides(Evidence::Reports, Decision::Stay);
-        if is_early { Evidence::Reports } else { votes }
+        voted.map_or(Evidence::Reports, Evidence::Ballots)
     }
 
     pub(crate) fn group_status(
