@@ -316,7 +316,7 @@ pub enum WayInCheck {
     Close,
 }
 
-/// What one controller finds at a [`WayIn`]. Each failure has the last error.
+/// The result of one controller's checks of a [`WayIn`]. Each failure has the last error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WayInState {

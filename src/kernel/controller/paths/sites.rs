@@ -12,7 +12,7 @@ use super::wiring::hosts_of;
 use crate::controller::limits;
 use crate::ledger::{Cluster, Evidence, Notify, NotifyKind};
 
-/// What the cluster file uses a host for, from the surest sign of its site to the weakest.
+/// The uses of a host in the cluster file, from the surest sign of its site to the weakest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Use {
     Controller,
@@ -246,7 +246,7 @@ impl Survey<'_> {
     }
 }
 
-/// What a carrier does for a route. Carriers with the same job can take each other's place.
+/// A carrier's job for a route. Carriers with the same job can take each other's place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Job<'a> {
     /// It accepts users, or steers a proxy at its own site that does.

@@ -20,7 +20,7 @@ use crate::ledger::WayInVotes;
 /// The ports of browsers, in the order of their importance.
 const WEB_PORTS: [u16; 2] = [443, 80];
 
-/// What accepts users at a way in.
+/// The kind of server that accepts users at a way in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Listener {
     Gateway,
@@ -37,7 +37,7 @@ pub(super) struct Entrance {
     check: WayInCheck,
 }
 
-/// What one controller finds at the addresses of one name on one plane.
+/// One controller's result for the addresses of one name on one plane.
 enum NameState<'a> {
     /// An address answers, or the health checks cover it.
     Open,
@@ -136,7 +136,7 @@ impl Survey<'_> {
         if let Some(port) = wiring.addresses.get(other)?.iter().find_map(|it| web_port(it)) {
             return entrance(vec![port], Listener::Counterpart, WayInCheck::Handshake);
         }
-        // The standby of an exclusive group is meant to accept nobody.
+        // The standby of an exclusive group is meant to refuse users.
         if is_covered || !wiring.addresses_checked || self.ledger.is_exclusive(group) {
             return None;
         }

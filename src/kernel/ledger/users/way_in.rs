@@ -24,7 +24,7 @@ pub struct WayInVotes {
     pub why: String,
 }
 
-/// The accepted finding against a plane's way in. It stands until the leader withdraws it.
+/// The accepted finding against a plane's way in. It counts until the leader withdraws it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadWayIn {
     pub plane: PlaneName,
