@@ -314,6 +314,14 @@ groups:
           summary: 'A path to the active plane is broken.'
           description: 'The plane is healthy, but a gateway, a driver or a DNS address does not lead there.'
           action: 'Run `biplane alarms`; it names the path: docs/guides/readiness.md.'
+      - alert: BiplaneUsersFail
+        expr: max by (cluster, kind) (biplane_alarms{kind="users-fail"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: page }
+        annotations:
+          summary: 'Users fail while the health checks pass.'
+          description: 'Gateways count too many failed requests on the active plane of a group.'
+          action: 'Run `biplane alarms`; it says what fails, and why nothing moves: docs/guides/partial-outages.md.'
       - alert: BiplaneRestore
         expr: max by (cluster, kind) (biplane_alarms{kind="restore"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

@@ -151,6 +151,9 @@ pub(super) struct ReportBody {
     /// For each group with `max_errors`, what its users get on each plane.
     #[serde(default)]
     users: BTreeMap<GroupName, Vec<Observation>>,
+    /// For each group with users, what they have got since the process started.
+    #[serde(default)]
+    served: BTreeMap<GroupName, biplane_kernel::served::ServedReport>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -341,10 +344,26 @@ pub(super) async fn report(
 ) -> Result<Response, Problem> {
     let body: ReportBody = payload.json(REPORT_BYTES).await?;
     reports_for_itself(&name, &body.gateway)?;
-    let ReportBody { gateway, incarnation, groups, connections_failed, lost, traffic, users } =
-        body;
-    let mut report =
-        GatewayReport { gateway, incarnation, groups, connections_failed, lost, traffic, users };
+    let ReportBody {
+        gateway,
+        incarnation,
+        groups,
+        connections_failed,
+        lost,
+        traffic,
+        users,
+        served,
+    } = body;
+    let mut report = GatewayReport {
+        gateway,
+        incarnation,
+        groups,
+        connections_failed,
+        lost,
+        traffic,
+        users,
+        served,
+    };
     let view = local_view(&state)?;
     report_scope::check_name(&principal, &view, &report.gateway)?;
     report_scope::limit_report(&principal, &mut report);

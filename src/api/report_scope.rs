@@ -36,12 +36,14 @@ pub(super) fn limit_report(principal: &Principal, report: &mut GatewayReport) {
         lost,
         traffic,
         users,
+        served,
         gateway: _,
         incarnation: _,
         connections_failed: _,
     } = report;
     groups.retain(|group, _| principal.reaches(group));
     lost.retain(|group, _| principal.reaches(group));
+    served.retain(|group, _| principal.reaches(group));
     traffic.retain(|group, _| principal.reaches(group));
     users.retain(|group, _| principal.reaches(group));
 }
@@ -51,6 +53,7 @@ pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut Carri
         routes,
         http_routes,
         users,
+        usual,
         mirrored,
         ports,
         // These concern the sender itself, or only the routes above.
@@ -76,6 +79,7 @@ pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut Carri
     ports.retain(|route, _| covers_route(principal, view, route));
     http_routes.retain(|route| covers_route(principal, view, route));
     users.retain(|group, _| principal.reaches(group));
+    usual.retain(|group, _| principal.reaches(group));
     mirrored.retain(|group, _| principal.reaches(group));
 }
 

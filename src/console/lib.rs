@@ -18,7 +18,8 @@ const FILES: &[(&str, &str)] = files!(
     "compare.js" "confirm.js" "database.js" "dom.js" "format.js" "group.js" "history.js"
     "icon.svg" "live.js" "login.js" "main.js" "now.js" "outage.js" "parts.js"
     "picture.css" "picture.js"
-    "practice.js" "ready.js" "settings.js" "sso.js" "style.css" "switchover.js" "wall.js"
+    "practice.js" "ready.js" "settings.js" "sso.js" "style.css" "switchover.js" "users.js"
+    "wall.js"
     "headline.js" "icons.js" "site.js" "states.js"
 );
 

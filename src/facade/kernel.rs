@@ -46,6 +46,10 @@ pub mod enums {
     pub use biplane_model::enums::{labelled, listed, named};
 }
 
+pub mod served {
+    pub use biplane_kernel::served::{Failing, FailureKind, FailureScope, Share, UserImpact};
+}
+
 pub mod experiment {
     pub use biplane_kernel::experiment::{
         Arm, Count, Experiment, Observation, Outcome, Plan, Proof, Request, Results, judge, refutes,
@@ -86,7 +90,8 @@ pub mod controller {
         SerialQuestion, ServedZones, ServerSummary, ServiceMeasured, ServiceOnPlane, ServiceStatus,
         ShiftPlan, ShiftReport, ShiftRequest, SiteRoundTrip, Size, SoFar, StartError, Status,
         StepRecord, StoreTrouble, SwitchKind, SwitchRequest, SwitchoverRecord, Traffic,
-        UnreturnedStatus, UpgradeShown, UpgradeStatus, UpkeepReport, UserCounts, View, Wiring,
+        UnreturnedStatus, UpgradeShown, UpgradeStatus, UpkeepReport, UserCounts, UserRates, View,
+        Wiring,
     };
     pub use biplane_model::{Expiry, RouteEntry, WatchedCertificate};
 

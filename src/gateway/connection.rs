@@ -6,6 +6,7 @@ use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
+use biplane_kernel::served::plane_index;
 use biplane_model::{Endpoint, PlaneName, ServiceName};
 use serde::Serialize;
 use tokio::net::TcpStream;
@@ -21,7 +22,7 @@ use super::route::CarriedRoute;
 use super::servers::Tried;
 use super::settings::Listen;
 use super::shared::GatewayState;
-use super::traffic::Counter;
+use super::tcp_visit::TcpVisit;
 use super::when_woken::WhenWoken;
 use super::{limits, upstream};
 
@@ -31,7 +32,7 @@ struct Opened {
     to: Destination,
     /// Measures the connection for the group's counts that controllers get. Taken when the plane
     /// first responds.
-    counter: Option<Counter>,
+    counter: Option<Box<TcpVisit>>,
 }
 
 /// How the copying ended.
@@ -123,28 +124,32 @@ pub(super) async fn carry(
 async fn open(shared: &GatewayState, route: &CarriedRoute, client: &Client) -> Option<Opened> {
     'anew: while let Some(entry) = link::current(route).await {
         let (first, other) = link::planes(route, &entry, client.address(), None);
+        let mut visit = TcpVisit::new(shared, &route.name, &entry, first, client.address());
         for plane in std::iter::once(first).chain(other) {
             let lane = route.lane(plane);
-            let mut counter = shared.counts.of(&entry, plane, client.address());
             let mut tried = Tried::default();
             let mut refused = false;
             while let Some(to) = Destination::next(&entry, &lane, &mut tried) {
                 match link::open(shared, route, &to, client).await {
                     Ok(link) => {
                         to.succeeded();
-                        counter.connected(link.began);
-                        return Some(Opened { link, to, counter: Some(counter) });
+                        visit.connected(plane_index(&entry, plane), link.began);
+                        return Some(Opened { link, to, counter: Some(visit) });
                     }
-                    Err(LinkError::Moved) => continue 'anew,
+                    Err(LinkError::Moved) => {
+                        visit.discard();
+                        continue 'anew;
+                    }
                     Err(LinkError::NoLease) => break,
                     Err(LinkError::Plane) => refused = true,
                     Err(LinkError::Local) => {}
                 }
             }
             if refused {
-                counter.refused();
+                visit.refused(plane_index(&entry, plane));
             }
         }
+        visit.dropped();
         break;
     }
     shared.count_failed(route);
@@ -190,7 +195,7 @@ async fn copy(
         }
         let asked = there.poll(context, (client, stream), &mut |_| {
             handshake_waits = false;
-            counter.iter_mut().for_each(Counter::asks);
+            counter.iter_mut().for_each(|visit| visit.asks());
         });
         // The client has sent nothing that could carry the handshake's last packet, and a server
         // that speaks first waits for it.
@@ -198,8 +203,8 @@ async fn copy(
             upstream::complete_handshake(stream);
         }
         let answered = back.poll(context, (stream, client), &mut |first| {
-            if let Some(counter) = counter.take() {
-                counter.answered(first);
+            if let Some(mut visit) = counter.take() {
+                visit.answered(first);
             }
         });
         Poll::Ready(match (asked, answered) {

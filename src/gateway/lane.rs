@@ -9,10 +9,10 @@ use biplane_model::{Endpoint, PlaneName, RoundTrip, ServiceName, whole_ms};
 use metrics::{Counter, Gauge, Histogram, Label};
 use tokio::time::Instant;
 
+use super::limits;
 use super::liveness::Probes;
 use super::log_throttle::LogThrottle;
 use super::servers::Servers;
-use super::{limits, traffic};
 
 /// The values of the `result` label of the request counter.
 const RESULTS: [&str; 8] = ["1xx", "2xx", "3xx", "4xx", "5xx", "error", "timeout", "cancelled"];
@@ -217,7 +217,7 @@ impl Lane {
             requests.duration.record(wait);
         }
         if served != RequestOutcome::Cancelled {
-            traffic::note(&mut lock(&requests.recent).at(now)[0], served.wait());
+            lock(&requests.recent).at(now)[0].count(served.wait());
         }
     }
 

@@ -181,6 +181,20 @@ pub(crate) const CROSSED_CLOSE: Duration = Duration::from_secs(1);
 /// Longest wait for an attempt that is made only to compare the planes, before the request goes to
 /// the other plane too.
 pub const SAMPLE_HEDGE: Duration = Duration::from_secs(1);
+/// Maximum number of bytes of a sample's response that are read before its user gets any. If the
+/// response breaks off within them, the user's own plane gets the request.
+pub const SAMPLE_READ_AHEAD: usize = 256 * 1024;
+/// Maximum time for which those bytes are awaited.
+pub const SAMPLE_READ_FOR: Duration = Duration::from_millis(500);
+/// Interval at which a gateway requests a page that another one's users fail to get. After the first
+/// hundred, it does so a fifth as often.
+pub const PAGE_CHECK_EVERY: Duration = Duration::from_millis(200);
+/// Time in which such a page must arrive.
+pub const PAGE_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time for which it goes on after the controllers have last asked for that.
+pub const PAGES_CHECKED_FOR: Duration = Duration::from_secs(8);
+/// Maximum number of groups whose pages a gateway checks at once. Further groups need approval.
+pub const PAGE_CHECK_GROUPS: usize = 20;
 /// After one server of a plane has passed a path check, the others have this time to show that they
 /// belong to the other plane. A server that is switched off delays a verification by it.
 pub(crate) const OTHER_SERVERS: Duration = Duration::from_secs(2);

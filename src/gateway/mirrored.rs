@@ -1,5 +1,4 @@
-//! Collects the results of mirrored requests for the controllers, restarting with each epoch of a
-//! group's route.
+//! Collects the results of mirrored requests for the controllers, for each group's standby plane.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -7,12 +6,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use biplane_kernel::controller::limits::MIRROR_PATHS_REPORTED;
 use biplane_kernel::controller::{CopyCounts, MirrorReport, PathCopies};
-use biplane_kernel::shift::Traffic;
+use biplane_kernel::served::{Traffic, plane_index};
 use biplane_model::{Epoch, GroupName, PlaneName, RouteEntry};
 use tokio::time::Instant;
 
 use crate::lane::RequestOutcome;
-use crate::{limits, traffic};
+use crate::limits;
 
 /// How the standby plane's response compares with the active plane's. See [`CopyCounts`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -181,12 +180,13 @@ impl Results {
     }
 }
 
-/// The results of all groups.
+/// The results of all groups, for each plane as the active one. A drill must not erase what is known
+/// about the standby.
 #[derive(Debug, Default)]
-pub(crate) struct Mirrored(Mutex<BTreeMap<GroupName, Results>>);
+pub(crate) struct Mirrored(Mutex<BTreeMap<GroupName, [Results; 2]>>);
 
 impl Mirrored {
-    fn groups(&self) -> MutexGuard<'_, BTreeMap<GroupName, Results>> {
+    fn groups(&self) -> MutexGuard<'_, BTreeMap<GroupName, [Results; 2]>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -201,7 +201,7 @@ impl Mirrored {
         let mut groups = self.groups();
         let Some(results) = results_at(&mut groups, entry) else { return };
         for (plane, outcome) in [(&entry.plane, pair.active), (standby, pair.standby)] {
-            traffic::note(results.totals.planes.entry(plane.clone()).or_default(), outcome.wait());
+            results.totals.planes.entry(plane.clone()).or_default().count(outcome.wait());
         }
         // The fault of a drill says nothing about the standby plane.
         if entry.fault.is_none() {
@@ -226,14 +226,15 @@ impl Mirrored {
 
 /// Returns the results for the entry's epoch, or `None` if a later epoch has begun.
 fn results_at<'a>(
-    groups: &'a mut BTreeMap<GroupName, Results>,
+    groups: &'a mut BTreeMap<GroupName, [Results; 2]>,
     entry: &RouteEntry,
 ) -> Option<&'a mut Results> {
-    let results = groups.entry(entry.group.clone()).or_insert_with(|| Results::new(entry.epoch));
-    if results.totals.epoch < entry.epoch {
-        *results = Results::new(entry.epoch);
+    let new = || [Results::new(entry.epoch), Results::new(entry.epoch)];
+    let both = groups.entry(entry.group.clone()).or_insert_with(new);
+    for results in both.iter_mut().filter(|it| it.totals.epoch < entry.epoch) {
+        results.totals = Traffic { epoch: entry.epoch, planes: BTreeMap::new() };
     }
-    (results.totals.epoch == entry.epoch).then_some(results)
+    Some(&mut both[plane_index(entry, &entry.plane)]).filter(|it| it.totals.epoch == entry.epoch)
 }
 
 #[cfg(test)]

@@ -75,6 +75,25 @@ pub(super) async fn check(
     passed.unwrap_or(of_first)
 }
 
+/// Checks the server of a plane whose turn it is.
+pub(super) async fn check_one_server(
+    shared: &GatewayState,
+    prober: &PathProber,
+    entry: &RouteEntry,
+    (plane, turn): (&PlaneName, usize),
+    dialing: &Dialing,
+    check: &PathCheck,
+) -> PathResult {
+    let http = dialing.http.as_ref();
+    let path = Path { plane, header: dialing.proxy_protocol.or(entry.proxy_protocol), http };
+    let check = &http.map_or_else(|| check.clone(), |http| http.with_host(check, plane));
+    let servers = entry.servers(plane);
+    let Some(server) = servers.clone().nth(turn % servers.count().max(1)) else {
+        return PathResult::Skipped("the plane has no server".to_owned());
+    };
+    check_server(shared, prober, server, path, check).await.0
+}
+
 /// How users' connections reach the servers of one plane.
 #[derive(Clone, Copy)]
 struct Path<'a> {

@@ -9,10 +9,11 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use biplane_io::probe::PathProber;
+use biplane_kernel::controller::CarrierChecks;
 use biplane_kernel::controller::{
     DataPlaneHint, GatewayReport, MirrorReport, PathCheck, PathResult, RouteTable,
 };
-use biplane_kernel::shift::Traffic;
+use biplane_kernel::served::{Page, UsualRoute};
 use biplane_model::{GroupName, Moment, PlaneName, RouteEntry, ServiceName};
 use biplane_net::names::Names;
 use futures_util::future::BoxFuture;
@@ -22,17 +23,17 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 use super::access_log::AccessLog;
-use super::experiments::Experiments;
 use super::follow::Followed;
 use super::gate::Gates;
 use super::hints::Hints;
 use super::listener::Listeners;
 use super::mirrored::Mirrored;
+use super::page_checks::{self, PageChecks};
 use super::pipes::Pipes;
+use super::records::{AtChange, Records};
 use super::settings::{GatewayError, GatewaySettings, Listen};
 use super::shared::{GatewayState, RoutesFrom, Upstreams};
 use super::sockets::{Bind, Sockets, bind};
-use super::traffic::Counts;
 use super::{admin, limits, path_check};
 
 /// A running gateway. Dropping it cuts every connection.
@@ -109,9 +110,9 @@ impl Gateway {
             changes: watch::Sender::new(0),
             failed: AtomicU64::new(0),
             lost: Mutex::default(),
-            counts: Arc::default(),
+            records: Records::default(),
             mirrored: Mirrored::default(),
-            experiments: Experiments::default(),
+            page_checks: PageChecks::default(),
             source: Mutex::default(),
             settings: ArcSwap::from_pointee(settings),
         });
@@ -275,27 +276,55 @@ impl Gateway {
     /// that new connections follow it, and that old ones have been told to end if the route
     /// requires it.
     pub fn report(&self) -> GatewayReport {
-        self.report_with(Counts::all)
+        self.report_with(AtChange::NewEpoch)
     }
 
     /// Like [`Self::report`], for the task that sends the reports. The first one after a route has
     /// changed has the final counts of the old route, so that charts include the last requests
     /// before a switchover.
     pub fn next_report(&self) -> GatewayReport {
-        self.report_with(Counts::take_with_closed)
+        self.report_with(AtChange::OldEpoch)
     }
 
-    fn report_with(&self, traffic: fn(&Counts) -> BTreeMap<GroupName, Traffic>) -> GatewayReport {
+    fn report_with(&self, at_change: AtChange) -> GatewayReport {
         let carried = self.shared.carried.lock().unwrap_or_else(PoisonError::into_inner);
         let settings = self.shared.settings.load();
-        GatewayReport {
+        let mut report = GatewayReport {
             gateway: settings.name.clone(),
             incarnation: settings.incarnation,
             groups: carried.clone(),
             connections_failed: self.shared.failed.load(Ordering::Relaxed),
             lost: self.shared.lost.lock().unwrap_or_else(PoisonError::into_inner).clone(),
-            traffic: traffic(&self.shared.counts),
-            users: self.shared.experiments.observe(),
+            traffic: BTreeMap::new(),
+            users: BTreeMap::new(),
+            served: BTreeMap::new(),
+        };
+        self.shared.records.add_to(&mut report, at_change);
+        report
+    }
+
+    /// Returns the usual answers of the routes of each group that is served in `http` mode.
+    pub fn usual_routes(&self) -> BTreeMap<GroupName, Vec<UsualRoute>> {
+        let group = |name: ServiceName| {
+            Some(self.shared.route(&name)?.entry.borrow().as_ref()?.group.clone())
+        };
+        let groups: BTreeSet<GroupName> =
+            self.http_routes().into_iter().filter_map(group).collect();
+        self.shared.records.usual_routes(&Vec::from_iter(groups))
+    }
+
+    /// Takes over what other gateways have learned, and checks the pages that their users fail to get.
+    pub fn learn(&self, checks: &CarrierChecks) {
+        self.shared.records.is_served_accepted.store(checks.accepts_served, Ordering::Relaxed);
+        for (group, routes) in &checks.usual {
+            if let Some(record) = self.shared.records.of(group) {
+                record.with(|record, now| record.adopt(now, routes));
+            }
+        }
+        for (group, asked) in &checks.pages {
+            let dialed = |page: &Page| Some((page.clone(), self.doors.dialing(&page.route)?));
+            let pages = asked.pages.iter().filter_map(dialed).collect();
+            page_checks::renew(&self.shared, &self.prober, group, asked, pages);
         }
     }
 
@@ -434,8 +463,7 @@ async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteT
                 tracing::info!(route = %name, %plane, %epoch, share, "follows");
                 shared.settings.load().warn_of_unused(name, &entry);
             }
-            shared.counts.follow(&entry);
-            shared.experiments.follow(&entry);
+            shared.records.follow(&entry);
             let servers = entry.upstream.keys().flat_map(|plane| entry.servers(plane));
             servers.for_each(|server| shared.names.prepare(server));
             route.follow(entry);

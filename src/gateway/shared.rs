@@ -14,14 +14,14 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::access_log::AccessLog;
-use super::experiments::Experiments;
 use super::gate::{Clock, Gates};
 use super::hints::Hints;
 use super::mirrored::Mirrored;
+use super::page_checks::PageChecks;
 use super::pipes::Pipes;
+use super::records::Records;
 use super::route::CarriedRoute;
 use super::settings::{GatewaySettings, Listen};
-use super::traffic::Counts;
 
 /// The routes that a gateway serves.
 pub(super) type Routes = BTreeMap<ServiceName, Arc<CarriedRoute>>;
@@ -59,10 +59,10 @@ pub(super) struct GatewayState {
     pub(super) failed: AtomicU64,
     /// The number of failed connections, by group. `failed` holds the total.
     pub(super) lost: Mutex<BTreeMap<GroupName, u64>>,
-    /// The outcomes of each group's connections, counted for the controllers.
-    pub(super) counts: Arc<Counts>,
+    /// What each group's users get.
+    pub(super) records: Records,
     pub(super) mirrored: Mirrored,
-    pub(super) experiments: Experiments,
+    pub(super) page_checks: PageChecks,
     pub(super) source: Mutex<RoutesFrom>,
 }
 

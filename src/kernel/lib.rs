@@ -13,6 +13,8 @@ pub mod rotation;
 pub mod schedule;
 pub mod zone;
 
+pub mod served;
+
 pub mod drill;
 pub mod policy;
 pub mod shift;

@@ -269,6 +269,12 @@ listed! {
         M144EndOfHoldMissed = 144,
         /// One client's failures count against the plane that a shift for `when_slow` leaves.
         M145OneClientRelieves = 145,
+        /// A redirect or a 4xx status always counts as served.
+        M146AnyStatusServes = 146,
+        /// Users stay on a plane that serves them worse than the one that they were moved from.
+        M147NeverTakenBack = 147,
+        /// A move away from a living plane uses the budget that a dead plane needs.
+        M148TrialUsesBudget = 148,
     }
 }
 

@@ -219,6 +219,7 @@ async fn report(
                 lost: BTreeMap::new(),
                 traffic: BTreeMap::new(),
                 users: BTreeMap::new(),
+                served: BTreeMap::new(),
             };
             let sent = client.put_json(&path, &report).await;
             if reached || sent.is_ok() {

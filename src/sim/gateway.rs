@@ -175,6 +175,7 @@ impl Gateway {
                 .map(|(group, (_, it))| (group.clone(), it.clone()))
                 .collect(),
             users: BTreeMap::new(),
+            served: BTreeMap::new(),
         };
         self.http.iter().for_each(|route| route.add_to(&mut report));
         report

@@ -17,6 +17,8 @@ pub struct Quality {
     pub failing: u64,
     /// The same for the requests with a safe method.
     pub failing_safe: u64,
+    /// The share of all requests that fail, and that no retry can save because they are not safe.
+    pub failing_writes: u64,
     /// The mean response time.
     pub wait: Micros,
 }
@@ -57,6 +59,7 @@ impl ServiceLevel {
         Quality {
             failing: mean(|it| it.failing),
             failing_safe: mean(|it| it.failing_safe),
+            failing_writes: mean(|it| it.failing_writes),
             wait: mean(|it| it.wait),
         }
     }
@@ -70,8 +73,8 @@ impl ServiceLevel {
 /// Why a switchover leaves a plane whose health checks pass.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cause<'a> {
-    /// `max_errors`: a failover that no health vote explains.
-    Errors,
+    /// `max_errors`: a failover that no health vote explains, or the end of this shift.
+    Errors(Option<&'a Shift>),
     /// `when_slow`: the end of this shift.
     Relief(&'a Shift),
 }
@@ -84,7 +87,9 @@ impl<'a> Cause<'a> {
         }
         if let Some(id) = switchover.shift {
             let shift = view.ledger.shifts().kept.get(&id)?;
-            return shift.relief.map(|_| Self::Relief(shift));
+            let is_for_errors = switchover.cause.kind() == Some("users_fail");
+            let cause = if is_for_errors { Self::Errors(Some(shift)) } else { Self::Relief(shift) };
+            return shift.relief.map(|_| cause);
         }
         let cluster = view.cluster.as_ref()?;
         let from = cluster.plane_index(&switchover.from)?;
@@ -96,6 +101,6 @@ impl<'a> Cause<'a> {
         };
         let is_failover = matches!(switchover.kind, Kind::Automatic | Kind::Approved);
         (is_failover && !cluster.groups.get(GROUP)?.services.iter().any(is_down))
-            .then_some(Self::Errors)
+            .then_some(Self::Errors(None))
     }
 }

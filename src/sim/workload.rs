@@ -69,14 +69,29 @@ impl Workload {
         let fingerprint = mix((client * PAGES + page) * 2 + u64::from(is_safe) + 1);
         let sender = Sender::User { client, page };
         let is_mirrored = is_safe && self.mirror > 0 && rng.below(100) < u64::from(self.mirror);
-        HttpRequest { sender, address: self.address(client), is_safe, is_mirrored, fingerprint }
+        let route = u32::try_from(page * 2 + u64::from(is_safe)).unwrap_or(0);
+        HttpRequest {
+            sender,
+            address: self.address(client),
+            is_safe,
+            is_mirrored,
+            route,
+            fingerprint,
+        }
     }
 
     /// Draws a request of the client that provokes errors.
     pub(crate) fn provocation(&self, rng: &mut Rng) -> HttpRequest {
         let address = self.address(self.clients);
         let (sender, fingerprint) = (Sender::Provoker, rng.draw());
-        HttpRequest { sender, address, is_safe: true, is_mirrored: false, fingerprint }
+        HttpRequest {
+            sender,
+            address,
+            is_safe: true,
+            is_mirrored: false,
+            route: u32::MAX,
+            fingerprint,
+        }
     }
 
     fn address(&self, client: u64) -> IpAddr {
@@ -104,6 +119,8 @@ pub(crate) struct HttpRequest {
     pub(crate) is_safe: bool,
     /// Whether it belongs to the sample that is copied to the standby plane.
     pub(crate) is_mirrored: bool,
+    /// The page, for reads or for writes.
+    pub(crate) route: u32,
     /// A hash of the method, URL and headers, which include the client's cookie.
     pub(crate) fingerprint: u64,
 }
@@ -135,6 +152,10 @@ pub enum UserAction {
     /// The closer a plane's load is to this many requests a second, the longer its users and health
     /// checks wait.
     Capacity { plane: usize, rate: u64 },
+    /// A plane answers a percentage of the pages with 404.
+    Lose { plane: usize, percent: u8 },
+    /// A plane fails all requests while it gets more than this many a second.
+    Collapse { plane: usize, rate: u64 },
     /// The users send this percentage of their usual requests.
     Load { percent: u64 },
     /// One more client sends requests to each gateway that fail on these planes.
@@ -149,6 +170,10 @@ struct PlaneFaults {
     delay: Micros,
     /// In requests per second, or 0 for no limit.
     capacity: u64,
+    /// The load above which every request fails, or 0 for none.
+    collapses_above: u64,
+    /// The percentage of the pages that get 404.
+    lost_pages: u8,
     /// The recent attempts per second.
     load: u64,
     is_provoked: bool,
@@ -193,6 +218,8 @@ impl PartialFaults {
             }
             UserAction::Delay { plane, by } => self.planes[plane].delay = by,
             UserAction::Capacity { plane, rate } => self.planes[plane].capacity = rate,
+            UserAction::Lose { plane, percent } => self.planes[plane].lost_pages = percent,
+            UserAction::Collapse { plane, rate } => self.planes[plane].collapses_above = rate,
             UserAction::Load { percent } => self.load = percent,
             UserAction::Provoke { planes, rate } => {
                 self.provocations = rate;
@@ -224,6 +251,20 @@ impl PartialFaults {
         self.planes[plane].delay
     }
 
+    pub(crate) const fn collapses_at(&self, plane: usize, load: u64) -> bool {
+        let most = self.planes[plane].collapses_above;
+        most > 0 && load > most
+    }
+
+    /// Returns whether a plane answers a request with 404.
+    pub(crate) fn lacks(&self, plane: usize, request: &HttpRequest) -> bool {
+        matches!(request.sender, Sender::User { page, .. } if self.lacks_page(plane, page))
+    }
+
+    fn lacks_page(&self, plane: usize, page: u64) -> bool {
+        page < PAGES * u64::from(self.planes[plane].lost_pages) / 100
+    }
+
     /// Returns whether an attempt on a plane gets a server error.
     pub(crate) fn fails(
         &self,
@@ -240,14 +281,20 @@ impl PartialFaults {
             }
             Sender::Provoker => faults.is_provoked,
         };
-        is_hit || by_chance(Scope::Requests) || (!request.is_safe && by_chance(Scope::Writes))
+        is_hit
+            || self.collapses_at(plane, faults.load)
+            || by_chance(Scope::Requests)
+            || (!request.is_safe && by_chance(Scope::Writes))
     }
 
     /// Returns the exact share of the users' requests that fails on a plane, in parts per million.
     /// `writes` is the percentage of them with an unsafe method.
     pub(crate) fn failing(&self, plane: usize, workload: &Workload, writes: u8) -> u64 {
         let faults = &self.planes[plane];
-        let pages = (0..PAGES).filter(|page| !faults.page_fails(*page)).count() as u64;
+        // A page that both planes lack was removed on purpose.
+        let is_lost = |page| self.lacks_page(plane, page) && !self.lacks_page(1 - plane, page);
+        let pages =
+            (0..PAGES).filter(|page| !faults.page_fails(*page) && !is_lost(*page)).count() as u64;
         let clients = workload.clients - faults.failing_clients(workload);
         let passing = ALL * pages / PAGES * clients / workload.clients;
         let passing = passing * (100 - faults.percent(Scope::Requests)) / 100;

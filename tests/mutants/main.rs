@@ -82,6 +82,9 @@ const BY_SCENARIO: [(Mutant, &str); 31] = [
     (Mutant::M143MovingGroupNotCounted, "rule-two-moves-at-the-same-moment"),
     (Mutant::M144EndOfHoldMissed, "hold-ends-after-a-long-outage"),
     (Mutant::M145OneClientRelieves, "users-stay-when-one-client-starts-a-shift"),
+    (Mutant::M146AnyStatusServes, "drill-on-a-standby-without-the-pages"),
+    (Mutant::M147NeverTakenBack, "users-are-taken-back-from-a-worse-standby"),
+    (Mutant::M148TrialUsesBudget, "users-leave-a-dead-plane-after-a-trial"),
 ];
 /// The number of seeds between progress reports for the unmodified kernel.
 const PROGRESS: u64 = 500;

@@ -2,6 +2,7 @@
 
 import http.client
 import itertools
+import select
 import socket
 import ssl
 import time
@@ -28,15 +29,46 @@ class Visit:
     error: str | None
 
 
-class Browser:
+class Client:
     """It keeps a DNS answer for its TTL, a connection until that fails, and its cookie."""
 
-    def __init__(self, name, authority, keeps_connection):
-        self.name, self.keeps_connection = name, keeps_connection
-        self.tls = ssl.create_default_context(cafile=authority)
+    def __init__(self, tls, address=""):
+        self.tls, self.address = tls, address
         self.resolver = dns.resolver.Resolver()
         self.resolver.cache, self.resolver.lifetime = dns.resolver.Cache(), PATIENCE
         self.connection = self.cookie = None
+
+    def request(self, method, path, expected, body=None):
+        if not self.connection:
+            address = self.resolver.resolve(NAME)[0].address
+            self.connection = http.client.HTTPConnection(NAME)
+            plain = socket.create_connection((address, 443), PATIENCE, (self.address, 0))
+            self.connection.sock = self.tls.wrap_socket(plain, server_hostname=NAME)
+            self.connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.connection.request(method, path, body, {"Cookie": self.cookie} if self.cookie else {})
+        response = self.connection.getresponse()
+        text = response.read().decode()
+        if response.will_close:
+            self.disconnect()
+        if response.status not in expected:
+            raise http.client.HTTPException(f"{method} {path}: {response.status} {text.strip()[:80]}")
+        return response, text
+
+    def disconnect(self):
+        if self.connection:
+            self.connection.close()
+        self.connection = None
+
+    def drop_closed_connection(self):
+        """A browser notices when the server closes an idle connection."""
+        if self.connection and select.select([self.connection.sock], [], [], 0)[0]:
+            self.disconnect()
+
+
+class Browser(Client):
+    def __init__(self, name, authority, keeps_connection):
+        super().__init__(ssl.create_default_context(cafile=authority))
+        self.name, self.keeps_connection = name, keeps_connection
         self.visits = []
         # The time at which each order was acknowledged, by its item.
         self.orders = {}
@@ -64,26 +96,6 @@ class Browser:
         if f'"{item}"' not in self.request("GET", "/api/orders", [200])[1]:
             raise http.client.HTTPException("the order is not in the list")
         return response.headers["X-Served-By"]
-
-    def request(self, method, path, expected, body=None):
-        if not self.connection:
-            address = self.resolver.resolve(NAME)[0].address
-            self.connection = http.client.HTTPConnection(NAME)
-            self.connection.sock = self.tls.wrap_socket(socket.create_connection((address, 443), PATIENCE), server_hostname=NAME)
-            self.connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.connection.request(method, path, body, {"Cookie": self.cookie} if self.cookie else {})
-        response = self.connection.getresponse()
-        text = response.read().decode()
-        if response.will_close:
-            self.disconnect()
-        if response.status not in expected:
-            raise http.client.HTTPException(f"{method} {path}: {response.status} {text.strip()[:80]}")
-        return response, text
-
-    def disconnect(self):
-        if self.connection:
-            self.connection.close()
-        self.connection = None
 
     def outages(self, since):
         """Returns each run of failed visits after `since`, from the first one's start to the start of the next good one, or to now."""

@@ -8,6 +8,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import partial
 from browsers import Browsers
 from deployment import GROUPS, Deployment
 from faults import FAULTS, power_loss
@@ -108,7 +109,7 @@ def run_deployment(options):
             try:
                 print(f"ok     the guide, from empty hosts to the drills, in {deployment.install():.0f} s")
                 deployment.settle()
-                passed = run_part(deployment, Browsers(directory / "web-ca.crt"), options)
+                passed = run_part(deployment, options)
             finally:
                 deployment.heal()
                 deployment.save_logs()
@@ -120,22 +121,32 @@ def run_deployment(options):
     return int(not passed)
 
 
-def run_part(deployment, browsers, options):
+def raise_budget(deployment):
+    """Each strike stands for a single fault. The default budget would end the failovers after the third."""
+    deployment.shell("""sed -i '/^mode = /a budget = { switches = 100, window = "1h" }' prod/cluster.toml""")
+    deployment.biplane("config apply prod/cluster.toml --yes")
+
+
+def run_part(deployment, options):
+    if options.part == "ordinary":
+        return partial.ordinary_day(deployment, int(*options.names or [3600]))
+    if options.part == "partial":
+        raise_budget(deployment)
+        return partial.strike_all(deployment, options.names)
+    browsers = Browsers(deployment.dir / "web-ca.crt")
     if options.part == "quiet":
         return quiet(deployment, browsers, int(*options.names or [1800]))
     if options.part == "quick":
         strikes = [("gateway-restarted", ["east"]), ("gateway-hung", ["east"]), ("site-killed", ["east"])]
         return all([strike_in_turn(deployment, browsers, name, only) for name, only in strikes])
-    # Each strike stands for a single fault. The default budget would end the failovers after the third.
-    deployment.shell("""sed -i '/^mode = /a budget = { switches = 100, window = "1h" }' prod/cluster.toml""")
-    deployment.biplane("config apply prod/cluster.toml --yes")
+    raise_budget(deployment)
     results = [SCENARIOS[it](deployment, browsers) if it in SCENARIOS else strike_in_turn(deployment, browsers, it) for it in options.names]
     return all(results)
 
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign production")
-    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "quiet", "quick"])
+    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick"])
     parser.add_argument("names", nargs="*")
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--binary", type=Path)
@@ -144,8 +155,7 @@ def main():
     if os.environ.get(namespaces.INSIDE):
         return run_deployment(options)
     shares = [options.names]
-    if options.part == "faults":
-        known = [*FAULTS, *SCENARIOS]
+    if known := {"faults": [*FAULTS, *SCENARIOS], "partial": partial.NAMES}.get(options.part):
         require(set(options.names) <= set(known), f"the faults are: {', '.join(known)}")
         shares = [share for job in range(options.jobs) if (share := (options.names or known)[job :: options.jobs])]
     exit_unless_installed(PROGRAMS + sites.TOOLS, ["psycopg2"], root=True)

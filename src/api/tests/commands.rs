@@ -322,6 +322,7 @@ async fn gateway_report_is_queued_only_if_valid_and_names_match() {
         lost: [(shop(), 2)].into(),
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
+        served: BTreeMap::new(),
     };
     assert_eq!(*node.reports.lock().unwrap(), [expected]);
     put("/v1/gateways/other", report).await.problem(422);

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use biplane_kernel::controller::{StepRecord, SwitchoverRecord};
 use biplane_kernel::ledger::{self, Months};
+use biplane_kernel::served::UserImpact;
 use biplane_kernel::switchover::{DONE_STEPS, DataLoss, FailedCheck, Kind, State, Step};
 use biplane_model::{HealthState, OutageId, Verification, VerificationResult, WallTime, whole_ms};
 use serde::Serialize;
@@ -44,6 +45,9 @@ pub(super) struct Incident {
     /// For a database, the acknowledged writes that were lost.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) data: Option<DataLoss>,
+    /// The requests that failed for users, and those that retries saved.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) users: Option<UserImpact>,
 }
 
 /// A service that was down.
@@ -90,6 +94,7 @@ impl Incident {
             located: if by_quorum || outage { located(record) } else { Vec::new() },
             stages: stages(record, outage.then_some(goals)),
             data: record.handover.data.clone(),
+            users: record.impact.users.clone(),
         };
         incident.summary = incident.sentences(record);
         incident
@@ -115,7 +120,7 @@ impl Incident {
             sentences.push(if what.is_empty() {
                 // Without votes against it, the source may be a plane that never ran the group.
                 let by_quorum = Kind::from_name(&record.kind).is_some_and(Kind::by_ballots);
-                let reason = if by_quorum { reason.as_str() } else { "" };
+                let reason = if by_quorum || record.shift.is_some() { reason.as_str() } else { "" };
                 format!("From {began}, {group} had an outage{reason}.")
             } else {
                 format!(
@@ -123,6 +128,7 @@ impl Incident {
                     what.join(", ")
                 )
             });
+            sentences.extend(self.users.as_ref().map(super::outage::impact_sentence));
             sentences.extend(super::outage::failed_check_sentences(&self.failed_checks));
         } else {
             sentences.push(format!(
@@ -176,7 +182,9 @@ impl Incident {
             sentences.push(format!("Skipped{by}: {}.", skipped.join(", ")));
         }
         sentences.extend(data::sentences(record));
-        if let Some(lost) = record.impact.connections_lost {
+        // Beside the impact on users, no lost connection would only reassure.
+        let lost = record.impact.connections_lost.filter(|it| *it > 0 || self.users.is_none());
+        if let Some(lost) = lost {
             let missed =
                 if self.outage { " Users who reached no gateway are not counted." } else { "" };
             sentences.push(connections_lost(lost) + missed);
@@ -297,7 +305,8 @@ fn stages(record: &SwitchoverRecord, goals: Option<&Goals>) -> Vec<Stage> {
     // Report a recovery only if some path was proven to work and none is broken, or if the record
     // has no verification.
     let serves =
-        record.impact.verification.as_ref().is_none_or(|it| it.proven > 0 && !it.is_broken());
+        record.impact.verification.as_ref().is_none_or(|it| it.proven > 0 && !it.is_broken())
+            && record.impact.users.as_ref().is_none_or(|it| it.ongoing().is_none());
     if let Some(done) = find(&DONE_STEPS).filter(|_| record.state == State::Done && serves) {
         stage("recovered", done, goals.map(|goals| goals.recover));
     }

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use biplane_kernel::ledger::{Outage, OutageResult};
+use biplane_kernel::served::UserImpact;
 use biplane_kernel::switchover::FailedCheck;
-use biplane_model::{Stamp, whole_ms};
+use biplane_model::{GatewayName, Stamp, whole_ms};
 
 use super::incident::{FailedService, Incident, Stage, format_utc};
 use super::months::table;
@@ -16,6 +17,42 @@ use crate::output::render::millis;
 /// Returns one sentence for each failed check.
 pub(super) fn failed_check_sentences(checks: &[FailedCheck]) -> impl Iterator<Item = String> {
     checks.iter().map(|check| format!("Failed {check}."))
+}
+
+/// Describes what users got.
+pub(super) fn impact_sentence(users: &UserImpact) -> String {
+    let UserImpact { requests, failed, saved, unknown, .. } = users;
+    let mut sentences = Vec::new();
+    if let Some((first, last)) = users.first_failure.zip(users.last_failure) {
+        let (from, saved) = (format_utc(first), Some(*saved).filter(|saved| *saved > 0));
+        let saved = saved.map(|it| format!(", and retries saved {it} more")).unwrap_or_default();
+        let until = if users.ongoing().is_some() {
+            "so far".to_owned()
+        } else {
+            format!("to {}", format_utc(last))
+        };
+        sentences.push(format!(
+            "From {from} {until}, {failed} of {requests} requests failed for users{saved}."
+        ));
+    } else if *requests > 0 {
+        sentences.push(format!(
+            "None of the {} that gateways counted failed.",
+            count_of(*requests, "request")
+        ));
+    }
+    sentences.extend(users.failing.as_ref().map(|it| format!("On the plane, {}.", it.reason())));
+    if !unknown.is_empty() {
+        let names: Vec<&str> = unknown.iter().map(GatewayName::as_str).collect();
+        sentences.push(format!(
+            "What users got at {} is unknown, because of a restart or missing reports.",
+            names.join(", ")
+        ));
+    }
+    sentences.join(" ")
+}
+
+fn count_of(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Returns an upper bound on the milliseconds from the fault to `until`.
@@ -36,6 +73,7 @@ impl Incident {
             failed_checks: outage.failed_checks.clone(),
             stages: stages(outage, goals),
             data: None,
+            users: outage.users.clone(),
         }
     }
 }
@@ -43,7 +81,12 @@ impl Incident {
 fn summary(outage: &Outage) -> Vec<String> {
     let Outage { group, plane, .. } = outage;
     let began = format_utc(outage.detected.wall);
-    let mut sentences = vec![format!("From {began}, {group} failed on its active plane, {plane}.")];
+    let mut sentences = vec![if outage.found_by_gateways {
+        format!("At {began}, gateways found that users of {group} failed on {plane}.")
+    } else {
+        format!("From {began}, {group} failed on its active plane, {plane}.")
+    }];
+    sentences.extend(outage.users.as_ref().map(impact_sentence));
     sentences.extend(failed_check_sentences(&outage.failed_checks));
     for delay in &outage.held {
         sentences.push(format!("It was not moved for {}: {}.", millis(delay.ms), delay.why));
@@ -61,6 +104,9 @@ fn summary(outage: &Outage) -> Vec<String> {
             let after =
                 format!("at most {} after the fault", millis(since_fault(outage, end.when)));
             match end.result {
+                OutageResult::Recovered if outage.found_by_gateways => {
+                    format!("Users were served again on {plane} {after}.")
+                }
                 OutageResult::Recovered => format!("The checks on {plane} passed again {after}."),
                 OutageResult::Moved => format!("The group had left {plane} {after}."),
                 OutageResult::Removed => {

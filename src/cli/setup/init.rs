@@ -309,7 +309,7 @@ fn next_commands(options: &InitOptions, cluster: &Cluster) -> Vec<String> {
 /// The commented keys of the template's group that act on what users get.
 const OPTIONS_OF_USERS: &str = "\
     # Act on what users get while the health checks pass (docs/guides/partial-outages.md):\n\
-    # max_errors = 5        # fail over if 5 % of the requests fail; needs two gateways with mode = \"http\"\n\
+    # max_errors = 5        # try the other plane if 5 % of the requests fail; needs gateways with mode = \"http\"\n\
     # when_slow = \"ask\"     # try the other plane with some users if this one is slow; or \"auto\"\n\
     # Or keep users on both planes, and choose them by a cookie (docs/guides/split.md):\n\
     # split = { east = 50, west = 50 }\n\

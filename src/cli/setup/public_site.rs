@@ -184,6 +184,8 @@ fall = 10
 services = ["web", "api"]
 preferred_plane = "{first}"
 mode = "auto"
+# Try the other plane if this percentage of the requests fails while the checks pass.
+max_errors = 5
 
 [databases.db]
 engine = "postgresql"

@@ -6,6 +6,7 @@ import { condition } from "./parts.js";
 import { isBroken } from "./ready.js";
 import { brokenPaths, groupsOn, isAllDown, pathWords, pathsInUse, planesWithTotals, sites } from "./states.js";
 import { hasEnded, isOutage, needsPerson } from "./switchover.js";
+import { allRates, isFailingNow, rateWords } from "./users.js";
 
 export function question({ ask, group }) {
   if (ask.certifies) return `Has ${group.name} stopped on every host of ${ask.certifies.plane}?`;
@@ -79,6 +80,8 @@ export function headline() {
   if (running) return ["moving", "wait", `A ${isOutage(running) ? "failover" : "switchover"} of ${running.group} is under way`];
   const risky = risk();
   if (risky) return ["warn", "warn", risky];
+  const failing = groups.find(it => isFailingNow(it.users));
+  if (failing) return ["warn", "warn", `Requests of ${failing.name} are failing`];
   if (counts.groups === 0) return ["soft", "idle", "The cluster has no groups yet"];
   return ["fine", "up", counts.groups === 1 ? `${groups[0].name} is healthy` : `All ${count(counts.groups, "group")} are healthy`];
 }
@@ -108,7 +111,9 @@ export function whereabouts() {
 export function totals(isSaid) {
   const { groups, unhealthy, without_standby: exposed, not_ready: notReady, unusual: slow, frozen, alarms } = live.overview.counts;
   const waiting = live.overview.switchovers.filter(needsPerson).length;
+  const rates = isCurrent() && allRates(live.overview.users);
   return [
+    rates && rateWords(rates),
     !isSaid && `${(groups - unhealthy).toLocaleString("en")} of ${count(groups, "group")} healthy`,
     waiting && `${count(waiting, "switchover")} waiting for an operator`,
     exposed && `${exposed.toLocaleString("en")} without a standby`,

@@ -7,6 +7,7 @@ import { moment, span, stop } from "./format.js";
 import { live, read } from "./live.js";
 import { bad, groupLink, heading, loaded, prose, section, switchoverLink, table, timeline, when } from "./parts.js";
 import { againstGoal, failedChecks } from "./switchover.js";
+import { impactWords } from "./users.js";
 
 const sinceFault = (outage, { at }) => outage.seen_within_ms + at - outage.detected.at;
 const ENDS = { recovered: "the plane recovered", moved: "the group moved", removed: "the group was removed" };
@@ -14,7 +15,7 @@ const ENDS = { recovered: "the plane recovered", moved: "the group moved", remov
 export function outageTable(outages) {
   return table(["When", "Group", "Plane", "Cause", "End", "Lasted at most"], outages, it => it.id, it => [
     h("a", { href: `#/outage/${it.id}` }, moment(it.detected.wall)), groupLink(it.group), it.plane,
-    (it.failed_checks?.find(check => check.plane === it.plane))?.saw ?? "not recorded",
+    (it.failed_checks?.find(check => check.plane === it.plane))?.saw ?? (it.found_by_gateways ? "requests failed" : "not recorded"),
     it.end ? ENDS[it.end.result] : bad("not over"), it.end && span(sinceFault(it, it.end.when)),
   ], "No outage is recorded.");
 }
@@ -29,6 +30,7 @@ function incident(outage) {
     heading(`${group} ${end ? "failed" : "has failed"} on ${plane}`,
       ["Outage ", id, " of ", groupLink(group), ", ", moment(detected.wall)]),
     h("section.card", { "aria-label": "Summary", class: !end && "urgent" },
+      outage.users && h("p", h("b", impactWords(outage.users))),
       h("p", end ? `It ended when ${ENDS[end.result]}. ` : "It is not over. ",
         switchover ? ["It led to switchover ", switchoverLink(switchover), "."] : `There ${end ? "was" : "has been"} no switchover.`),
       held.map(it => h("p", prose(`It was not moved for ${span(it.ms)}: ${stop(it.why)}`)))),

@@ -12,6 +12,7 @@ import {
   UNKNOWN, brokenLinks, brokenPaths, dnsState, failingOn, failoverState, gatewaysState, groupsOn, mayNotRun, memberState, pathWords,
   percentOn, planeTotal, planesWithTotals, processes, sites,
 } from "./states.js";
+import { isFailingNow, rateWords } from "./users.js";
 
 /** The most groups that the picture lists. `picture.css` has a row for each. */
 const ROWS = 6;
@@ -38,11 +39,13 @@ function route(plane, other, brief) {
   const broken = brokenPaths(plane.name).filter(it => !brief || it.in_use || !plane.routed);
   const failing = failingOn(plane);
   const named = broken.slice(0, brief ? 1 : PATHS);
-  const isBroken = plane.routed > 0 ? broken.some(it => it.in_use) || failing : broken.length;
+  const rates = isCurrent() && live.overview.users?.[plane.name];
+  const isBroken = plane.routed > 0 ? broken.some(it => it.in_use) || failing || isFailingNow(rates) : broken.length;
   const tone = isBroken ? "broken" : isCurrent() && plane.routed > 0 && "intact";
   return h("div.route", { class: [plane.routed > 0 && "used", tone].filter(Boolean).join(" "), "data-plane": plane.name },
     h("p.who", !isCurrent() && !brief && "Last known: ", h("b", routeWords(plane, other)),
       unseen(plane.routed ? ` are sent to ${plane.name}.` : ` is ${plane.name}.`)),
+    rates && !brief && h("p.rates", { class: isFailingNow(rates) && "wrong" }, rateWords(rates)),
     failing > 0 && !brief && h("p.fault", marked("wrong", "down",
       failing === plane.routed ? "sent to a failing plane" : `${count(failing, "group")} failing here`)),
     named.map(link => h("p.fault", { title: link.text }, marked("wrong", "down", brief ? "broken path" : pathWords(link),
@@ -167,5 +170,7 @@ export function picture({ brief = false, limit = ROWS } = {}) {
       h("div.elsewhere", elsewhere.map(site => h("div.site", { key: site.name, class: site.lost && "lost" },
         !brief && siteTitle(site), residents(site, brief))),
       unplaced.length > 0 && h("div.site", { key: "" }, h("p.title", "Site unknown"), residents({ members: [], processes: unplaced })))),
-    !brief && h("p.legend", "Arrows show where the routes send users. They do not prove that users are served."));
+    !brief && h("p.legend", live.overview.users
+      ? "Arrows show where the routes send users, and what gateways counted in the last ten seconds."
+      : "Arrows show where the routes send users. They do not prove that users are served."));
 }

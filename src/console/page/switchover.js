@@ -12,6 +12,7 @@ import {
   ago, bad, eventWords, good, groupLink, heading, isEcho, loaded, moving, prose, section, switchoverLink, table, timeline, when,
 } from "./parts.js";
 import { arrival, isBroken, isUnverified } from "./ready.js";
+import { impactWords } from "./users.js";
 
 export const hasEnded = ({ state }) => ["done", "undone", "overtaken"].includes(state);
 const step = (record, ...names) => record.steps.find(it => names.includes(it.step));
@@ -107,7 +108,8 @@ export function summary(record) {
     !record.verification && converging.length > 0 && `These had not confirmed the new route yet: ${converging.join(", ")}.`,
     skipped.length > 0 && `Skipped: ${skipped.join("; ")}.`,
     lossWords(record),
-    lost != null && (lost ? `Gateways lost ${count(lost, "connection")}.` : "Gateways counted no lost connection."),
+    impactWords(record.users),
+    (lost || (lost === 0 && !record.users)) && (lost ? `Gateways lost ${count(lost, "connection")}.` : "Gateways counted no lost connection."),
   ].filter(Boolean);
 }
 

@@ -6,17 +6,19 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use biplane_kernel::served::Answer;
 use biplane_model::{PlaneName, RouteEntry};
 use hyper::body::Incoming;
 use hyper::{Response, StatusCode};
 use tokio::time::{Instant, timeout};
 
+use super::body::ReadAhead;
 use super::failure::Failure;
 use super::front::Backend;
 use super::pool::Checkout;
 use super::request::{Kind, Outgoing};
 use super::session::Session;
-use super::subject::Subject;
+use super::visit::Visit;
 use crate::destination::Destination;
 use crate::lane::{Lane, RequestOutcome};
 use crate::limits;
@@ -26,6 +28,8 @@ use crate::servers::{ServerFault, Tried};
 pub(super) struct PlaneResponse {
     pub(super) response: Response<Incoming>,
     pub(super) connection: Checkout,
+    /// The start of the body, if it has been read already.
+    pub(super) ahead: Option<Box<ReadAhead>>,
 }
 
 /// The result of an attempt.
@@ -41,8 +45,8 @@ pub(super) struct Exchange<'a> {
     pub(super) has_login: bool,
     /// The outcome to record for the attempt that loses a hedge.
     pub(super) loser: OnceLock<RequestOutcome>,
-    /// Present if the request's group has `max_errors`.
-    pub(super) subject: Option<Box<Subject>>,
+    /// Absent for a probe.
+    pub(super) visit: Option<Box<Visit>>,
 }
 
 /// Counts an attempt exactly once, even if it is dropped.
@@ -58,16 +62,9 @@ impl AttemptCounter<'_> {
     fn finish(&mut self, served: Option<RequestOutcome>, now: Instant) {
         self.counted = true;
         let Some(served) = served.filter(|_| !self.exchange.request.is_probe) else { return };
-        let Exchange { session, entry, backend, subject, request, .. } = self.exchange;
         self.lane.served(served, now);
-        // Errors during a `delay` drill are real ones, except for the timeouts that it causes.
-        let is_of_drill = served == RequestOutcome::Timeout && self.exchange.is_delayed();
-        if let Some(subject) = subject.as_ref().filter(|_| !is_of_drill) {
-            subject.note(&self.lane.plane, served, &backend.settings.retry_statuses);
-        }
-        if served != RequestOutcome::Cancelled {
-            let client = request.user.address;
-            session.shared().counts.count(entry, &self.lane.plane, client, served.wait());
+        if let Some(visit) = &self.exchange.visit {
+            visit.note(self.exchange, &self.lane.plane, served);
         }
         self.exchange.mirror(&self.lane.plane, served);
     }
@@ -119,6 +116,10 @@ impl Exchange<'_> {
         let outcome = match injected {
             Ok(now) => self.on_servers(&count.lane, now).await,
             Err(failure) => Err(failure),
+        };
+        let outcome = match outcome {
+            Ok(answer) if self.is_sample_on(plane) => Box::pin(ReadAhead::fill(answer)).await,
+            outcome => outcome,
         };
         let now = outcome.as_ref().map_or_else(|_| Instant::now(), |it| it.connection.used);
         let served = match &outcome {
@@ -189,9 +190,18 @@ impl Exchange<'_> {
         }
     }
 
-    /// Returns whether a response has one of `retry_statuses`.
+    /// Returns whether a response has one of `retry_statuses`, or is a sample without a success. The
+    /// user's own plane may have a better one.
     pub(super) fn is_error(&self, answer: &PlaneResponse) -> bool {
-        self.backend.settings.retry_statuses.contains(&answer.response.status().as_u16())
+        let (status, listed) =
+            (answer.response.status().as_u16(), &self.backend.settings.retry_statuses);
+        listed.contains(&status)
+            || (Answer::of_status(status, listed) != Answer::Success
+                && self.is_sample_on(answer.connection.to.plane()))
+    }
+
+    pub(super) fn is_sample_on(&self, plane: &PlaneName) -> bool {
+        self.visit.as_ref().is_some_and(|visit| visit.is_sample_on(self.entry, plane))
     }
 
     /// Sends the request to a server of a plane. If that one fails it, one other server gets it.

@@ -1,14 +1,20 @@
 //! The body of a response, which is streamed.
 
+use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use biplane_kernel::served::FailureKind;
 use bytes::{Buf, Bytes};
 use http_body_util::Full;
-use hyper::Version;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
+use hyper::header::CONTENT_TYPE;
+use hyper::{HeaderMap, Version};
+use tokio::time::{Instant, timeout};
 
+use super::attempt::{Outcome, PlaneResponse};
 use super::failure::Failure;
 use super::front::Backend;
 use super::grpc::{self, WholeMessages};
@@ -16,6 +22,8 @@ use super::pool::{Checkout, Connection};
 use super::record::Record;
 use super::request::Outgoing;
 use super::session::RequestGuard;
+use super::visit::Visit;
+use crate::limits;
 
 pub(super) type Broken = Box<dyn std::error::Error + Send + Sync>;
 pub(super) type Polled<Data = Bytes> = Poll<Option<Result<Frame<Data>, Broken>>>;
@@ -45,12 +53,94 @@ pub(super) struct PlaneBody {
     /// Returns to the pool when the body is dropped.
     pub(super) connection: Checkout,
     pub(super) backend: Arc<Backend>,
+    pub(super) ahead: Option<Box<ReadAhead>>,
+    /// Counts the request when the body is dropped.
+    pub(super) visit: Option<Box<Visit>>,
+    /// Since when the plane's next piece has been awaited.
+    pub(super) stalled: Option<Instant>,
+}
+
+pub(super) fn is_event_stream(headers: &HeaderMap) -> bool {
+    headers.get(CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(b"text/event-stream"))
+}
+
+/// The start of a body, read before the user gets the head.
+#[derive(Default)]
+pub(super) struct ReadAhead {
+    frames: VecDeque<Frame<Bytes>>,
+    is_whole: bool,
+}
+
+impl ReadAhead {
+    /// Reads the start of a response. Fails if it breaks off there.
+    pub(super) async fn fill(mut answer: PlaneResponse) -> Outcome {
+        if is_event_stream(answer.response.headers()) {
+            return Ok(answer);
+        }
+        let (mut ahead, version) = (Self::default(), answer.response.version());
+        let body = answer.response.body_mut();
+        let read = async {
+            while ahead.bytes() < limits::SAMPLE_READ_AHEAD && !ahead.is_whole {
+                match poll_fn(|context| poll_whole(body, version, context)).await {
+                    Some(frame) => ahead.frames.push_back(frame.map_err(|_| Failure::Broken)?),
+                    None => ahead.is_whole = true,
+                }
+            }
+            Ok(())
+        };
+        timeout(limits::SAMPLE_READ_FOR, read).await.unwrap_or(Ok(()))?;
+        Ok(PlaneResponse { ahead: Some(Box::new(ahead)), ..answer })
+    }
+
+    fn bytes(&self) -> usize {
+        self.frames.iter().filter_map(Frame::data_ref).map(Bytes::len).sum()
+    }
+}
+
+impl Drop for PlaneBody {
+    fn drop(&mut self) {
+        // A client leaves a response of unknown length at any time, so that says nothing.
+        let is_overdue = |since: Instant| {
+            since.elapsed() >= limits::ABANDONED_AFTER
+                && self.body.size_hint().exact().is_some_and(|left| left > 0)
+                && !self.backend.has_own_timeout
+        };
+        if self.stalled.is_some_and(is_overdue)
+            && let Some(visit) = &mut self.visit
+        {
+            visit.broke_off(FailureKind::Timeout);
+        }
+    }
 }
 
 impl PlaneBody {
+    fn poll_plane(&mut self, context: &mut Context<'_>) -> Polled {
+        if let Some(ahead) = self.ahead.as_mut().filter(|it| it.is_whole || !it.frames.is_empty()) {
+            return Poll::Ready(ahead.frames.pop_front().map(Ok));
+        }
+        let polled = poll_whole(&mut self.body, self.version, context);
+        self.stalled = polled.is_pending().then(|| self.stalled.unwrap_or_else(Instant::now));
+        polled
+    }
+
+    fn is_end_stream(&self) -> bool {
+        match &self.ahead {
+            Some(ahead) => ahead.frames.is_empty() && (ahead.is_whole || self.body.is_end_stream()),
+            None => self.body.is_end_stream(),
+        }
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        let hint = self.body.size_hint();
+        match self.ahead.as_ref().zip(hint.exact()) {
+            Some((ahead, left)) => SizeHint::with_exact(left + ahead.bytes() as u64),
+            None => hint,
+        }
+    }
+
     fn poll_frame(&mut self, context: &mut Context<'_>) -> Polled {
         loop {
-            let frame = ready!(poll_whole(&mut self.body, self.version, context)?);
+            let frame = ready!(self.poll_plane(context)?);
             let Some(messages) = &mut self.messages else { return Poll::Ready(frame.map(Ok)) };
             let frame = frame.map(|frame| frame.map_data(|data| messages.push(data)));
             match frame.as_ref().and_then(Frame::data_ref) {
@@ -64,7 +154,14 @@ impl PlaneBody {
     }
 
     /// Counts and logs an error of the body.
-    fn report(&self, error: &Broken) {
+    fn report(&mut self, error: &Broken) {
+        match &mut self.visit {
+            Some(visit) if self.connection.tasks.cut.is_cancelled() => {
+                visit.counted().is_dropped = true
+            }
+            Some(visit) => visit.broke_off(FailureKind::Cut),
+            None => {}
+        }
         let route = &self.backend.route.name;
         metrics::counter!("biplane_gateway_interrupted_responses_total", "route" => route.to_string()).increment(1);
         if self.backend.should_log(Failure::Interrupted) {
@@ -181,7 +278,7 @@ impl Body for ResponseBody {
 
     fn is_end_stream(&self) -> bool {
         match &self.source {
-            Source::Plane(plane) => plane.body.is_end_stream(),
+            Source::Plane(plane) => plane.is_end_stream(),
             Source::Gateway(text) => text.is_end_stream(),
         }
     }
@@ -189,7 +286,7 @@ impl Body for ResponseBody {
     fn size_hint(&self) -> SizeHint {
         match &self.source {
             Source::Plane(plane) if plane.messages.is_some() => SizeHint::new(),
-            Source::Plane(plane) => plane.body.size_hint(),
+            Source::Plane(plane) => plane.size_hint(),
             Source::Gateway(text) => text.size_hint(),
         }
     }

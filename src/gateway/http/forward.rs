@@ -7,30 +7,48 @@
 use std::pin::pin;
 use std::sync::OnceLock;
 
+use biplane_kernel::served::plane_index;
 use biplane_model::PlaneName;
 use futures_util::future::{Either, select};
 use tokio::time::timeout;
 
-use super::attempt::{Exchange, Outcome};
+use super::attempt::{Exchange, Outcome, PlaneResponse};
 use super::failure::Failure;
 use super::front::Backend;
 use super::request::Outgoing;
 use super::session::Session;
-use super::subject::Subject;
+use super::visit::Visit;
 use crate::lane::RequestOutcome;
 use crate::{limits, link};
 
 /// Sends a request according to its route. If a switchover interrupts it, starts over if resending
-/// is allowed.
-pub(super) async fn forward(session: &Session, backend: &Backend, request: &Outgoing) -> Outcome {
+/// is allowed. A response comes with the visit that its body must complete.
+pub(super) async fn forward(
+    session: &Session,
+    backend: &Backend,
+    request: &Outgoing,
+) -> Result<(PlaneResponse, Option<Box<Visit>>), Failure> {
     for _ in 0..=limits::ROUTE_CHANGES {
         let entry = &link::current(&backend.route).await.ok_or(Failure::NoRoute)?;
         let has_login = request.logs_in || session.logins.has(&backend.route);
-        let (loser, subject) = (OnceLock::new(), None);
-        let mut exchange = Exchange { session, backend, entry, request, has_login, loser, subject };
-        match on_planes(&mut exchange).await {
-            Err(Failure::Moved) if request.may_be_sent() => {}
-            outcome => return outcome,
+        let (loser, visit) = (OnceLock::new(), None);
+        let mut exchange = Exchange { session, backend, entry, request, has_login, loser, visit };
+        let outcome = on_planes(&mut exchange).await;
+        let starts_over = matches!(outcome, Err(Failure::Moved)) && request.may_be_sent();
+        if let Some(counted) = exchange.visit.as_mut().map(|visit| visit.counted()) {
+            match &outcome {
+                Ok(answer) => {
+                    counted.served_by = Some(plane_index(entry, answer.connection.to.plane()))
+                }
+                Err(_) if starts_over => counted.attempts = [None; 3],
+                Err(Failure::Moved | Failure::NoLease | Failure::Overloaded) => {
+                    counted.is_dropped = true
+                }
+                Err(_) => {}
+            }
+        }
+        if !starts_over {
+            return outcome.map(|answer| (answer, exchange.visit));
         }
     }
     Err(Failure::Moved)
@@ -40,13 +58,12 @@ async fn on_planes(exchange: &mut Exchange<'_>) -> Outcome {
     let Exchange { backend, entry, request, .. } = *exchange;
     let (first, other) =
         link::planes(&backend.route, entry, request.user.address, Some(&request.headers));
-    let compared = other.filter(|_| !request.is_probe);
-    exchange.subject = compared.and_then(|other| Subject::enrol(exchange, first, other));
+    exchange.visit = Visit::begin(exchange, first, other);
     let exchange = &*exchange;
-    let subject = exchange.subject.as_deref();
+    let visit = exchange.visit.as_deref();
     // A user in the sample must not wait long for an untested plane.
     let (first, other, hedge_after) = match (other, backend.settings.hedge_after) {
-        (Some(other), usual) if subject.is_some_and(Subject::is_diverted) => {
+        (Some(other), usual) if visit.is_some_and(Visit::is_diverted) => {
             (other, Some(first), usual.or(Some(limits::SAMPLE_HEDGE)))
         }
         (other, usual) => (first, other, usual),
@@ -64,7 +81,7 @@ async fn on_planes(exchange: &mut Exchange<'_>) -> Outcome {
     };
     let is_error = outcome.as_ref().is_ok_and(|answer| exchange.is_error(answer));
     if is_error
-        && subject.is_some_and(|subject| subject.plan.control)
+        && visit.is_some_and(|visit| visit.plan.control)
         && let Ok(again @ Ok(_)) =
             Box::pin(timeout(limits::SAMPLE_HEDGE, exchange.attempt(first))).await
     {
@@ -84,6 +101,13 @@ async fn or_else(
     second: impl Future<Output = Outcome>,
 ) -> Outcome {
     let Ok(failed) = failed else { return second.await };
+    if exchange.is_sample_on(plane) {
+        // The user gets what the own plane answers, however long that takes.
+        return match second.await {
+            Err(failure) if failure != Failure::Moved => Ok(failed),
+            own => own,
+        };
+    }
     match timeout(limits::RETRY_WAIT, second).await {
         Ok(outcome) if outcome.is_ok() && !exchange.deserves_retry(&outcome) => {
             // The other plane succeeded, so the first plane was at fault, not the request.

@@ -14,7 +14,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::copy_bidirectional;
 
 use super::attempt::PlaneResponse;
-use super::body::{PlaneBody, ResponseBody, Source};
+use super::body::{PlaneBody, ResponseBody, Source, is_event_stream};
 use super::failure::Failure;
 use super::forward::forward;
 use super::forwarded::REQUEST_ID;
@@ -68,7 +68,8 @@ async fn answer(
     if let Some(port) = mode.redirect_to_https.filter(|_| !request.user.https) {
         return local::redirect(request, port);
     }
-    let PlaneResponse { mut response, connection } = forward(session, backend, request).await?;
+    let (answer, visit) = forward(session, backend, request).await?;
+    let PlaneResponse { mut response, connection, ahead } = answer;
     let is_grpc = request.kind == Kind::Grpc && grpc::is_grpc(response.headers());
     if is_grpc {
         // The gateway may end the call early.
@@ -76,8 +77,22 @@ async fn answer(
     }
     let messages = is_grpc.then(Box::default);
     let (version, backend) = (response.version(), Arc::clone(backend));
-    Ok(response
-        .map(|body| Source::Plane(PlaneBody { body, version, messages, connection, backend })))
+    // A stream has no end to wait for.
+    let visit =
+        visit.filter(|_| request.kind == Kind::Plain && !is_event_stream(response.headers()));
+    Ok(response.map(|body| {
+        let stalled = None;
+        Source::Plane(PlaneBody {
+            body,
+            version,
+            messages,
+            connection,
+            backend,
+            ahead,
+            visit,
+            stalled,
+        })
+    }))
 }
 
 /// Makes the head that the client gets.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use biplane_io::probe::PathConnection;
 use biplane_model::{Endpoint, PlaneName, RoundTrip, RouteEntry, ServiceName};
 use futures_util::FutureExt as _;
-use http_body_util::{BodyExt as _, Limited};
+use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper::header::{HeaderName, HeaderValue};
@@ -32,6 +32,7 @@ use super::request::{Kind, Outgoing};
 use super::rules::PathPrefix;
 use super::settings::MirrorSettings;
 use super::upload::RequestBody;
+use super::visit::pattern_of;
 use crate::destination::Destination;
 use crate::lane::RequestOutcome;
 use crate::mirrored::Pair;
@@ -41,10 +42,6 @@ use crate::{limits, proxy, upstream};
 
 /// The header that marks a copy. Its value is the name of the gateway.
 const MARK: HeaderName = HeaderName::from_static("biplane-mirror");
-/// Number of segments by which results are grouped.
-const SEGMENTS: usize = 3;
-/// A longer segment counts as an id.
-const SEGMENT_BYTES: usize = 24;
 
 /// The mirroring of one route on one listener.
 pub(super) struct Mirror {
@@ -60,12 +57,12 @@ pub(super) struct Mirror {
 
 /// Picks a share of a stream of requests.
 #[derive(Debug, Default)]
-pub(super) struct Sample(AtomicU64);
+pub(crate) struct Sample(AtomicU64);
 
 impl Sample {
     /// Returns whether the next request is among `percent`. The count is scrambled, because every
     /// n-th request may always be for the same page.
-    pub(super) fn picks(&self, percent: u8) -> bool {
+    pub(crate) fn picks(&self, percent: u8) -> bool {
         const ODD: u64 = 0x9E37_79B9_7F4A_7C15;
         let mixed = self.0.fetch_add(1, Ordering::Relaxed).wrapping_mul(ODD);
         ((mixed ^ (mixed >> 32)).wrapping_mul(ODD) >> 32) % 100 < u64::from(percent)
@@ -131,20 +128,6 @@ fn is_normal(path: &str) -> bool {
         && !path.contains(['\\', ';'])
         && !path.split('/').any(|segment| matches!(segment, "." | ".."))
         && escapes.all(|byte| byte.is_some_and(|byte| !is_needless(byte)))
-}
-
-/// Returns the name under which a path's results are grouped: its first segments, with `*` for ids.
-fn pattern_of(path: &str) -> String {
-    let is_id = |segment: &str| {
-        let digits = segment.bytes().filter(u8::is_ascii_digit).count();
-        segment.len() > SEGMENT_BYTES
-            || digits > 2
-            || digits == segment.len()
-            || segment.contains(['@', '%'])
-    };
-    let segments = path.split('/').filter(|segment| !segment.is_empty()).take(SEGMENTS);
-    let segments: Vec<&str> = segments.map(|it| if is_id(it) { "*" } else { it }).collect();
-    format!("/{}", segments.join("/"))
 }
 
 /// Returns the plane that has no users and is neither down nor excluded, if the group may use both.
@@ -231,26 +214,21 @@ impl MirroredRequest {
             Tasks { cut: shared.stop.child_token(), tracker: shared.upstreams.tasks.clone() };
         let _closes_connection = tasks.cut.clone().drop_guard();
         let compare = async {
-            let (standby, body) = match path.send(request, &tasks).await {
+            let standby = match path.send(request, &tasks).await {
                 Ok((response, wait)) => {
                     let labels =
                         [("route", route.name.to_string()), ("plane", to.plane().to_string())];
                     metrics::histogram!("biplane_gateway_mirror_duration_seconds", &labels)
                         .record(wait);
-                    (RequestOutcome::Status(response.status().as_u16(), wait), Some(response))
+                    let status = RequestOutcome::Status(response.status().as_u16(), wait);
+                    if breaks_off(response).await { RequestOutcome::Error } else { status }
                 }
                 Err(CopyError::Local) => return count(&route.name, to.plane(), "skipped"),
-                Err(CopyError::Plane) => (RequestOutcome::Error, None),
+                Err(CopyError::Plane) => RequestOutcome::Error,
             };
             let pair = Pair { active, standby };
             count(&route.name, to.plane(), pair.agreement().label());
             shared.mirrored.record(&to.entry, to.plane(), &paths, pair);
-            if let Some(response) = body {
-                // Read the body, so that the server does its whole work and logs no aborted request.
-                let mut body = Limited::new(response.into_body(), limits::MIRROR_BODY_BYTES);
-                let discard = async { while let Some(Ok(_)) = body.frame().await {} };
-                let _ = timeout(limits::MIRROR_TIMEOUT, discard).await;
-            }
         };
         tokio::select! {
             biased;
@@ -258,6 +236,22 @@ impl MirroredRequest {
             () = compare => {}
         }
     }
+}
+
+/// Reads a body, so that the server does its whole work, and returns whether it breaks off. One that
+/// is too long or too slow to be read to its end does not.
+async fn breaks_off(response: Response<Incoming>) -> bool {
+    let (mut body, mut read) = (response.into_body(), 0);
+    let discard = async {
+        while read < limits::MIRROR_BODY_BYTES
+            && let Some(frame) = body.frame().await
+        {
+            let Ok(frame) = frame else { return true };
+            read += frame.data_ref().map_or(0, bytes::Bytes::len);
+        }
+        false
+    };
+    timeout(limits::MIRROR_TIMEOUT, discard).await.unwrap_or(false)
 }
 
 /// The reason why a copy got no response.

@@ -48,14 +48,15 @@ mod server;
 mod session;
 mod settings;
 mod socket;
-mod subject;
 mod target;
 mod tls;
 mod upload;
+mod visit;
 
 pub use files::ListenerFiles;
 pub(super) use front::HttpFrontend;
 pub use header_changes::{HeaderChange, HeaderChanges, HeaderError};
+pub(super) use mirror::Sample;
 pub(super) use protocol::PlaneProtocol;
 pub use rules::{HostPattern, PathPrefix, Rule};
 pub(super) use server::serve;

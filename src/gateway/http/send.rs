@@ -236,7 +236,7 @@ impl Exchange<'_> {
         } else if hop.closes || completes_login {
             connection.owner = Owner::Request;
         }
-        Ok(PlaneResponse { response, connection })
+        Ok(PlaneResponse { response, connection, ahead: None })
     }
 
     fn log_no_response(&self, to: &Destination, why: &str, reused: bool) {

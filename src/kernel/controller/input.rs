@@ -19,6 +19,7 @@ use crate::drill::{DrillKind, FaultRequest};
 use crate::experiment::Observation;
 use crate::lease::{DatabaseReport, Holder, Renewal, Run, Unwell};
 use crate::ledger::{Cluster, MemberWish, ShiftControl, TokenChange};
+use crate::served::ServedReport;
 use crate::shift::Traffic;
 use crate::switchover::{AcceptedLoss, Intervention};
 use crate::zone::EpochRecord;
@@ -58,7 +59,7 @@ pub enum Input {
     Request(#[serde(with = "as_text")] ClientRequest),
     /// A gateway saw a failure on the way to a plane.
     Hint(DataPlaneHint),
-    /// A gateway reports the routes that it follows. The report has no `users`, because journals
+    /// A gateway reports the routes that it follows. The report has no `users` or `served`, because journals
     /// store it without field names. `Input::from` chooses the variant for a report.
     Gateway(#[serde(deserialize_with = "report_without_users")] GatewayReport),
     /// Logins that this node's API has refused since the last such input.
@@ -96,7 +97,8 @@ pub enum Input {
 
 impl From<GatewayReport> for Input {
     fn from(report: GatewayReport) -> Self {
-        if report.users.is_empty() { Self::Gateway(report) } else { Self::GatewayWithUsers(report) }
+        let is_plain = report.users.is_empty() && report.served.is_empty();
+        if is_plain { Self::Gateway(report) } else { Self::GatewayWithUsers(report) }
     }
 }
 
@@ -112,8 +114,17 @@ fn report_without_users<'de, D: Deserializer<'de>>(from: D) -> Result<GatewayRep
     }
     let Stored { gateway, incarnation, groups, connections_failed, lost, traffic } =
         Stored::deserialize(from)?;
-    let users = BTreeMap::new();
-    Ok(GatewayReport { gateway, incarnation, groups, connections_failed, lost, traffic, users })
+    let (users, served) = Default::default();
+    Ok(GatewayReport {
+        gateway,
+        incarnation,
+        groups,
+        connections_failed,
+        lost,
+        traffic,
+        users,
+        served,
+    })
 }
 
 impl Input {
@@ -436,6 +447,9 @@ pub struct GatewayReport {
     /// For each group with `max_errors`, what its users get on each plane.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub users: BTreeMap<GroupName, Vec<Observation>>,
+    /// For each group with users, what they have got since the process started.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub served: BTreeMap<GroupName, ServedReport>,
 }
 
 /// The result of an effect.

@@ -369,6 +369,17 @@ pub const FINAL_POSITION_WAIT: Duration = Duration::from_secs(2);
 pub const OBSERVATIONS_LAST: Duration = Duration::from_secs(3);
 /// Pause before the leader renews the evidence that users fail.
 pub const USER_ERRORS_AGAIN: Duration = Duration::from_secs(2);
+/// Interval at which the leader logs the counts of failing users in the first minute of an outage.
+/// Later it does so a third as often.
+pub const IMPACT_LOGGED: Duration = Duration::from_secs(3);
+/// Time for which a controller keeps the record of a gateway process that has fallen silent.
+pub const RECORD_KEPT: Duration = Duration::from_secs(10 * 60);
+/// Time over which the request and error rates of a group are averaged.
+pub const RATES_OVER: Duration = Duration::from_secs(10);
+/// Interval at which those rates are computed.
+pub const RATES_EVERY: Duration = Duration::from_secs(2);
+/// Maximum number of gateways that check the pages on which another gateway's users fail.
+pub const PAGE_CHECKERS: usize = 2;
 /// Maximum number of groups in which a controller reports a slow active plane at a time.
 pub const SLOW_GROUPS: usize = 200;
 /// Longest delay before a controller reconnects to another.

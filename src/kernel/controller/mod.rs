@@ -97,6 +97,7 @@ pub use peer::RelayedReportPart;
 pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};
 pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
+pub use users::records::UserRates;
 pub use versions::{Raise, UpgradeShown};
 pub use view::database::{DatabaseSummary, ServerSummary};
 pub use view::distance::{RoundTrips, SiteRoundTrip};

@@ -156,6 +156,7 @@ impl Controller {
             Applied::Configured => {
                 self.adopt_config();
                 self.soft.losses.keep(&self.cx.ledger);
+                self.soft.served.keep(&self.cx.ledger);
                 log_config(&self.cx.ledger, &mut self.out);
             }
             Applied::Members => self.forget_removed_controllers(),
@@ -202,6 +203,7 @@ impl Controller {
             Applied::GatewayRemoved(name) => {
                 self.soft.gateways.remove(name);
                 self.soft.losses.forget(name);
+                self.soft.served.forget(name);
                 self.soft.paths.remove(name);
             }
             Applied::Drill(id) => log_drill(&self.cx.ledger, &mut self.out, *id),

@@ -13,6 +13,7 @@ use super::observer::seen::seen_frame;
 use super::observer::unrunnable::UNASKED;
 use super::paths::registry::pass_on;
 use super::peer::{ObserverHeartbeat, PeerMessage};
+use super::users::records::GatewayRecords;
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
 use crate::ledger::{Command, Ledger, MemberCommand};
@@ -57,6 +58,10 @@ impl Controller {
                 self.soft.losses.pass_on(&self.cx, &mut self.out, &report);
                 self.soft.comparing.on_traffic(&self.cx, &report.gateway, &report.traffic);
                 self.soft.shifting.pass_on(&self.cx, &mut self.out, &report);
+                if let Some(records) = GatewayRecords::of(&report) {
+                    records.pass_on(&self.cx, &mut self.out, &self.soft.peers);
+                    self.on_records(records);
+                }
                 self.soft.users.pass_on(&self.cx, &mut self.out, &report);
                 self.on_gateway(report);
             }
@@ -173,6 +178,11 @@ impl Controller {
             }
             PeerMessage::Users(gateway, observations) => {
                 self.soft.users.on_observations(&self.cx, gateway, observations);
+            }
+            PeerMessage::Served(json) => {
+                if let Ok(records) = read_json(&json) {
+                    self.on_records(records);
+                }
             }
             PeerMessage::Slow(json) => {
                 if let Ok(findings) = read_json(&json) {
@@ -339,6 +349,11 @@ impl Controller {
         Some(kept)
     }
 
+    fn on_records(&mut self, records: GatewayRecords) {
+        let shown = self.soft.served.on_records(&self.cx, records);
+        self.soft.paths.show_users(&mut self.out, shown);
+    }
+
     fn on_gateway(&mut self, report: GatewayReport) {
         let paths = self.soft.paths.reports().last_of(&report.gateway);
         let kind = paths.map(|paths| paths.kind).unwrap_or_default();
@@ -398,6 +413,8 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::FreezeWindow { .. }
             | Command::Lag { .. }
             | Command::UsersFail { .. }
+            | Command::Impact { .. }
+            | Command::TrialFailed { .. }
             | Command::WayIn { .. }
             | Command::Relieve(_)
             | Command::Lost { .. }

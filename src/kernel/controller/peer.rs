@@ -89,6 +89,8 @@ pub(super) enum PeerMessage {
     /// The sender's findings against active planes, by group, as JSON. Sent to controllers that
     /// support ruleset 12.
     Slow(#[serde(with = "serde_bytes")] Vec<u8>),
+    /// A gateway's records of what users got, as JSON. Sent to controllers that support ruleset 13.
+    Served(#[serde(with = "serde_bytes")] Vec<u8>),
 }
 
 /// The part of a [`GatewayReport`] that controllers relay in one message. Loss and traffic counters
@@ -119,6 +121,7 @@ impl From<RelayedGatewayReport> for GatewayReport {
             lost: BTreeMap::new(),
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
+            served: BTreeMap::new(),
         }
     }
 }
@@ -301,6 +304,7 @@ mod tests {
             lost: BTreeMap::new(),
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
+            served: BTreeMap::new(),
         };
         let lost = BTreeMap::from([(group.clone(), 300)]);
         let losses = PeerMessage::Losses(gateway.clone(), Incarnation(4), lost);

@@ -234,6 +234,8 @@ fn weight_of(command: &Command) -> usize {
         | Command::RewindTime { .. }
         | Command::Lag { .. }
         | Command::UsersFail { .. }
+        | Command::Impact { .. }
+        | Command::TrialFailed { .. }
         | Command::WayIn { .. }
         | Command::Relieve(_)
         | Command::Lost { .. }

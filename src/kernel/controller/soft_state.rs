@@ -27,6 +27,7 @@ use super::shift::compare::Shifting;
 use super::switchover::awaited::Awaited;
 use super::switchover::losses::Losses;
 use super::users::errors::UserReports;
+use super::users::records::UserRecords;
 use super::users::slow::SlowPlanes;
 use crate::ledger::RULESET;
 
@@ -48,6 +49,8 @@ pub(crate) struct SoftState {
     pub(crate) shifting: Shifting,
     #[serde(default)]
     pub(crate) users: UserReports,
+    #[serde(default)]
+    pub(crate) served: UserRecords,
     #[serde(default)]
     pub(crate) slow: SlowPlanes,
     #[serde(default)]
@@ -78,6 +81,7 @@ impl SoftState {
             losses: Losses::default(),
             shifting: Shifting::default(),
             users: UserReports::default(),
+            served: UserRecords::default(),
             slow: SlowPlanes::default(),
             upkeep: Upkeep::default(),
             raising: Raising::default(),

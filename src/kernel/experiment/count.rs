@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 pub struct Count {
     /// All requests.
     pub requests: u32,
-    /// The requests that got a server error, or no response.
+    /// The requests that got a server error, no whole response, or an unusual one.
     pub failed: u32,
-    /// The requests that got a 4xx status.
+    /// The other requests that got no success, such as a redirect or a 4xx status.
     pub rejected: u32,
 }
 
@@ -58,6 +58,15 @@ impl Count {
     }
 }
 
+/// Returns the fewest failures that chance cannot explain, if `ppm` is their true share in parts per
+/// million. The margin is five standard deviations, because the test is repeated every second.
+pub(crate) fn beyond_chance(requests: u64, ppm: u64) -> u64 {
+    let expected_thousandths = u128::from(requests) * u128::from(ppm.min(1_000_000)) / 1_000;
+    let deviation_thousandths = (expected_thousandths * 1_000).isqrt();
+    let failures = (expected_thousandths + 5 * deviation_thousandths).div_ceil(1_000) + 2;
+    u64::try_from(failures).unwrap_or(u64::MAX)
+}
+
 impl AddAssign for Count {
     fn add_assign(&mut self, other: Self) {
         self.requests = self.requests.saturating_add(other.requests);
@@ -83,7 +92,7 @@ pub struct Results {
 
 impl Results {
     /// Returns whether the sample on the other plane fails less than half as often.
-    pub(super) fn favours_other_plane(self) -> bool {
+    pub(crate) fn favours_other_plane(self) -> bool {
         self.here.fails_more_than(2, self.there)
     }
 }

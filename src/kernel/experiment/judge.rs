@@ -7,7 +7,7 @@ use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GatewayName, PlaneName, Reason, reasons, whole_ms};
 use serde::{Deserialize, Serialize};
 
-use super::count::{Observation, Results};
+use super::count::{Count, Observation, Results};
 use super::limits;
 
 /// The χ² that the samples must reach: 4.5 standard deviations. The test is repeated every second
@@ -25,27 +25,61 @@ pub struct Proof {
     pub witnesses: Vec<GatewayName>,
     /// The sum of their results.
     pub results: Results,
+    /// How it differs from the samples of two gateways with users. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Basis::is_plain")]
+    pub basis: Basis,
+}
+
+/// The evidence that stands in for a second gateway with users, or for the samples.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Basis {
+    /// The results of the gateways without users that have requested the failing pages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub checked: Option<Results>,
+    /// The failing requests, if they cannot be sent to both planes. Only a trial can test them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub untested: Option<Count>,
+    /// Whether only one gateway has seen the failures.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_unconfirmed: bool,
+}
+
+impl Basis {
+    pub fn is_plain(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 impl Proof {
     /// Returns the text for records.
     pub fn reason(&self, plane: &PlaneName, other: &PlaneName) -> Reason {
         let Results { here, there, retried, control } = self.results;
+        let Basis { checked, untested, is_unconfirmed } = self.basis;
         let mut parts = Vec::new();
-        if retried.requests > 0 {
-            parts.push(reasons::users_retried(&retried.passed(), &retried.requests, plane, other));
+        if let Some(Count { requests, failed, .. }) = untested {
+            parts.push(reasons::users_untested(&failed, &requests, other));
+        } else {
+            if retried.requests > 0 {
+                let passed = retried.passed();
+                parts.push(reasons::users_retried(&passed, &retried.requests, plane, other));
+            }
+            if control.requests > 0 {
+                parts.push(reasons::users_control(&control.passed(), &control.requests, plane));
+            }
+            parts.push(reasons::users_sampled(
+                &here.failed,
+                &here.requests,
+                plane,
+                &there.failed,
+                &there.requests,
+                other,
+            ));
         }
-        if control.requests > 0 {
-            parts.push(reasons::users_control(&control.passed(), &control.requests, plane));
-        }
-        parts.push(reasons::users_sampled(
-            &here.failed,
-            &here.requests,
-            plane,
-            &there.failed,
-            &there.requests,
-            other,
-        ));
+        parts.extend(checked.map(|Results { here, there, .. }| {
+            reasons::users_checked(&here.failed, &here.requests, plane, &there.failed, other)
+        }));
+        parts.extend(is_unconfirmed.then(reasons::users_unconfirmed));
         reasons::users_fail(plane, &reasons::several(&parts), &self.witnesses)
     }
 }
@@ -58,25 +92,100 @@ impl Proof {
 ///   responses, as from a plane that lacks the application or the users' sessions.
 /// - Most retries pass on the other plane, and retries on the same plane are no better.
 pub fn judge(gateways: &BTreeMap<GatewayName, Observation>, max_errors: u8) -> Option<Proof> {
-    let has_users = |it: &&Observation| u64::from(it.recent.requests) >= limits::REQUESTS;
-    let voters = gateways.values().filter(has_users).count();
-    let mut proof = Proof { witnesses: Vec::new(), results: Results::default() };
+    let voters = gateways.values().filter(|it| has_users(it)).count();
+    let mut proof =
+        Proof { witnesses: Vec::new(), results: Results::default(), basis: Basis::default() };
     for (name, observation) in gateways {
-        if has_users(&observation) && is_witness(observation, max_errors) {
+        if has_users(observation) && is_witness(observation, max_errors) {
             proof.witnesses.push(name.clone());
             proof.results += observation.results;
         }
     }
-    let Results { here, there, retried, control } = proof.results;
     let witnesses = proof.witnesses.len();
     let agreed = (witnesses >= limits::WITNESSES && witnesses * 2 > voters)
         || (witnesses == 1 && mutants::active(Mutant::M130OneWitnessSuffices));
+    (agreed && shows_better_plane(proof.results, max_errors)).then_some(proof)
+}
+
+fn has_users(observation: &Observation) -> bool {
+    u64::from(observation.recent.requests) >= limits::REQUESTS
+}
+
+fn shows_better_plane(results: Results, max_errors: u8) -> bool {
+    let Results { here, there, retried, control } = results;
     let better = here.fails(max_errors)
         && here.fails_significantly_more(there, PROVEN)
         && here.with_rejected_as_failed().fails_more_than(1, there.with_rejected_as_failed());
     let retries_help = retried.failed <= retried.passed()
         && !retried.fails_significantly_more(control, SUSPICIOUS);
-    (agreed && better && retries_help).then_some(proof)
+    better && retries_help
+}
+
+/// Returns a proof for the cases that [`judge()`] leaves open, in which most gateways with users
+/// see the plane fail:
+///
+/// - Only one gateway has users. `checks` then has the results of those that requested its failing
+///   pages. If none confirms it in time, the proof is unconfirmed.
+/// - The requests that fail are not sampled, because they are writes or must not be retried.
+pub(crate) fn judge_further(
+    gateways: &BTreeMap<GatewayName, Observation>,
+    checks: &BTreeMap<GatewayName, Results>,
+    only_writes_fail: bool,
+    max_errors: u8,
+) -> Option<Proof> {
+    let voters = || gateways.iter().filter(|(_, it)| has_users(it));
+    let mut proof =
+        Proof { witnesses: Vec::new(), results: Results::default(), basis: Basis::default() };
+    let (mut recent, mut failing_ms) = (Count::default(), u64::MAX);
+    for (name, observation) in voters().filter(|(_, it)| is_failing(it, max_errors)) {
+        proof.witnesses.push(name.clone());
+        proof.results += observation.results;
+        recent += observation.recent;
+        failing_ms = failing_ms.min(observation.failing_ms);
+    }
+    if proof.witnesses.len() * 2 <= voters().count() {
+        return None;
+    }
+    let is_alone = proof.witnesses.len() < limits::WITNESSES;
+    let has_waited = failing_ms >= whole_ms(limits::CONFIRMED_WITHIN);
+    let Results { here, there, .. } = proof.results;
+    if only_writes_fail || (here.requests == 0 && there.requests == 0) {
+        proof.basis = Basis { checked: None, untested: Some(recent), is_unconfirmed: is_alone };
+        let reads_are_no_worse = !there
+            .with_rejected_as_failed()
+            .fails_significantly_more(here.with_rejected_as_failed(), PROVEN);
+        let has_lasted =
+            if is_alone { has_waited } else { failing_ms >= whole_ms(limits::UNTESTED_FOR) };
+        return (has_lasted && reads_are_no_worse).then_some(proof);
+    }
+    if !is_alone || !voters().all(|(_, it)| is_witness(it, max_errors)) {
+        return None;
+    }
+    let mut pooled = proof.results;
+    let confirms = |it: &Results| it.here.failed >= WITNESS_SAMPLE && it.favours_other_plane();
+    for (name, results) in checks.iter().filter(|(_, it)| confirms(it)) {
+        if !proof.witnesses.contains(name) {
+            proof.witnesses.push(name.clone());
+            *proof.basis.checked.get_or_insert_default() += *results;
+            pooled += *results;
+        }
+    }
+    proof.basis.is_unconfirmed = proof.basis.checked.is_none();
+    (shows_better_plane(pooled, max_errors) && (has_waited || !proof.basis.is_unconfirmed))
+        .then_some(proof)
+}
+
+/// Like [`refutes`], for a proof of [`judge_further`].
+pub(crate) fn refutes_further(
+    gateways: &BTreeMap<GatewayName, Observation>,
+    basis: &Basis,
+    max_errors: u8,
+) -> bool {
+    let supports = |it: &Observation| match basis.untested {
+        Some(_) => is_failing(it, max_errors),
+        None => is_witness(it, max_errors),
+    };
+    !gateways.is_empty() && !gateways.values().any(supports)
 }
 
 /// Returns whether gateways observe the plane, and too few of them still find the other one better.
@@ -86,9 +195,12 @@ pub fn refutes(gateways: &BTreeMap<GatewayName, Observation>, max_errors: u8) ->
     gateways.len() >= limits::WITNESSES && witnesses < limits::WITNESSES
 }
 
+fn is_failing(observation: &Observation, max_errors: u8) -> bool {
+    observation.failing_ms >= whole_ms(limits::FAILING_FOR) && observation.recent.fails(max_errors)
+}
+
 fn is_witness(observation: &Observation, max_errors: u8) -> bool {
-    observation.failing_ms >= whole_ms(limits::FAILING_FOR)
-        && observation.recent.fails(max_errors)
+    is_failing(observation, max_errors)
         && observation.results.there.requests >= WITNESS_SAMPLE
         && observation.results.favours_other_plane()
 }

@@ -10,13 +10,15 @@
 
 mod count;
 mod judge;
-mod run;
+pub(crate) mod run;
 
 #[cfg(test)]
 mod tests;
 
+pub(crate) use count::beyond_chance;
 pub use count::{Count, Observation, Results};
-pub use judge::{Proof, judge, refutes};
+pub use judge::{Basis, Proof, judge, refutes};
+pub(crate) use judge::{judge_further, refutes_further};
 pub use run::{Arm, Experiment, Outcome, Plan, Request};
 
 /// Limits and thresholds of experiments.
@@ -37,8 +39,18 @@ pub mod limits {
     pub const PERIOD_MAX: Duration = Duration::from_secs(5);
     /// Number of periods that count as recent.
     pub const RECENT_PERIODS: usize = 6;
-    /// Number of periods whose results a running experiment keeps.
+    /// More periods count as recent until their requests should have this many failures.
+    pub const EXPECTED_FAILURES: u64 = 12;
+    /// Fewest periods whose results a running experiment keeps.
     pub const PERIODS: usize = 60;
+    /// Most periods that an experiment keeps, while failures are rare.
+    pub const PERIODS_MAX: usize = 360;
+    /// Number of failures in the sample on the users' plane from which it is large enough.
+    pub const SAMPLED_FAILURES: u64 = 50;
+    /// Requests that no sample can stand for, such as writes, must fail for this long.
+    pub const UNTESTED_FOR: Duration = Duration::from_secs(8);
+    /// Time for which one gateway's evidence waits for another's, before an operator is asked.
+    pub const CONFIRMED_WITHIN: Duration = Duration::from_secs(15);
     /// Sample size from which an experiment sends ten times fewer requests to the other plane.
     pub const SAMPLE: u64 = 100;
     /// Fewest recent requests to the other plane with which it does so. They show if that plane

@@ -1,12 +1,12 @@
 //! One gateway's experiment on the users of one plane: which requests take part, and their counts.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
+use biplane_model::bits::next_splitmix;
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{Epoch, Moment, PlaneName, whole_ms};
 
-use super::count::{Count, Observation, Results};
+use super::count::{Count, Observation, Results, beyond_chance};
 use super::limits;
 
 /// One in this many retries goes to the same plane first.
@@ -37,9 +37,9 @@ pub struct Plan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Passed,
-    /// With a 4xx status.
+    /// With a redirect, a 4xx status or a maintenance page.
     Rejected,
-    /// With a server error, or not at all.
+    /// With a server error, an unusual answer, in part or not at all.
     Failed,
 }
 
@@ -50,13 +50,9 @@ impl From<Outcome> for Count {
     }
 }
 
-/// A finished request.
+/// A finished request, unless it is from the client with the most failures.
 #[derive(Clone, Copy, Debug)]
 pub struct Request {
-    /// A hash of the client's address.
-    pub client: u64,
-    /// A hash of the method, URL and headers.
-    pub fingerprint: u64,
     pub plan: Plan,
     /// The outcome of its first attempt on the usual plane.
     pub here: Option<Outcome>,
@@ -81,26 +77,15 @@ impl Counts {
     }
 }
 
-/// The counts of the clients in one bucket.
-#[derive(Clone, Copy, Debug, Default)]
-struct Bucket {
-    every: Counts,
-    /// The same, but a request that has never passed does not count as failed on the usual plane.
-    regressions: Counts,
-}
-
-/// The counts of a period, by bucket of clients.
-type Period = BTreeMap<u64, Bucket>;
-
 /// The state of a running experiment.
 #[derive(Clone, Copy, Debug)]
 struct Running {
     since: Moment,
     /// The end of the last period in which too many requests failed.
     failing_until: Moment,
-    /// The number of requests that were sent to the other plane in the kept periods.
-    sampled: u64,
-    /// The same in the recent periods.
+    /// Whether the kept periods have enough samples for a proof, if there is one to find.
+    has_enough: bool,
+    /// The number of requests that were sent to the other plane in the recent periods.
     recently_sampled: u64,
 }
 
@@ -109,14 +94,12 @@ struct Running {
 pub struct Experiment {
     max_errors: u8,
     /// The ended periods, newest first.
-    periods: VecDeque<Period>,
-    open: Period,
+    periods: VecDeque<Counts>,
+    open: Counts,
     opened: Moment,
     /// The number of requests in the open period.
     requests: u64,
     running: Option<Running>,
-    /// The fingerprints of requests that have passed on the plane. A new one may replace another.
-    passed: Vec<u64>,
     /// The state of the generator that draws the samples.
     draws: u64,
 }
@@ -128,11 +111,10 @@ impl Experiment {
         Self {
             max_errors,
             periods: VecDeque::new(),
-            open: Period::new(),
+            open: Counts::default(),
             opened: now,
             requests: 0,
             running: None,
-            passed: vec![0; limits::FINGERPRINTS],
             draws: seed,
         }
     }
@@ -147,16 +129,15 @@ impl Experiment {
     pub fn plan(&mut self, now: Moment) -> Plan {
         self.advance(now);
         let Some(running) = &mut self.running else { return Plan::default() };
-        let draw = next_draw(&mut self.draws);
-        let has_enough =
-            running.sampled >= limits::SAMPLE && running.recently_sampled >= limits::RECENT_SAMPLE;
+        // Every third request would fall into step with clients that repeat a sequence.
+        let draw = next_splitmix(&mut self.draws);
+        let has_enough = running.has_enough && running.recently_sampled >= limits::RECENT_SAMPLE;
         let one_in = SAMPLE_ONE_IN * if has_enough { 10 } else { 1 };
         let arm = match draw % one_in {
             0 => Some(Arm::There),
             1..SAMPLE_ONE_IN => Some(Arm::Here),
             _ => None,
         };
-        running.sampled += u64::from(arm == Some(Arm::There));
         running.recently_sampled += u64::from(arm == Some(Arm::There));
         Plan {
             arm,
@@ -168,26 +149,16 @@ impl Experiment {
     pub fn record(&mut self, now: Moment, request: &Request) {
         self.advance(now);
         self.requests += 1;
-        let slot = &mut self.passed[request.fingerprint as usize % limits::FINGERPRINTS];
-        if request.here == Some(Outcome::Passed) {
-            *slot = request.fingerprint;
-        }
-        let has_passed = *slot == request.fingerprint;
-        let bucket = self.open.entry(request.client % limits::CLIENT_BUCKETS).or_default();
-        bucket.every.add(&counts_of(request));
-        let here = request.here.map(|here| match here {
-            Outcome::Failed if !has_passed => Outcome::Rejected,
-            here => here,
-        });
-        bucket.regressions.add(&counts_of(&Request { here, ..*request }));
+        self.open.add(&counts_of(request));
     }
 
     /// Returns the observation for the controllers, or `None` without recent requests.
     pub fn observe(&mut self, now: Moment, plane: &PlaneName, epoch: Epoch) -> Option<Observation> {
         self.advance(now);
         let recent = self.recent().all;
-        let failing = self.running.map(|it| it.failing_until.since(it.since));
-        let results = failing.map(|_| sum_without_worst_client(self.periods.iter()).results);
+        let results = self.running.map(|_| self.kept().results);
+        let failing = self.running.filter(|_| self.is_beyond_chance());
+        let failing = failing.map(|it| it.failing_until.since(it.since));
         (recent.requests > 0).then(|| Observation {
             plane: plane.clone(),
             epoch,
@@ -197,16 +168,61 @@ impl Experiment {
         })
     }
 
+    /// Returns whether clearly more than half of `max_errors` fail. A run of bad luck starts an
+    /// experiment too, and must not make this gateway the second witness of another one's fault.
+    fn is_beyond_chance(&self) -> bool {
+        [self.latest().all, self.kept().all].into_iter().any(
+            |Count { requests, failed, .. }| {
+                let half_ppm = u64::from(self.max_errors) * 10_000 / 2;
+                u64::from(failed) >= beyond_chance(requests.into(), half_ppm)
+            },
+        )
+    }
+
+    fn kept(&self) -> Counts {
+        sum(self.periods.iter())
+    }
+
+    fn latest(&self) -> Counts {
+        sum(self.periods.iter().take(limits::RECENT_PERIODS))
+    }
+
+    /// Returns the counts of the latest periods if they fail too often. Otherwise it looks further
+    /// back, because few requests may have few failures by chance.
     fn recent(&self) -> Counts {
-        sum_without_worst_client(self.periods.iter().take(limits::RECENT_PERIODS))
+        let latest = self.latest();
+        if self.fails(latest.all) {
+            return latest;
+        }
+        sum(self.periods.iter().take(self.periods_for_chance()))
+    }
+
+    /// Returns the number of periods whose requests should have enough failures to tell a pause
+    /// from chance, at the rate so far or at `max_errors`.
+    fn periods_for_chance(&self) -> usize {
+        let Count { requests, failed, .. } = self.kept().all;
+        let expected = limits::EXPECTED_FAILURES;
+        let at_limit = expected * 100 / u64::from(self.max_errors.max(1));
+        let wanted = (expected * u64::from(requests) / u64::from(failed.max(1))).min(at_limit);
+        let mut seen = 0;
+        let periods = self.periods.iter().take_while(|period| {
+            let is_short = seen < if failed == 0 { at_limit } else { wanted };
+            seen += u64::from(period.all.requests);
+            is_short
+        });
+        periods.count().max(limits::RECENT_PERIODS)
+    }
+
+    fn fails(&self, count: Count) -> bool {
+        u64::from(count.failed) >= limits::FAILURES && count.fails(self.max_errors)
     }
 
     /// Returns whether the samples favour the other plane, although it has been no better of late.
     fn is_outdated(&self) -> bool {
-        let Counts { all, results: Results { there, .. } } = self.recent();
+        let Counts { all, results: Results { there, .. } } = self.latest();
         there.failed > 0
             && !all.fails_more_than(1, there)
-            && sum_without_worst_client(self.periods.iter()).results.favours_other_plane()
+            && self.kept().results.favours_other_plane()
             && !mutants::active(Mutant::M134OldSamplesKept)
     }
 
@@ -224,22 +240,38 @@ impl Experiment {
             self.periods.clear();
         }
         (self.opened, self.requests) = (now, 0);
-        let recent = self.recent().all;
-        let failing = u64::from(recent.failed) >= limits::FAILURES && recent.fails(self.max_errors);
-        let begun = Running { since: now, failing_until: now, sampled: 0, recently_sampled: 0 };
+        let failing = self.fails(self.recent().all);
+        let begun =
+            Running { since: now, failing_until: now, has_enough: false, recently_sampled: 0 };
+        let was_running = self.is_running();
         self.running = failing.then(|| self.running.unwrap_or(begun));
-        let keeps_all = failing && !self.is_outdated();
-        self.periods.truncate(if keeps_all { limits::PERIODS } else { limits::RECENT_PERIODS });
+        let kept = match (failing, was_running) {
+            (true, true) if !self.is_outdated() => self.periods_for_proof(),
+            (true, true) | (false, true) => limits::RECENT_PERIODS,
+            (_, false) => self.periods_for_chance(),
+        };
+        self.periods.truncate(kept.min(limits::PERIODS_MAX));
+        let (Results { here, there, .. }, latest) = (self.kept().results, self.latest());
         let Some(running) = &mut self.running else { return };
-        if sum_without_worst_client(self.periods.iter().take(1)).all.fails(self.max_errors) {
+        if self.periods.front().is_some_and(|it| it.all.fails(self.max_errors)) {
             running.failing_until = now;
         }
-        let sampled = |periods| {
-            let buckets = self.periods.iter().take(periods).flat_map(Period::values);
-            buckets.map(|it| u64::from(it.every.results.there.requests)).sum()
-        };
-        running.sampled = sampled(limits::PERIODS);
-        running.recently_sampled = sampled(limits::RECENT_PERIODS);
+        // Reads that do not fail, beside writes that do, have nothing more to show.
+        let is_telling =
+            u64::from(here.failed) >= limits::SAMPLED_FAILURES || !here.fails(self.max_errors / 2);
+        running.has_enough = u64::from(there.requests) >= limits::SAMPLE && is_telling;
+        running.recently_sampled = latest.results.there.requests.into();
+    }
+
+    /// Returns the number of periods to keep while the experiment runs. A low rate of failures
+    /// needs more of them.
+    fn periods_for_proof(&self) -> usize {
+        let mut seen = 0;
+        let periods = self.periods.iter().take_while(|period| {
+            seen += u64::from(period.results.here.failed);
+            seen < 2 * limits::SAMPLED_FAILURES
+        });
+        periods.count().max(limits::PERIODS)
     }
 }
 
@@ -266,36 +298,8 @@ fn counts_of(request: &Request) -> Counts {
     counts
 }
 
-/// Sums up periods without the client that has the most failures, so that no single client can
-/// cause a failover or prevent one.
-///
-/// If that client is nearly the only one, it may be a proxy with all users behind it. Its failures
-/// then count if the same request has passed before.
-fn sum_without_worst_client<'a>(periods: impl Iterator<Item = &'a Period>) -> Counts {
-    let mut clients = Period::new();
-    for (client, bucket) in periods.flatten() {
-        let sum = clients.entry(*client).or_default();
-        sum.every.add(&bucket.every);
-        sum.regressions.add(&bucket.regressions);
-    }
-    let failures = |it: &Bucket| it.every.all.failed.saturating_add(it.every.results.there.failed);
-    let worst = clients.iter().min_by_key(|(_, it)| Reverse((failures(it), it.every.all.requests)));
-    let Some((worst, left_out)) = worst else { return Counts::default() };
+fn sum<'a>(periods: impl Iterator<Item = &'a Counts>) -> Counts {
     let mut sum = Counts::default();
-    clients.iter().filter(|(client, _)| *client != worst).for_each(|(_, it)| sum.add(&it.every));
-    if u64::from(sum.all.requests) < limits::REQUESTS {
-        sum.add(&left_out.regressions);
-    } else if mutants::active(Mutant::M131WorstClientCounts) {
-        sum.add(&left_out.every);
-    }
+    periods.for_each(|period| sum.add(period));
     sum
-}
-
-/// Returns the next number of the SplitMix64 generator. Taking every third request instead would
-/// fall into step with clients that repeat a sequence of requests.
-pub(super) const fn next_draw(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mixed = (*state ^ (*state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
 }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use biplane_model::{Epoch, GatewayName, Moment, PlaneName};
+use biplane_model::bits::next_splitmix;
+use biplane_model::{GatewayName, Moment, PlaneName};
 
-use super::Outcome::{Failed, Passed, Rejected};
-use super::run::next_draw;
 use super::*;
+use crate::served::tests::{EAST, ERROR, WEST, attempt, name_of, read, route_to};
+use crate::served::{self, Answer, Record};
 
 /// The second at which the faults of the tests begin.
 const ONSET: u64 = 10;
@@ -39,38 +40,38 @@ struct Traffic {
 const USUAL: Traffic =
     Traffic { gateways: 2, clients: 40, flood: false, seconds: 300, judged_from: 0 };
 
-const fn fails(if_so: bool) -> Outcome {
-    if if_so { Failed } else { Passed }
+const fn fails(if_so: bool) -> Answer {
+    if if_so { ERROR } else { Answer::Success }
 }
 
 /// Sends 50 requests a second through each gateway, half of them safe. Returns the seconds from
 /// the onset until a proof, and the proof.
-fn run(traffic: &Traffic, seed: u64, planes: impl Fn(Attempt) -> Outcome) -> Option<(u64, Proof)> {
+fn run(traffic: &Traffic, seed: u64, planes: impl Fn(Attempt) -> Answer) -> Option<(u64, Proof)> {
     let mut state = seed;
-    let mut below = |bound: u64| next_draw(&mut state) % bound;
-    let start = |gateway| Experiment::new(Moment::from_micros(0), MAX_ERRORS, seed << 8 | gateway);
-    let mut gateways: Vec<Experiment> = (0..traffic.gateways as u64).map(start).collect();
+    let mut below = |bound: u64| next_splitmix(&mut state) % bound;
+    let entry = route_to(EAST, 1);
+    let start = |gateway| Record::new(&entry, seed << 8 | gateway << 4);
+    let mut gateways: Vec<Record> = (0..traffic.gateways as u64).map(start).collect();
     for ms in (0..(ONSET + traffic.seconds) * 1_000).step_by(20) {
         let now = Moment::from_micros(ms * 1_000);
-        for (gateway, experiment) in gateways.iter_mut().enumerate() {
+        for (gateway, record) in gateways.iter_mut().enumerate() {
             let client = if traffic.flood && below(2) == 0 { 0 } else { below(traffic.clients) };
             let (safe, page) = (below(2) == 0, below(100));
-            let mut send = |east| {
-                let Some(ms) = ms.checked_sub(ONSET * 1_000) else { return Passed };
-                planes(Attempt { gateway, client, east, ms, page, luck: below(100) })
+            let plan = if safe { record.plan(now, EAST) } else { Plan::default() };
+            let mut request = served::Request { plan, is_write: !safe, ..read(&entry, client, 0) };
+            let mut fails_on = |plane| {
+                let east = plane == EAST;
+                let answer = ms.checked_sub(ONSET * 1_000).map_or(Answer::Success, |ms| {
+                    planes(Attempt { gateway, client, east, ms, page, luck: below(100) })
+                });
+                attempt(&mut request, plane, answer) == ERROR
             };
-            let plan = if safe { experiment.plan(now) } else { Plan::default() };
-            let (mut here, mut control) = (None, None);
-            let there;
-            if plan.arm == Some(Arm::There) {
-                there = Some(send(false));
-            } else {
-                here = Some(send(true));
-                let retry = safe && here == Some(Failed);
-                control = (retry && plan.control).then(|| send(true));
-                there = (retry && control != Some(Passed)).then(|| send(false));
+            if plan.arm == Some(Arm::There)
+                || (fails_on(EAST) && safe && (!plan.control || fails_on(EAST)))
+            {
+                fails_on(WEST);
             }
-            experiment.record(now, &Request { client, fingerprint: 1, plan, here, control, there });
+            record.add(now, request, || name_of(0));
         }
         if ms % 1_000 == 0
             && ms / 1_000 >= ONSET + traffic.judged_from
@@ -82,23 +83,22 @@ fn run(traffic: &Traffic, seed: u64, planes: impl Fn(Attempt) -> Outcome) -> Opt
     None
 }
 
-fn observe(gateways: &mut [Experiment], now: Moment) -> BTreeMap<GatewayName, Observation> {
-    let east = PlaneName::new("east").unwrap();
-    let observed = gateways.iter_mut().enumerate().filter_map(|(number, experiment)| {
-        let observation = experiment.observe(now, &east, Epoch { generation: 1, counter: 1 })?;
+fn observe(gateways: &mut [Record], now: Moment) -> BTreeMap<GatewayName, Observation> {
+    let observed = gateways.iter_mut().enumerate().filter_map(|(number, record)| {
+        let observation = record.observe(now).pop()?;
         Some((GatewayName::new(&format!("edge-{number}")).unwrap(), observation))
     });
     observed.collect()
 }
 
-fn assert_proven_within(seconds: u64, traffic: &Traffic, planes: impl Fn(Attempt) -> Outcome) {
+fn assert_proven_within(seconds: u64, traffic: &Traffic, planes: impl Fn(Attempt) -> Answer) {
     for seed in 0..5 {
         let took = run(traffic, seed, &planes).map(|(took, _)| took);
         assert!(took.is_some_and(|took| took <= seconds), "seed {seed}: {took:?}");
     }
 }
 
-fn assert_never_proven(traffic: &Traffic, planes: impl Fn(Attempt) -> Outcome) {
+fn assert_never_proven(traffic: &Traffic, planes: impl Fn(Attempt) -> Answer) {
     for seed in 0..3 {
         assert_eq!(run(traffic, seed, &planes), None, "seed {seed}");
     }
@@ -156,7 +156,7 @@ fn proof_ends_soon_after_the_other_plane_has_become_the_worse() {
 
 #[test]
 fn plane_that_answers_404_is_no_better() {
-    assert_never_proven(&USUAL, |it| if it.east { fails(it.luck < 50) } else { Rejected });
+    assert_never_proven(&USUAL, |it| if it.east { fails(it.luck < 50) } else { Answer::Refusal });
 }
 
 #[test]
@@ -183,19 +183,8 @@ fn one_client_neither_causes_nor_prevents_a_proof() {
 }
 
 #[test]
-fn only_client_counts_with_requests_that_have_passed_before() {
-    for (fingerprint, runs) in [(1, true), (2, false)] {
-        let mut experiment = Experiment::new(Moment::from_micros(0), MAX_ERRORS, 0);
-        let plan = Plan::default();
-        let here = Some(Passed);
-        let good = Request { client: 7, fingerprint: 1, plan, here, control: None, there: None };
-        experiment.record(Moment::from_micros(0), &good);
-        for ms in 1..1_000 {
-            let bad = Request { fingerprint, here: Some(Failed), ..good };
-            experiment.record(Moment::from_micros(ms * 1_000), &bad);
-        }
-        assert_eq!(experiment.is_running(), runs);
-    }
+fn twice_the_limit_is_proven_although_the_rate_dips() {
+    assert_proven_within(45, &USUAL, |it| fails(it.east && it.luck < 10));
 }
 
 #[test]
@@ -205,15 +194,8 @@ fn sample_shrinks_once_it_is_large_and_ends_with_the_errors() {
     for ms in 0..20_000 {
         let now = Moment::from_micros(ms * 1_000);
         let plan = experiment.plan(now);
-        let outcome = Some(fails(ms < 5_000));
-        let request = Request {
-            client: ms,
-            fingerprint: 1,
-            plan,
-            here: outcome,
-            control: None,
-            there: outcome,
-        };
+        let outcome = Some(if ms < 5_000 { Outcome::Failed } else { Outcome::Passed });
+        let request = Request { plan, here: outcome, control: None, there: outcome };
         experiment.record(now, &request);
         sampled[usize::from(ms >= 10_000)] += u64::from(plan.arm == Some(Arm::There));
     }

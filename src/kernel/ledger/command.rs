@@ -99,6 +99,25 @@ pub enum Command {
         plane: PlaneName,
         /// The observation of each gateway that sends users to the plane.
         gateways: BTreeMap<GatewayName, Observation>,
+        /// What else the gateways have recorded. Since ruleset 13.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        context: Option<super::ErrorContext>,
+    },
+    /// What the group's users have got in its latest outage. Failures that go on begin an outage if
+    /// there is none. Since ruleset 13.
+    Impact {
+        group: GroupName,
+        /// The outage whose earlier counts are included.
+        outage: Option<biplane_model::OutageId>,
+        impact: crate::served::UserImpact,
+    },
+    /// Users still fail after the switchover that ended a trial. Since ruleset 13.
+    TrialFailed {
+        switchover: SwitchoverId,
+        /// Whether they are worse off than before it.
+        is_worse: bool,
+        /// Their requests and failures.
+        after: crate::served::Share,
     },
     /// The controllers find the way in of one of the group's planes dead, or, without `votes`, no
     /// longer do. Since ruleset 13.

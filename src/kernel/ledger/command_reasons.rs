@@ -56,6 +56,8 @@ impl Command {
             | Self::Dissolve { .. }
             | Self::Lag { .. }
             | Self::UsersFail { .. }
+            | Self::Impact { .. }
+            | Self::TrialFailed { .. }
             | Self::WayIn { .. }
             | Self::Relieve(_)
             | Self::Intervene(_)

@@ -20,6 +20,7 @@ use super::lease::fence::{
     RegisteringProcess, dissolve, forget_seats, register, remove_holder, returned, started,
 };
 use super::member::apply::{advance_replacement, grant, release};
+use super::outage::impact::note_impact;
 use super::outage::records::note_faults;
 use super::rewind::rewind_time;
 use super::round::apply::{open_round, vote};
@@ -38,6 +39,7 @@ use super::switchover::step::Transition;
 use super::switchover::wake::wake_ended;
 use super::upgrade::apply::{finish_upgrade, raise_ruleset};
 use super::users::errors::users_fail;
+use super::users::trial::trial_failed;
 use super::users::way_in::judge_way_in;
 use super::{
     ALARMS_SINCE, Applied, Command, DATABASES_SINCE, EVIDENCE_SINCE, LEASES_SINCE, MEMBERS_SINCE,
@@ -71,7 +73,9 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Report { observer, incarnation, seq, isolated, states } => report(l, e, observer, (incarnation, seq), isolated, states),
         Command::Faults { observer, faults } => note_faults(l, observer, faults),
         Command::ObserverLost { observer, incarnation } => observer_lost(l, e, observer, incarnation),
-        Command::UsersFail { group, plane, gateways } => users_fail(l, e, &group, plane, &gateways),
+        Command::UsersFail { group, plane, gateways, context } => users_fail(l, e, &group, plane, &gateways, context.as_ref()),
+        Command::Impact { group, outage, impact } => note_impact(l, e, &group, outage, impact),
+        Command::TrialFailed { switchover, is_worse, after } => trial_failed(l, e, switchover, is_worse, after),
         Command::WayIn { group, votes } => judge_way_in(l, e, &group, votes.as_ref()),
         Command::Question { groups, config, why } => open_round(l, e, groups, config, why),
         Command::Ballot { question, observer, incarnation, seq, isolated, states } =>
@@ -160,6 +164,8 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
         Command::Faults { .. } => (EVIDENCE_SINCE, "unknown variant `faults`"),
         Command::UsersFail { .. } => (super::USERS_SINCE, "unknown variant `users-fail`"),
+        Command::Impact { .. } => (super::SERVED_SINCE, "unknown variant `impact`"),
+        Command::TrialFailed { .. } => (super::SERVED_SINCE, "unknown variant `trial-failed`"),
         Command::WayIn { .. } => (super::SITES_SINCE, "unknown variant `way-in`"),
         Command::Relieve(_) => (super::USERS_SINCE, "unknown variant `relieve`"),
         Command::RewindTime { .. } => (super::MAJORITY_TIME_SINCE, "unknown variant `rewind-time`"),

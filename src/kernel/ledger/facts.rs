@@ -64,7 +64,9 @@ impl Ledger {
         if out {
             rules.extend(self.rules_keeping_room(group, &target.name, evidence));
         }
-        Some(Facts {
+        let is_trial = self.is_trial_from(&active);
+        let needs_approval = self.errors_need_approval(group, &active);
+        let facts = Facts {
             policy: &settings.policy,
             out_when: settings.out_when,
             source: active,
@@ -85,13 +87,14 @@ impl Ledger {
             two_sites_voted: users_confirmed
                 || two_sites_voted(self, group, source, rehearsed, &target.site, evidence),
             approved: approved(self, group, &target.name, evidence),
-            licensed: self.licensed(group),
+            licensed: self.licensed(group) && !needs_approval,
             shared_down: settings.shared.iter().find(|service| {
                 self.verdicts(service).into_iter().all(|verdict| verdict == Verdict::Down)
                     && !mutants::active(Mutant::M71SharedIgnored)
             }),
             rules,
-        })
+        };
+        Some(if is_trial { self.counting_trials(group, facts) } else { facts })
     }
 
     /// Returns the policy's current decision for `group`, or `None` if the group is unknown.

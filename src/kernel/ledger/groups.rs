@@ -15,6 +15,7 @@ use super::database::state::{DatabaseKey, DatabaseStatus};
 use super::drill::state::DrillKey;
 use super::freeze::restriction::{FreezeKey, Restriction};
 use super::outage::month::{Downtime, OutageKey};
+use super::outage::times::MeasuredFault;
 use super::round::state::RoundKey;
 use super::shift::state::ShiftKey;
 use super::split::comeback::{SplitKey, SplitReturn};
@@ -22,6 +23,7 @@ use super::store::store;
 use super::switchover::kept::{FailbackWait, FailoverDelay, SwitchoverKey};
 use super::users::UsersKey;
 use super::users::errors::UserErrors;
+use super::users::trial::Trial;
 use super::users::way_in::DeadWayIn;
 use crate::shift::TrialResult;
 use crate::switchover::{KnownLag, Wakings};
@@ -102,6 +104,15 @@ pub struct GroupState {
     /// The finding that the way in of one plane is dead. Since ruleset 13.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dead_way_in: Option<Arc<DeadWayIn>>,
+    /// The latest move away from a plane whose health checks passed. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trial: Option<Arc<Trial>>,
+    /// Like `automatic`, with the trials. Empty until there has been one. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub automatic_with_trials: Vec<LedgerTime>,
+    /// The start of the latest outage that gateways found. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub measured_fault: Option<MeasuredFault>,
 }
 
 store! {
@@ -169,10 +180,11 @@ owners! {
     switchover_mut(SwitchoverKey) -> SwitchoverFields {
         switchover: Option<SwitchoverId>, changed_at: Option<LedgerTime>, automatic: Vec<LedgerTime>,
         lag: Option<KnownLag>, delays: Vec<FailoverDelay>, home_well: Option<FailbackWait>,
-        wakings: Option<Arc<Wakings>>
+        wakings: Option<Arc<Wakings>>, automatic_with_trials: Vec<LedgerTime>
     }
     users_mut(UsersKey) -> UsersFields {
-        user_errors: Option<Arc<UserErrors>>, dead_way_in: Option<Arc<DeadWayIn>>
+        user_errors: Option<Arc<UserErrors>>, dead_way_in: Option<Arc<DeadWayIn>>,
+        trial: Option<Arc<Trial>>
     }
     database_mut(DatabaseKey) -> DatabaseFields { database: Option<Arc<DatabaseStatus>> }
     freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<Reason>, frozen_by: Option<Restriction> }
@@ -182,6 +194,6 @@ owners! {
     split_mut(SplitKey) -> SplitFields { split: Option<Box<SplitReturn>> }
     outage_mut(OutageKey) -> OutageFields {
         ill_since: Option<Stamp>, outage: Option<Stamp>, out_since: Option<Stamp>,
-        downtime: Downtime
+        downtime: Downtime, measured_fault: Option<MeasuredFault>
     }
 }

@@ -86,6 +86,7 @@ pub use member::state::{Members, Replacement, ReplacementStep, Retired};
 pub use outage::faults::keep_new_faults;
 pub use outage::month::{Downtime, Month, Months};
 pub use outage::state::{Fault, Outage, OutageEnd, OutageResult, SharedFault};
+pub use outage::times::MeasuredFault;
 pub use outcome::{Applied, Outcome, RefusalReason, Refused};
 pub use restore::apply::{Restore, RestoreError, first_member_id};
 pub use restore::backup::{Backup, BackupError, BackupHeader};
@@ -109,8 +110,8 @@ pub use since::{
     ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, GUARDS_SINCE, HEALTH_SINCE,
     INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE, MEMBERS_SINCE,
     MONTHS_SINCE, OPERATIONS_SINCE, PERSONS_SINCE, PROPOSER_SINCE, REASONS_SINCE,
-    RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE, SITES_SINCE, SPLITS_SINCE, TOKENS_SINCE,
-    USERS_SINCE, WATCHED_SINCE,
+    RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE, SERVED_SINCE, SITES_SINCE, SPLITS_SINCE,
+    TOKENS_SINCE, USERS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use split::comeback::{SPLIT, SplitReturn};
@@ -124,7 +125,8 @@ pub use switchover::command::{HookReceipt, InterveneCommand, Move, Proposal, Swi
 pub use switchover::follows::FOLLOWS;
 pub use switchover::kept::{FAILBACK, GoesHome};
 pub use upgrade::command::UpgradeCommand;
-pub use users::errors::UserErrors;
+pub use users::errors::{ErrorContext, UserErrors};
+pub use users::trial::{Setback, SetbackKind, Trial, is_take_back};
 pub use users::way_in::{DeadWayIn, WayInVotes};
 
 /// Limits of the replicated state. Everything in the state that can grow is bounded by one of them.
@@ -258,6 +260,10 @@ pub mod limits {
     /// Maximum number of ended outages that are retained. Up to twice as many may remain for a
     /// while. The oldest are removed first.
     pub const OUTAGES_KEPT: usize = 1_000;
+    /// Time after a move in which failing users count against it.
+    pub const MOVE_WATCHED: Duration = Duration::from_secs(5 * 60);
+    /// Time after which a trial that failed no longer blocks one in a new outage.
+    pub const SETBACK_KEPT: Duration = Duration::from_secs(3_600);
     /// Maximum length, in characters, of the stored error of a failed check. Longer errors are
     /// truncated.
     pub const FAULT_CHARS: usize = 160;

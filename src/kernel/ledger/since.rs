@@ -131,3 +131,7 @@ pub(super) const SHARED_ENTRY_SINCE: u32 = 13;
 
 /// First ruleset in which a dead way in counts against its plane, and a receiver can name its site.
 pub const SITES_SINCE: u32 = 13;
+
+/// First ruleset in which outages count what users got, and a move away from a living plane is a
+/// trial.
+pub const SERVED_SINCE: u32 = 13;

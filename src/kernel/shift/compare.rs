@@ -19,8 +19,8 @@ use std::time::Duration;
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{Reason, reasons};
 
-use super::tally::{BUCKETS, Tally, bucket};
 use super::windows::Windows;
+use crate::served::tally::{BUCKETS, Tally, bucket};
 
 /// The point in a step at which the planes are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,9 +7,8 @@ mod compare;
 mod record;
 mod relief;
 mod table;
-mod tally;
+mod trial;
 mod windows;
-mod worst_client;
 
 pub use compare::{ComparisonStage, much_worse, required_answers, worse};
 pub use record::{
@@ -17,9 +16,10 @@ pub use record::{
 };
 pub use relief::{Relief, judge_relief, relief_steps};
 pub use table::{Event, State, TABLE, picture};
-pub use tally::{BUCKETS, Tally, Traffic, Waits};
+pub(crate) use trial::{TRIAL_STEPS, TrialTerms, allows_steps, judge_trial};
 pub use windows::Windows;
-pub use worst_client::WorstClient;
+
+pub use crate::served::{BUCKETS, Tally, Traffic, Waits, WorstClient};
 
 /// In a request for a shift, the last step that stands for the group's configured split. Older
 /// versions refuse it as an invalid step, whereas they would ignore a flag and move all users.
@@ -65,7 +65,11 @@ pub mod limits {
     pub const RELIEF_PATIENCE: Duration = Duration::from_secs(30);
     /// Longest extension of such a step while it has too few connections.
     pub const RELIEF_WAIT: Duration = Duration::from_secs(5 * 60);
-    /// Shortest time between two such shifts of a group, or between their approval requests.
+    /// Shortest duration of a step of a shift away from a plane that fails its users.
+    pub const TRIAL_BAKE: Duration = Duration::from_secs(4);
+    /// Longest extension of such a step while it has too few requests.
+    pub const TRIAL_WAIT: Duration = Duration::from_secs(60);
+    /// Shortest time between two shifts away from a slow plane, or between their approval requests.
     pub const RELIEF_PAUSE: Duration = Duration::from_secs(15 * 60);
 }
 

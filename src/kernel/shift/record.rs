@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::relief::Relief;
 use super::table::State;
-use super::tally::Tally;
+use crate::served::tally::Tally;
 
 /// The result of the leader's comparison of the planes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -150,7 +150,7 @@ pub struct Shift {
     /// last step even if it succeeds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub trial: bool,
-    /// Set if the shift leaves a slow plane. It then goes on only if the target is better.
+    /// Set if the shift leaves a slow or failing plane. It then goes on only if the target is better.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub relief: Option<Relief>,
     /// Whether the last step is the group's configured split, at which the users then stay.

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::compare::{ComparisonStage, worse};
 use super::limits;
 use super::record::{PlaneTrafficSummary, Shift, StepComparisonResult};
-use super::tally::{Tally, Waits};
 use super::windows::Windows;
+use crate::served::tally::{Tally, Waits};
 
 /// The percentages of users on the target. At 50 % both planes have the same load, so a plane that
 /// was slow only because it had the users is no longer worse.
@@ -22,7 +22,7 @@ const LOAD_STEP: u8 = 90;
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Relief {
-    /// Biplane started it. Its switchover starts the cooldown, and counts against the budget.
+    /// Biplane started it.
     Automatic,
     /// An operator approved it.
     Approved,

@@ -17,6 +17,7 @@ use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
 use super::step::Step;
 use super::table::{Event, IllegalEvent, State};
 use crate::lease::{Enforcement, FencedBy};
+use crate::served::UserImpact;
 
 named! {
     /// The origin of a switchover, which determines its prechecks.
@@ -196,6 +197,13 @@ pub struct Impact {
     /// The failed health checks on the source. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_checks: Vec<FailedCheck>,
+    /// The measured time from the first failed request to the detection, in milliseconds. Since
+    /// ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seen_within_ms: Option<u64>,
+    /// What users got during the outage. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub users: Option<Box<UserImpact>>,
 }
 
 /// A plane that performed worse than usual, relative to the other.

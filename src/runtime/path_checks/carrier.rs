@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use biplane_api::client::ApiClient;
 use biplane_kernel::controller::{
-    CarrierReport, GroupUsers, PathCheck, PathResult, PlaneChecked, RoutePaths, limits as kernel,
+    CarrierChecks, CarrierReport, GroupUsers, PathCheck, PathResult, PlaneChecked, RoutePaths,
+    limits as kernel,
 };
 use biplane_model::{Endpoint, Epoch, PlaneName, ServiceName};
 use futures_util::future::BoxFuture;
@@ -46,6 +47,9 @@ pub(crate) trait Carrier: Send {
 
     /// Called when a plane's check passes again after failing.
     fn repaired(&mut self, _route: &ServiceName, _plane: &PlaneName) {}
+
+    /// Called with each new response of the controllers.
+    fn learn(&self, _checks: &CarrierChecks) {}
 
     /// Returns the carrier's report, without the routes, the controllers and the sequence number.
     fn describe(&mut self) -> CarrierReport;
@@ -211,8 +215,14 @@ pub(crate) async fn run(mut carrier: impl Carrier, client: Arc<ApiClient>) {
     let mut checker = Checker::default();
     let mut senders = Senders::new(client, reports.subscribe());
     let mut repeat_at = Instant::now();
+    let mut learned: Option<Arc<CarrierChecks>> = None;
     loop {
         senders.follow_client();
+        let is_new = |new: &Arc<_>| learned.as_ref().is_none_or(|old| !Arc::ptr_eq(old, new));
+        if let Some(checks) = senders.latest().filter(is_new) {
+            carrier.learn(&checks);
+            learned = Some(checks);
+        }
         let routes = checker.turn(&carrier, &senders);
         let last = reports.borrow().clone();
         for (route, plane) in last.iter().flat_map(|last| repaired(&last.routes, &routes)) {

@@ -8,7 +8,9 @@ use std::sync::Arc;
 use biplane_gateway::Gateway;
 use biplane_io::probe::local_addresses;
 use biplane_kernel::controller::limits::{LISTENERS_REPORTED, ROUTES_CHECKED};
-use biplane_kernel::controller::{CarrierKind, CarrierReport, GroupUsers, PathCheck, UserCounts};
+use biplane_kernel::controller::{
+    CarrierChecks, CarrierKind, CarrierReport, GroupUsers, PathCheck, UserCounts,
+};
 use biplane_kernel::shift::Traffic;
 use biplane_model::{Endpoint, Epoch, GroupName, PlaneName, ServiceName};
 use biplane_net::identity::Current;
@@ -133,6 +135,10 @@ impl Carrier for GatewayCarrier {
         }
     }
 
+    fn learn(&self, checks: &CarrierChecks) {
+        self.gateway.learn(checks);
+    }
+
     fn describe(&mut self) -> CarrierReport {
         let report = self.gateway.report();
         self.activity.retain(|group, _| report.groups.contains_key(group));
@@ -158,6 +164,7 @@ impl Carrier for GatewayCarrier {
         let host_addresses = self.host_addresses();
         CarrierReport {
             users,
+            usual: self.gateway.usual_routes(),
             http_routes: self.gateway.http_routes(),
             mirrored: self.gateway.mirror_reports(),
             certificates,

@@ -76,6 +76,15 @@ impl Senders {
         newest.map(|(checks, _)| Arc::clone(checks))
     }
 
+    /// Returns the response that has arrived last.
+    pub(super) fn latest(&self) -> Option<Arc<CarrierChecks>> {
+        self.answers
+            .borrow()
+            .values()
+            .max_by_key(|(_, at)| *at)
+            .map(|(checks, _)| Arc::clone(checks))
+    }
+
     /// Completes when a controller responds for the first time, or with different checks.
     pub(super) async fn answered(&mut self) {
         // This cannot fail, because `self` owns the sender.

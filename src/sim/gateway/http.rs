@@ -1,13 +1,16 @@
 //! The HTTP mode of a simulated gateway. It sends each request to the planes in the order of the
-//! real gateway (`gateway::http::forward`), and runs the kernel's [`Experiment`] on the outcomes.
+//! real gateway (`gateway::http::forward`), and counts it in the kernel's [`Record`].
 //! Requests end at once, so there are no timeouts and no hedges.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_kernel::controller::{CopyCounts, GatewayReport, MirrorReport, View};
-use biplane_kernel::experiment::{Arm, Experiment, Observation, Outcome, Plan, Request};
-use biplane_kernel::shift::{Tally, Traffic, WorstClient};
+use biplane_kernel::experiment::{Arm, Observation, Plan};
+use biplane_kernel::served::{
+    self, Answer, FailureKind, Record, Request, RouteName, ServedReport, Traffic, plane_index,
+};
+use biplane_model::bits::mix;
 use biplane_model::{DrillId, GroupName, InjectedFault, Moment, PlaneName, RouteEntry, lot};
 
 use crate::rng::Rng;
@@ -22,24 +25,27 @@ const ALONE_AFTER: Duration = Duration::from_secs(3);
 pub(crate) enum Attempt {
     Answered(Duration),
     ServerError,
+    /// A 404 in place of the page.
+    NotFound,
     /// The plane accepted no connection, so even an unsafe request may go to the other one.
     Refused,
 }
 
 impl Attempt {
-    fn count(self, tally: &mut Tally) {
-        if let Self::Answered(wait) = self {
-            tally.answered += 1;
-            tally.waits.add(wait);
-        } else {
-            tally.failed += 1;
+    const fn wait(self) -> Option<Duration> {
+        match self {
+            Self::Answered(wait) => Some(wait),
+            Self::NotFound => Some(Duration::ZERO),
+            Self::ServerError | Self::Refused => None,
         }
     }
 
-    const fn outcome(self) -> Outcome {
+    const fn answer(self) -> Answer {
         match self {
-            Self::Answered(_) => Outcome::Passed,
-            Self::ServerError | Self::Refused => Outcome::Failed,
+            Self::Answered(_) => Answer::Success,
+            Self::NotFound => Answer::Refusal,
+            Self::ServerError => Answer::Failed(FailureKind::ServerError),
+            Self::Refused => Answer::Failed(FailureKind::NoResponse),
         }
     }
 }
@@ -60,11 +66,6 @@ impl FaultTimer {
     }
 }
 
-/// Returns the drill whose errors the entry orders.
-fn error_drill(entry: &RouteEntry) -> Option<DrillId> {
-    entry.fault.as_ref().filter(|fault| fault.delay_ms.is_none()).map(|fault| fault.drill)
-}
-
 fn no_copies(entry: &RouteEntry) -> MirrorReport {
     let totals = Traffic { epoch: entry.epoch, planes: BTreeMap::new() };
     MirrorReport { totals, recent: CopyCounts::default(), paths: BTreeMap::new() }
@@ -77,16 +78,16 @@ pub(crate) struct HttpRoute {
     /// The log index of the table that `entry` is from.
     applied: u64,
     planes: [PlaneName; 2],
-    experiments: [Option<Experiment>; 2],
-    traffic: Traffic,
-    worst: WorstClient,
+    /// Created with the first request, whose random numbers seed it.
+    record: Option<Record>,
+    served: Option<ServedReport>,
     copies: MirrorReport,
     observations: Vec<Observation>,
     timer: FaultTimer,
 }
 
 impl HttpRoute {
-    /// Adopts the entry in a node's table, unless it is older. A new epoch resets all counts.
+    /// Adopts the entry in a node's table, unless it is older. A new epoch resets the copies.
     pub(crate) fn follow(route: &mut Option<Box<Self>>, view: &View) {
         let Some((cluster, shown)) = view.cluster.as_ref().zip(view.routes.get(GROUP)) else {
             return;
@@ -98,29 +99,27 @@ impl HttpRoute {
         let mut entries = view.route_table().routes.into_values();
         let Some(entry) = entries.find(|it| it.group.as_str() == GROUP) else { return };
         let applied = view.applied;
-        match route {
-            Some(it) if it.entry.epoch == entry.epoch => {
-                // Injected errors and real ones are never counted together.
-                if error_drill(&it.entry) != error_drill(&entry) {
-                    it.experiments = [None, None];
-                }
-                (it.entry, it.applied) = (entry, applied);
-            }
-            _ => {
-                let timer = route.as_ref().map(|it| it.timer).unwrap_or_default();
-                *route = Some(Box::new(Self {
-                    timer,
-                    traffic: Traffic { epoch: entry.epoch, planes: BTreeMap::new() },
-                    worst: WorstClient::default(),
-                    copies: no_copies(&entry),
-                    entry,
-                    applied,
-                    planes: cluster.planes.clone().map(|plane| plane.name),
-                    experiments: [None, None],
-                    observations: Vec::new(),
-                }));
-            }
+        let Some(it) = route else {
+            *route = Some(Box::new(Self {
+                timer: FaultTimer::default(),
+                copies: no_copies(&entry),
+                entry,
+                applied,
+                planes: cluster.planes.clone().map(|plane| plane.name),
+                record: None,
+                served: None,
+                observations: Vec::new(),
+            }));
+            return;
+        };
+        if it.entry.epoch != entry.epoch {
+            it.copies = no_copies(&entry);
+            it.observations.clear();
         }
+        if let Some(record) = &mut it.record {
+            record.follow(&entry);
+        }
+        (it.entry, it.applied) = (entry, applied);
     }
 
     /// Records that a table has arrived from a controller with a quorum.
@@ -137,9 +136,7 @@ impl HttpRoute {
     /// Forgets all counts, as a new process does.
     pub(crate) fn restart(&mut self) {
         self.timer = FaultTimer::default();
-        self.experiments = [None, None];
-        self.traffic.planes.clear();
-        self.worst = WorstClient::default();
+        (self.record, self.served) = (None, None);
         self.copies = no_copies(&self.entry);
         self.observations.clear();
     }
@@ -163,19 +160,29 @@ impl HttpRoute {
         mut send: impl FnMut(usize, &mut Rng) -> Attempt,
     ) -> Attempt {
         let usual = self.usual_plane(request);
-        let Self { entry, planes, experiments, traffic, worst, timer, .. } = self;
+        let Self { entry, planes, record, timer, .. } = self;
         let fault = entry.fault.as_ref().filter(|fault| timer.injects(fault, now));
-        let mut experiment = entry.max_errors.map(|max_errors| {
-            experiments[usual].get_or_insert_with(|| Experiment::new(now, max_errors, rng.draw()))
-        });
+        let record = record.get_or_insert_with(|| Record::new(entry, rng.draw()));
+        let index = |plane: usize| plane_index(entry, &planes[plane]);
         let other = &planes[1 - usual];
         let may_sample =
             request.is_safe && !entry.down.contains(other) && !entry.excluded.contains(other);
-        let plan = experiment.as_mut().filter(|_| may_sample);
-        let plan = plan.map_or_else(Plan::default, |it| it.plan(now));
-        let (client, fingerprint) = (lot(request.address, b""), request.fingerprint);
-        let mut seen =
-            Request { client, fingerprint, plan, here: None, control: None, there: None };
+        let plan = if may_sample { record.plan(now, index(usual)) } else { Plan::default() };
+        let mut seen = Request {
+            epoch: entry.epoch,
+            plane: index(usual),
+            client: lot(request.address, b""),
+            route: request.route,
+            url: mix(request.route.into()),
+            fingerprint: request.fingerprint,
+            is_write: !request.is_safe,
+            is_connection: false,
+            is_injected: false,
+            plan,
+            attempts: [None; 3],
+            served_by: None,
+            is_dropped: false,
+        };
         let mut attempt = |plane: usize| {
             let injected = fault.filter(|fault| {
                 fault.plane == planes[plane] && rng.chance(u32::from(fault.percent) * 10)
@@ -188,31 +195,26 @@ impl HttpRoute {
                     failed => failed,
                 },
             };
-            let is_relieved = entry.relief && entry.plane == planes[plane];
-            let is_left_out = is_relieved
-                && result.outcome() == Outcome::Failed
-                && worst.absorbs(request.address);
-            if !is_left_out {
-                result.count(traffic.planes.entry(planes[plane].clone()).or_default());
-            }
-            let slot = match seen.here {
-                _ if plane != usual => &mut seen.there,
-                None => &mut seen.here,
-                Some(_) => &mut seen.control,
-            };
-            slot.get_or_insert(result.outcome());
+            seen.is_injected |= injected.is_some();
+            let (answer, wait) = (result.answer(), result.wait().unwrap_or_default());
+            seen.add(served::Attempt { plane: index(plane), answer, wait });
+            seen.served_by = Some(index(plane));
             result
         };
         let plane = usual ^ usize::from(plan.arm == Some(Arm::There));
         let first = attempt(plane);
         let last =
             if first == Attempt::ServerError && plan.control { attempt(plane) } else { first };
-        if last == Attempt::Refused || (last == Attempt::ServerError && request.is_safe) {
+        let is_retried = match last {
+            Attempt::Answered(_) => false,
+            Attempt::NotFound => plane != usual,
+            Attempt::ServerError => request.is_safe,
+            Attempt::Refused => true,
+        };
+        if is_retried {
             attempt(1 - plane);
         }
-        if let Some(experiment) = experiment {
-            experiment.record(now, &seen);
-        }
+        record.add(now, seen, || RouteName { text: format!("/{}", request.route), page: None });
         if request.is_mirrored && may_sample && plane == usual && self.entry.share == 0 {
             self.count_copy(first, send(1 - plane, rng));
         }
@@ -224,11 +226,11 @@ impl HttpRoute {
         let active = self.active();
         let MirrorReport { totals, recent, .. } = &mut self.copies;
         for (plane, attempt) in [(active, original), (1 - active, copy)] {
-            attempt.count(totals.planes.entry(self.planes[plane].clone()).or_default());
+            totals.planes.entry(self.planes[plane].clone()).or_default().count(attempt.wait());
         }
-        match (original.outcome(), copy.outcome()) {
-            (Outcome::Passed, Outcome::Failed) => recent.worse += 1,
-            (Outcome::Failed, Outcome::Passed) => recent.better += 1,
+        match [original, copy].map(|it| it.answer() == Answer::Success) {
+            [true, false] => recent.worse += 1,
+            [false, true] => recent.better += 1,
             _ => recent.alike += 1,
         }
     }
@@ -240,15 +242,17 @@ impl HttpRoute {
 
     /// Takes the observations for the next reports.
     pub(crate) fn observe(&mut self, now: Moment) {
-        let epoch = self.entry.epoch;
-        let experiments = self.experiments.iter_mut().zip(&self.planes);
-        self.observations =
-            experiments.filter_map(|(it, plane)| it.as_mut()?.observe(now, plane, epoch)).collect();
+        if let Some(record) = &mut self.record {
+            (self.observations, self.served) = (record.observe(now), record.report(now));
+        }
     }
 
     /// Adds the counts and the observations to the gateway's report.
     pub(crate) fn add_to(&self, report: &mut GatewayReport) {
-        report.traffic.insert(self.entry.group.clone(), self.traffic.clone());
+        let none = || Traffic { epoch: self.entry.epoch, planes: BTreeMap::new() };
+        let traffic = self.record.as_ref().map_or_else(none, |it| it.traffic().clone());
+        report.traffic.insert(self.entry.group.clone(), traffic);
+        report.served.extend(self.served.clone().map(|it| (self.entry.group.clone(), it)));
         if !self.observations.is_empty() {
             report.users.insert(self.entry.group.clone(), self.observations.clone());
         }

@@ -17,6 +17,8 @@ use biplane_model::{AskId, GroupName, HealthState, ServiceName, SwitchoverId};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::{MS, Micros, SECOND};
+use crate::service::Cause;
+use biplane_kernel::ledger::SERVED_SINCE;
 
 /// The true times of decisions, route changes and approval requests.
 #[derive(Debug, Default)]
@@ -25,6 +27,8 @@ pub(super) struct Bounded {
     /// time is too early, which makes the check more lenient.
     stepped: BTreeMap<(SwitchoverId, Event), Micros>,
     judged: BTreeSet<SwitchoverId>,
+    /// The group and log index of each judged switchover that left a living plane.
+    trials: BTreeSet<(GroupName, u64)>,
     /// The new ruleset, by the index of the entry that raised it.
     raised: BTreeMap<u64, u32>,
     /// The log index and the time of each automatic switchover.
@@ -103,13 +107,22 @@ impl Bounded {
 
     fn judge(&mut self, book: &Book, view: &View, s: &Switchover) -> Finding {
         let Switchover { id, group, .. } = s;
-        let Some(decided) = book.committed(id.index).map(|entry| entry.born) else { return Ok(()) };
+        // A trial for errors is decided when its steps begin.
+        let steps = s.shift.filter(|_| matches!(Cause::of(view, s), Some(Cause::Errors(_))));
+        let Some(decided) =
+            book.committed(steps.map_or(id.index, |it| it.index)).map(|entry| entry.born)
+        else {
+            return Ok(());
+        };
         let Some((_, cluster)) = book.decided_by(s) else { return Ok(()) };
         let Some(policy) = cluster.groups.get(group).map(|settings| &settings.policy) else {
             return Ok(());
         };
         let ruleset = self.raised.range(..id.index).next_back().map_or(1, |(_, ruleset)| *ruleset);
         let own = ruleset >= OWN_COOLDOWN_SINCE;
+        // Trials count only against further trials.
+        let is_trial = |it: &Switchover| ruleset >= SERVED_SINCE && Cause::of(view, it).is_some();
+        let is_counted = |it: &Switchover| is_trial(s) || !is_trial(it);
         // Find the last route change: the newest step of an earlier switchover that moved the
         // group.
         let began = book.settings.began(group, id.index);
@@ -129,13 +142,19 @@ impl Bounded {
         let earlier = earlier
             .into_iter()
             .filter(|other| waits && other.drill.is_none())
-            .filter(|other| !own || is_automatic(view, other));
+            .filter(|other| !own || (is_automatic(view, other) && is_counted(other)));
         let changed = earlier
             .flat_map(|other| steps_of(other).map(|event| (other.id, event)))
             .filter_map(|step| self.stepped.get(&step).copied())
             .filter(|at| *at <= decided)
             .max();
-        let times = self.decided.entry(group.clone()).or_default();
+        let all = self.decided.entry(group.clone()).or_default();
+        let mut times = all.clone();
+        times.retain(|(index, _)| is_trial(s) || !self.trials.contains(&(group.clone(), *index)));
+        all.push((id.index, decided));
+        if is_trial(s) {
+            self.trials.insert((group.clone(), id.index));
+        }
         let cooldown = min_true_duration(policy.dwell, book.worst_ppm);
         let of_late = times.iter().filter(|(index, at)| *index >= began && at + cooldown > decided);
         let free = own && of_late.count() < 2 && was_dead(cluster, s);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::FAILBACK;
+use biplane_kernel::ledger::is_take_back;
 use biplane_kernel::ledger::limits::FAILBACK_SHARE;
 use biplane_kernel::switchover::Switchover;
 use biplane_model::SwitchoverId;
@@ -25,7 +26,7 @@ impl Oracle for Failbacks {
 
     fn published(&mut self, book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
         let all = view.ledger.switchovers();
-        let home = |s: &&Arc<Switchover>| s.by == FAILBACK;
+        let home = |s: &&Arc<Switchover>| s.by == FAILBACK && !is_take_back(s);
         let going = all.values().filter(home).filter(|s| !s.state.ended()).count();
         if going > 1 + view.routes.len() / FAILBACK_SHARE {
             return Err(format!("{going} groups go home at once"));

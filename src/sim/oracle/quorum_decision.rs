@@ -330,7 +330,7 @@ impl Oracle for QuorumDecision {
                         states.iter().map(|(name, pair)| (name.clone(), (*pair, entry.born)));
                     vote.states.extend(claimed);
                 }
-                Command::UsersFail { group, plane, gateways }
+                Command::UsersFail { group, plane, gateways, .. }
                     if gateways.values().filter(|it| it.recent.failed > 0).count() >= 2 =>
                 {
                     let against = (group.clone(), plane.clone(), entry.term);

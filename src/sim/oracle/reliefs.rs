@@ -25,6 +25,8 @@ pub(super) struct Reliefs {
     /// The freezes and drains at each entry that may start a relief or end one of its steps.
     guards: BTreeMap<u64, FreezesAndDrains>,
     started: BTreeSet<ShiftId>,
+    of_failovers: BTreeSet<ShiftId>,
+    checked: BTreeSet<ShiftId>,
     switched: BTreeSet<ShiftId>,
 }
 
@@ -93,7 +95,15 @@ impl Oracle for Reliefs {
     fn published(&mut self, book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
         for shift in view.ledger.shifts().kept.values().filter(|_| !book.settings.blind()) {
             let Some(relief) = shift.relief else { continue };
-            if self.started.insert(shift.id) {
+            // The steps of a failover have its guards, which the oracles of failovers check.
+            let is_decided = |it: &Command| matches!(it, Command::Decide { moves, .. } if moves.iter().any(|it| it.group == shift.group));
+            if self.started.insert(shift.id) && commands(book, shift.id.index).any(is_decided) {
+                self.of_failovers.insert(shift.id);
+            }
+            if self.of_failovers.contains(&shift.id) {
+                continue;
+            }
+            if self.checked.insert(shift.id) {
                 self.check_start(book, shift, relief)?;
             }
             if let Some(switchover) = shift.switchover

@@ -48,7 +48,7 @@ impl Oracle for Rules {
                 continue;
             }
             // Failing users are an outage too. The oracle `users` checks that they did fail.
-            let users_fail = matches!(Cause::of(view, s), Some(Cause::Errors));
+            let users_fail = matches!(Cause::of(view, s), Some(Cause::Errors(_)));
             let calm = !users_fail && well.is_some_and(|(since, decided)| since + LONG < decided);
             judge(view, cluster, s, |rule| calm || always_binds(rule, &s.group))?;
         }

@@ -214,6 +214,12 @@ impl Recorder {
             UserAction::Capacity { plane, rate } => {
                 (self.plane(plane), format!("carries {rate} requests a second"))
             }
+            UserAction::Lose { plane, percent } => {
+                (self.plane(plane), format!("answers {percent} % of the pages with 404"))
+            }
+            UserAction::Collapse { plane, rate } => {
+                (self.plane(plane), format!("collapses above {rate} requests a second"))
+            }
             UserAction::Load { percent } => {
                 (self.network(), format!("users send {percent} % of their usual load"))
             }

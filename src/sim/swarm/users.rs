@@ -268,6 +268,18 @@ impl Script {
             }
             4 => self.fail(span, there, Scope::Requests, percent / 5),
             5 => self.provoke(span),
+            // The standby is read-only, too small, or lacks the application.
+            6 => self.fail(Span { from: 0, ..span }, there, Scope::Writes, 100),
+            7 => {
+                let rate = self.rng.between(40, 160);
+                let set = |rate| Action::Users(UserAction::Collapse { plane: there, rate });
+                self.during(Span { from: 0, ..span }, set(rate), set(0));
+            }
+            8 => {
+                let set = |percent| Action::Users(UserAction::Lose { plane: there, percent });
+                self.during(Span { from: 0, ..span }, set(100), set(0));
+                self.active = here;
+            }
             _ => {}
         }
     }

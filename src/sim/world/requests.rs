@@ -129,6 +129,9 @@ impl Requests {
                         {
                             Attempt::ServerError
                         }
+                        Served::After(_) if planes.partial.lacks(plane, &request) => {
+                            Attempt::NotFound
+                        }
                         Served::After(usual) => {
                             let more = planes.partial.delay(plane) + planes.partial.queue(plane);
                             let mean = micros(usual) + more;
@@ -146,7 +149,9 @@ impl Requests {
                     Attempt::Answered(wait) => {
                         received += Received { answered: 1, failed: 0, waited: micros(wait) };
                     }
-                    Attempt::ServerError | Attempt::Refused => received.failed += 1,
+                    Attempt::ServerError | Attempt::NotFound | Attempt::Refused => {
+                        received.failed += 1
+                    }
                 }
             }
         }
@@ -159,12 +164,16 @@ impl Requests {
         let partial = &planes.partial;
         let running = gateways.all.iter().filter(|it| it.up).count() as u64;
         let load = running * workload.rate * partial.load / 100;
-        let unreachable = Quality { failing: ALL, failing_safe: ALL, wait: 0 };
+        let of_writes = |share: u64| share * u64::from(workload.writes) / 100;
+        let unreachable =
+            Quality { failing: ALL, failing_safe: ALL, failing_writes: of_writes(ALL), wait: 0 };
         let qualities = [0, 1].map(|plane| match planes.served(group, plane) {
             Served::Failed => unreachable,
+            Served::After(_) if partial.collapses_at(plane, load) => unreachable,
             Served::After(usual) => Quality {
                 failing: partial.failing(plane, workload, workload.writes),
                 failing_safe: partial.failing(plane, workload, 0),
+                failing_writes: of_writes(partial.failing(plane, workload, 100)),
                 wait: micros(usual) + partial.delay(plane) + partial.queue_at(plane, load),
             },
         });

@@ -127,6 +127,7 @@ fn say(bad: bool) {
         "standby",
         "storage",
         "upgrade",
+        "users-fail",
     ];
     record_alarms(
         &kinds.map(|kind| (kind.to_owned(), count)).into_iter().collect::<BTreeMap<_, _>>(),

@@ -16,6 +16,7 @@ const LAYERS: &[&[&str]] = &[
         "kernel::schedule",
         "kernel::zone",
     ],
+    &["kernel::served"],
     &["kernel::drill", "kernel::policy", "kernel::shift", "kernel::switchover"],
     &["kernel::ledger"],
     &["kernel::controller"],

@@ -63,6 +63,8 @@ pub(crate) fn switchover_summary(record: &SwitchoverRecord) -> String {
     text.extend(data.map(|data| comparison::labelled("data lost", &database::loss(data))));
     let lost = record.impact.connections_lost.map(|count| count.to_string()).unwrap_or_default();
     line(&mut text, "connections lost", &lost);
+    let users = record.impact.users.as_ref().map(|it| it.reason().to_string());
+    line(&mut text, "users", &users.unwrap_or_default());
     let delayed = record.impact.delayed.as_ref();
     let delayed = delayed.map(|delay| format!("{}, because of: {}", millis(delay.ms), delay.why));
     line(&mut text, "blocked before", &delayed.unwrap_or_default());

@@ -226,6 +226,7 @@ fn raise_delay(condition: &Condition) -> Duration {
         AlarmKind::Standby if condition.text.kind() == Some("waking_alarm") => Duration::ZERO,
         AlarmKind::Ask
         | AlarmKind::SiteLost
+        | AlarmKind::UsersFail
         | AlarmKind::Stuck
         | AlarmKind::Logins
         | AlarmKind::Notify

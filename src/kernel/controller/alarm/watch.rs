@@ -34,6 +34,7 @@ use crate::controller::switchover::decide::{Decisions, HeldDecision};
 use crate::controller::switchover::dns_behind::DnsBehind;
 use crate::controller::switchover::followers::gateway_behind_reason;
 use crate::controller::switchover::hooks::RunningHooks;
+use crate::controller::users::alarm::conditions_of_users;
 use crate::controller::view::show::denied;
 use crate::controller::{Context, limits};
 use crate::ledger::{AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger};
@@ -62,6 +63,7 @@ impl AlarmSources<'_> {
     pub(crate) fn conditions(&self) -> Conditions {
         let mut all = Conditions::default();
         self.conditions_of_groups(&mut all);
+        conditions_of_users(self.cx, &self.soft.served, &self.soft.users, &mut all);
         conditions_of_databases(&self.cx.ledger, self.cx.wall_now(), &mut all);
         self.conditions_of_controllers(&mut all);
         self.condition_of_replacement(&mut all);

@@ -40,7 +40,13 @@ impl Stays {
         for drill in drills.running().filter(|it| it.trouble.is_none() && it.cut_short.is_none()) {
             let against = if drill.state == State::Away && drill.to != drill.home {
                 let route = cx.ledger.routes().get(&drill.group).filter(|it| it.plane == drill.to);
-                route.and_then(|it| survey.reason_to_end_drill(&drill.group, &it.plane, it.epoch))
+                route.and_then(|it| {
+                    let users = || witnesses.served.against_stay(cx, &drill.group);
+                    let users = || {
+                        users().filter(|_| cx.ledger.reported(&drill.group, &it.plane).down == 0)
+                    };
+                    survey.reason_to_end_drill(&drill.group, &it.plane, it.epoch).or_else(users)
+                })
             } else {
                 // A scheduled drill has started without this check, and gateways may have left.
                 let injects = drill.live_fault().filter(|_| drill.away.is_none());

@@ -44,6 +44,7 @@ use super::switchover::steps::Steps;
 use super::switchover::verify::Verifying;
 use super::switchover::wake::WakeHooks;
 use super::switchover::witnesses::RouteEvidence;
+use super::users::outages::UserOutages;
 use super::users::way_in::propose_ways_in;
 use super::{Context, Level, Receipt, Sink, limits};
 use crate::consensus::Consensus;
@@ -88,6 +89,8 @@ pub(crate) struct Leader {
     stays: Stays,
     #[serde(default)]
     path_alarms: PathAlarms,
+    #[serde(default)]
+    user_outages: UserOutages,
 }
 
 impl Leader {
@@ -146,7 +149,7 @@ impl Leader {
     /// Runs the leader's components for one turn.
     pub(crate) fn turn(&mut self, cx: &Context, out: &mut Sink, soft: &mut SoftState) {
         self.liveness.watch(cx, out);
-        soft.users.propose(cx, out);
+        soft.users.propose(cx, out, &soft.served, &mut self.user_outages);
         soft.slow.propose(cx, out, soft.comparing.learned());
         self.questions.propose_due_rounds(cx, out);
         self.decisions.decide(cx, out, &mut self.steps);
@@ -208,6 +211,7 @@ impl Leader {
         self.rewinding.watch(cx, out);
         self.schedules.watch(cx, out);
         soft.losses.propose(cx, out, &soft.gateways);
+        self.user_outages.watch(cx, out, &soft.served, &soft.users);
         soft.shifting.watch(cx, out, self.office.ledger_now(cx));
         if self.questions.next_due() < Moment::NEVER
             && !mutants::active(Mutant::M144EndOfHoldMissed)

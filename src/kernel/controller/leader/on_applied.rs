@@ -59,6 +59,10 @@ impl Leader {
                 self.steps.wake_group(&cx.ledger, &group);
             }
             Applied::Users(group) => {
+                if cx.ledger.trying(&group).is_some() {
+                    // A decision has started a shift, and no switchover will settle it.
+                    self.decisions.on_switchover(&group);
+                }
                 self.questions.on_new_evidence(cx, &group);
                 // A round may be open already, in which all health votes were good.
                 self.decisions.on_asked(&group);

@@ -66,6 +66,7 @@ impl Controller {
         report(size("counts of them of one group", self.soft.losses.longest(), counts));
         report(size("switchovers whose losses are counted", counted, 2 * switchovers));
         report(size("gateways that count for shifts", self.soft.shifting.size(), limits::GATEWAYS));
+        report(size("groups with records of users", self.soft.served.size(), groups));
         report(size("path reports", self.soft.paths.size(), limits::GATEWAYS));
         report(size("members heard", self.soft.peers.last_contact().len(), controllers));
         report(size("digests", self.soft.agreement.size(), digests));

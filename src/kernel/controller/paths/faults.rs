@@ -9,7 +9,7 @@ use crate::experiment::limits::WITNESSES;
 
 impl Survey<'_> {
     /// Returns the reports of the gateways that serve a route of the group in `http` mode.
-    pub(super) fn http_gateways(&self, group: &GroupName) -> Vec<&CarrierReport> {
+    pub(crate) fn http_gateways(&self, group: &GroupName) -> Vec<&CarrierReport> {
         let routes = self.wiring.group(group).map_or(&[][..], |it| &it.routes);
         let carries = |it: &&CarrierReport| {
             self.gateways.contains_key(&it.gateway)

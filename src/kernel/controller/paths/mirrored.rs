@@ -2,7 +2,7 @@
 
 use super::finding::{Finding, ReadinessTopic};
 use super::survey::{Survey, Target};
-use crate::controller::compare::mirror::MirrorSummary;
+use crate::controller::compare::mirror::{MirrorSummary, PathCopies};
 
 /// The check passes if the planes answer this share of the copies alike, in parts per million.
 const ALIKE_PPM: u64 = 990_000;
@@ -14,7 +14,9 @@ impl Survey<'_> {
         let summary =
             MirrorSummary::of(self.reports, self.now, (target.group, route), target.plane)?;
         let text = summary.reason(&route.plane);
-        Some(if !summary.failing.is_empty() {
+        // A redirect in place of a success fails users too, for example by sending them to a login.
+        let is_redirected = |it: &PathCopies| it.active_status.is_some_and(|status| status < 300);
+        Some(if !summary.failing.is_empty() || summary.differing.values().any(is_redirected) {
             let advice = "repair these paths on PLANE, whose log shows the copies with the header `Biplane-Mirror`";
             Finding::no(ReadinessTopic::Users, text, advice)
         } else if summary.copies.all() == 0 {

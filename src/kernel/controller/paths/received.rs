@@ -1,15 +1,19 @@
 //! The reports that a controller has received about the paths from users to the planes. It shares
 //! them with the snapshots of its state that it publishes (`View`).
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_model::{GatewayName, GroupName, MemberId, Moment, PlaneName, WallTime};
+use biplane_model::{GatewayName, GroupName, MemberId, Moment, PlaneName, WallTime, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::report::{CarrierKind, CarrierReport, ControllerReport};
 use crate::controller::gateway::shown::GatewaysShown;
 use crate::controller::limits;
+use crate::controller::users::records::UsersShown;
+use crate::served::UsualRoute;
+use crate::served::limits::ROUTES_SHARED;
 
 /// A report, and when it arrived.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -25,6 +29,9 @@ pub struct PathReports {
     pub(super) controllers: BTreeMap<MemberId, Received<ControllerReport>>,
     /// When this process last saw gateways count users served by each plane.
     pub(super) served: BTreeMap<GroupName, BTreeMap<PlaneName, WallTime>>,
+    /// What the users of each group get at present.
+    #[serde(default)]
+    pub(super) users: BTreeMap<GroupName, UsersShown>,
 }
 
 impl PathReports {
@@ -62,6 +69,38 @@ impl PathReports {
         now: Moment,
     ) -> impl Iterator<Item = (MemberId, &ControllerReport)> {
         self.controllers.iter().filter_map(move |(id, it)| Some((*id, it.current(now)?)))
+    }
+
+    /// Returns what a group's users get, if a gateway has reported that of late.
+    pub(crate) fn users(&self, group: &GroupName, now: Moment) -> Option<&UsersShown> {
+        self.users.get(group).filter(|it| now.since(it.at) <= limits::PATH_REPORT_LIFE)
+    }
+
+    /// Returns the usual answers of each group's routes, as the gateway that saw them last has
+    /// reported them.
+    pub(crate) fn usual_routes(
+        &self,
+        is_wanted: impl Fn(&GroupName) -> bool,
+        now: Moment,
+    ) -> BTreeMap<GroupName, Vec<UsualRoute>> {
+        let mut newest: BTreeMap<(&GroupName, u32), UsualRoute> = BTreeMap::new();
+        for Received { report, at } in self.carriers.values() {
+            for (group, routes) in report.usual.iter().filter(|(group, _)| is_wanted(group)) {
+                for route in routes {
+                    let age_ms = route.age_ms.saturating_add(whole_ms(now.since(*at)));
+                    let route = UsualRoute { age_ms, ..*route };
+                    let known = newest.entry((group, route.key)).or_insert(route);
+                    *known = std::cmp::min_by_key(*known, route, |it| it.age_ms);
+                }
+            }
+        }
+        let mut newest: Vec<_> = newest.into_iter().collect();
+        newest.sort_by_key(|(_, route)| Reverse(route.successes));
+        let mut groups: BTreeMap<GroupName, Vec<UsualRoute>> = BTreeMap::new();
+        for ((group, _), route) in newest.into_iter().take(ROUTES_SHARED) {
+            groups.entry(group.clone()).or_default().push(route);
+        }
+        groups
     }
 
     pub(super) fn served(&self, group: &GroupName, plane: &PlaneName) -> Option<WallTime> {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use biplane_model::{
-    GatewayName, GroupName, MemberId, Moment, PlaneName, WatchedCertificate, legible,
+    GatewayName, GroupName, MemberId, Moment, PlaneName, WatchedCertificate, legible, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -13,8 +13,10 @@ use super::report::{CarrierReport, ControllerReport, PathResult};
 use super::wiring::Wiring;
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
+use crate::controller::users::records::UsersShown;
 use crate::controller::{Context, Sink, limits};
 use crate::ledger::{Cluster, EVIDENCE_SINCE, Ledger};
+use crate::served::limits::ROUTES_SHARED;
 
 /// Receives path reports, and passes them on to the other controllers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -55,6 +57,7 @@ impl Paths {
     pub(crate) fn configure(&mut self, cx: &Context) {
         let reports = Arc::make_mut(&mut self.reports);
         reports.served.retain(|group, _| cx.ledger.routes().contains_key(group));
+        reports.users.retain(|group, _| cx.ledger.routes().contains_key(group));
         reports.controllers.retain(|id, _| cx.roster().get(*id).is_some());
         self.cache_wiring(&cx.ledger);
     }
@@ -85,7 +88,15 @@ impl Paths {
                 return None;
             }
         }
-        let report = Arc::new(bounded(report, config));
+        let mut report = bounded(report, config);
+        if let Some(known) = known.as_ref().filter(|_| report.usual.is_empty()) {
+            // A gateway that has restarted gets back what it had learned.
+            let held_ms = whole_ms(cx.now.since(known.at));
+            report.usual.clone_from(&known.report.usual);
+            let routes = report.usual.values_mut().flatten();
+            routes.for_each(|route| route.age_ms = route.age_ms.saturating_add(held_ms));
+        }
+        let report = Arc::new(report);
         if let Some(known) = &known {
             note_served(cx, &self.wiring, reports, &known.report, &report);
         }
@@ -99,6 +110,17 @@ impl Paths {
         let received = Received { report: Arc::clone(&report), at: cx.now };
         reports.carriers.insert(report.gateway.clone(), received);
         Some(report)
+    }
+
+    /// Stores what the users of some groups get. New rates wait for the next regular snapshot.
+    pub(crate) fn show_users(&mut self, out: &mut Sink, users: Vec<(GroupName, UsersShown)>) {
+        for (group, shown) in users {
+            let has_pages = shown.to_confirm.is_some();
+            let before = Arc::make_mut(&mut self.reports).users.insert(group, shown);
+            if before.is_none_or(|it| it.to_confirm.is_some() != has_pages) {
+                out.view_changed();
+            }
+        }
     }
 
     /// Stores the report of this controller or another one.
@@ -162,6 +184,12 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
     }
     report.users.retain(|group, _| config.groups.contains_key(group));
     report.users.values_mut().for_each(|users| users.planes.retain(|plane, _| is_plane(plane)));
+    let mut room = ROUTES_SHARED;
+    report.usual.retain(|group, routes| {
+        routes.truncate(if config.groups.contains_key(group) { room } else { 0 });
+        room -= routes.len();
+        !routes.is_empty()
+    });
     report.http_routes.retain(|route| config.routes.contains_key(route));
     report.mirrored.retain(|group, _| config.groups.contains_key(group));
     for mirrored in report.mirrored.values_mut() {

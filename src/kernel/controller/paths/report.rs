@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::compare::mirror::MirrorReport;
 use crate::controller::identity_report::IdentityReport;
+use crate::served::{PagesToCheck, UsualRoute};
 
 /// An HTTP health check as it is run along a path. It has no secrets and does not judge
 /// certificates.
@@ -105,7 +106,7 @@ pub struct PlaneChecked {
 pub struct UserCounts {
     /// The number that the plane served.
     pub answered: u64,
-    /// The number that the plane did not accept, broke off, or answered with status 5xx.
+    /// The number that the plane did not accept, broke off, or gave a 5xx or an unusual answer.
     pub failed: u64,
 }
 
@@ -164,6 +165,9 @@ pub struct CarrierReport {
     /// The user counts, by group.
     #[serde(default)]
     pub users: BTreeMap<GroupName, GroupUsers>,
+    /// The usual answers of each group's busiest routes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub usual: BTreeMap<GroupName, Vec<UsualRoute>>,
     /// The routes that a gateway serves in `http` mode, and so can inject the fault of a drill into.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub http_routes: BTreeSet<ServiceName>,
@@ -238,6 +242,7 @@ impl CarrierReport {
             kind,
             routes: BTreeMap::new(),
             users: BTreeMap::new(),
+            usual: BTreeMap::new(),
             http_routes: BTreeSet::new(),
             mirrored: BTreeMap::new(),
             listeners: Vec::new(),
@@ -268,6 +273,15 @@ pub struct CarrierChecks {
     pub config: u64,
     /// The checks to run, by route and plane.
     pub routes: BTreeMap<ServiceName, BTreeMap<PlaneName, PathCheck>>,
+    /// Whether all controllers accept `served` in a gateway's report. Older ones refuse it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepts_served: bool,
+    /// The usual answers of each group's routes, from all gateways.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub usual: BTreeMap<GroupName, Vec<UsualRoute>>,
+    /// The pages to request from both planes, because another gateway's users fail to get them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pages: BTreeMap<GroupName, PagesToCheck>,
 }
 
 /// An address in a DNS answer that controllers check, because no health check does.

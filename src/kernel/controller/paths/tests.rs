@@ -72,6 +72,7 @@ fn gateway_reports(f: &mut Fixture, west: PathResult, users: &[(&str, UserCounts
         lost: BTreeMap::new(),
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
+        served: BTreeMap::new(),
     };
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows, Default::default());
     let upstreams = &f.cx.file.routes[&web()].upstream;
@@ -399,6 +400,7 @@ fn target_reports_hosts(
         lost: BTreeMap::new(),
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
+        served: BTreeMap::new(),
     };
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows, kind);
     f.pass(MS);

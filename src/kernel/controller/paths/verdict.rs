@@ -15,6 +15,8 @@ use super::report::{GroupUsers, UserCounts};
 use super::survey::{Survey, Target, texts};
 use crate::controller::limits;
 use crate::ledger::{Evidence, GatewayRoute, Member};
+use crate::served::Share;
+use crate::served::limits::FAILING_PERCENT;
 
 /// A route whose paths are to be judged.
 pub(crate) struct NewRoute<'a> {
@@ -256,7 +258,10 @@ fn judge_users(
     let plane = target.plane;
     let UserCounts { answered, failed } = counts(users, plane);
     let fell_back = counts(users, target.other).answered;
-    if fell_back > 0 && !mutants::active(Mutant::M104FallbackIgnored) {
+    // A retry of an occasional error is no sign of a broken path.
+    let retries = Share { requests: answered.saturating_add(failed), failed: fell_back };
+    let is_occasional = fell_back <= failed && retries.ppm() < u64::from(FAILING_PERCENT) * 10_000;
+    if fell_back > 0 && !is_occasional && !mutants::active(Mutant::M104FallbackIgnored) {
         let text = reasons::path_fell_back(&path, &fell_back, target.other, plane);
         let broken = drill || fell_back > answered;
         return Some(if broken {

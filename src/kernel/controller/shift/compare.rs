@@ -17,7 +17,8 @@ use crate::controller::{Context, GatewayReport, Sink, SoFar, limits};
 use crate::ledger::{Command, DRILLS_SINCE, Ledger, is_automatic_return};
 use crate::shift::{
     Compared, ComparisonStage, PlaneTrafficSummary, Shift, State, StepComparisonResult, Tally,
-    Traffic, Windows, judge_relief, limits as of_shifts, much_worse, required_answers, worse,
+    Traffic, Windows, judge_relief, judge_trial, limits as of_shifts, much_worse, required_answers,
+    worse,
 };
 
 /// Each gateway's latest counters for the groups in a shift or drill.
@@ -218,7 +219,10 @@ impl Shifting {
         let sampled = self.sampled.get(&shift.id).filter(|it| it.epoch == epoch);
         let windows = sampled.map_or(&none, |sampled| &sampled.windows);
         if shift.relief.is_some() {
-            let (found, why) = judge_relief(shift, &home, &to, windows, now)?;
+            let (found, why) = match cx.ledger.trial_terms(shift) {
+                Some(terms) => judge_trial(shift, terms, [home.share(), to.share()], now)?,
+                None => judge_relief(shift, &home, &to, windows, now)?,
+            };
             return Some((shift.id, epoch, comparison(found, why, &home, &to)));
         }
         let until = shift.until?;

@@ -625,6 +625,7 @@ mod tests {
             lost: BTreeMap::new(),
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
+            served: BTreeMap::new(),
         };
         f.soft.gateways.on_report(&f.cx, &mut f.out, follows, kind);
         let report = CarrierReport {

@@ -7,6 +7,7 @@ use crate::controller::member::peers::Peers;
 use crate::controller::paths::registry::Paths;
 use crate::controller::paths::survey::Survey;
 use crate::controller::soft_state::SoftState;
+use crate::controller::users::records::UserRecords;
 use crate::ledger::EVIDENCE_SINCE;
 
 #[derive(Clone, Copy)]
@@ -14,11 +15,17 @@ pub(crate) struct RouteEvidence<'a> {
     pub(crate) peers: &'a Peers,
     pub(crate) gateways: &'a Gateways,
     pub(crate) paths: &'a Paths,
+    pub(crate) served: &'a UserRecords,
 }
 
 impl<'a> RouteEvidence<'a> {
     pub(crate) const fn of(soft: &'a SoftState) -> Self {
-        Self { peers: &soft.peers, gateways: &soft.gateways, paths: &soft.paths }
+        Self {
+            peers: &soft.peers,
+            gateways: &soft.gateways,
+            paths: &soft.paths,
+            served: &soft.served,
+        }
     }
 
     /// Returns the evidence (a survey) about the paths from users to the planes, or `None` below

@@ -162,6 +162,7 @@ fn carry(trio: &mut Trio, good: u64, bad: u64) {
             lost: BTreeMap::new(),
             traffic: [(group("shop"), shift::Traffic { epoch, planes: planes.into() })].into(),
             users: BTreeMap::new(),
+            served: BTreeMap::new(),
         };
         trio.feed(MemberId(1), Input::Gateway(report));
         trio.run(SECOND / 2);

@@ -40,6 +40,7 @@ impl Trio {
             lost: [(group("shop"), lost)].into(),
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
+            served: BTreeMap::new(),
         };
         self.all_hear(&report);
     }

@@ -295,6 +295,7 @@ fn gateway_beyond_table_limit_is_not_stored() {
             lost: BTreeMap::new(),
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
+            served: BTreeMap::new(),
         };
         controller.handle(now, Input::Gateway(report));
     }

@@ -71,6 +71,7 @@ impl Trio {
             lost: BTreeMap::new(),
             traffic: [(group("shop"), traffic)].into(),
             users: BTreeMap::new(),
+            served: BTreeMap::new(),
         });
     }
 }

@@ -3,12 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_model::{GatewayName, GroupName, Moment};
+use biplane_model::{GatewayName, GroupName, Moment, PlaneName};
 use serde::{Deserialize, Serialize};
 
+use super::outages::UserOutages;
+use super::records::UserRecords;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, GatewayReport, Sink, limits};
-use crate::experiment::Observation;
+use crate::experiment::{Observation, Results};
 use crate::ledger::Command;
 
 /// One gateway's observations: for each group, one for each plane that has users.
@@ -72,7 +74,13 @@ impl UserReports {
 
     /// Proposes the observations that prove a failure or refute it, and renews a proof before it
     /// expires.
-    pub(crate) fn propose(&mut self, cx: &Context, out: &mut Sink) {
+    pub(crate) fn propose(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        records: &UserRecords,
+        outages: &mut UserOutages,
+    ) {
         if self.to_judge.is_empty() {
             return;
         }
@@ -82,23 +90,64 @@ impl UserReports {
             let is_due = !self.proposed.contains_key(&group);
             let Some(route) = cx.ledger.routes().get(&group) else { continue };
             let news = config.planes.iter().find_map(|plane| {
-                let applies = |it: &&Observation| it.plane == plane.name && it.epoch == route.epoch;
-                let fresh = self.received.iter().filter(|(_, received)| is_fresh(cx, received));
-                let gateways = fresh.filter_map(|(name, received)| {
-                    let observation = received.observations.get(&group)?.iter().find(applies)?;
-                    Some((name.clone(), observation.clone()))
-                });
-                let gateways = gateways.collect();
-                let is_news = cx.ledger.is_refuted(&group, &plane.name, &gateways)
-                    || (is_due
-                        && cx.ledger.proof_against(&group, &plane.name, &gateways).is_some());
-                is_news.then(|| (plane.name.clone(), gateways))
+                let gateways = self.observations(cx, &group, &plane.name);
+                let gateways = gateways.map(|(name, it)| (name.clone(), it.clone())).collect();
+                let context = records.context(cx, &group, &plane.name, route);
+                let is_proven = || {
+                    cx.ledger
+                        .proof_against(&group, &plane.name, &gateways, context.as_ref())
+                        .is_some()
+                };
+                let is_news =
+                    cx.ledger.is_refuted(&group, &plane.name, &gateways) || (is_due && is_proven());
+                is_news.then(|| (plane.name.clone(), gateways, context))
             });
-            if let Some((plane, gateways)) = news {
+            if let Some((plane, gateways, context)) = news {
                 self.proposed.insert(group.clone(), cx.now);
-                out.propose(Command::UsersFail { group, plane, gateways });
+                outages.before_evidence(cx, out, records, &group);
+                out.propose(Command::UsersFail { group, plane, gateways, context });
             }
         }
+    }
+
+    /// Returns each gateway's fresh observation of a plane under the current route.
+    fn observations<'a>(
+        &'a self,
+        cx: &'a Context,
+        group: &'a GroupName,
+        plane: &'a PlaneName,
+    ) -> impl Iterator<Item = (&'a GatewayName, &'a Observation)> {
+        let epoch = cx.ledger.routes().get(group).map(|route| route.epoch);
+        let applies = move |it: &&Observation| it.plane == *plane && Some(it.epoch) == epoch;
+        let fresh = self.received.iter().filter(|(_, received)| is_fresh(cx, received));
+        fresh.filter_map(move |(name, it)| {
+            Some((name, it.observations.get(group)?.iter().find(applies)?))
+        })
+    }
+
+    /// Returns the sum of the experiments that run on a plane, or `None` if none does.
+    pub(super) fn results(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+        plane: &PlaneName,
+    ) -> Option<Results> {
+        let running = self.observations(cx, group, plane).filter(|(_, it)| it.failing_ms > 0);
+        running.map(|(_, it)| it.results).reduce(|mut sum, more| {
+            sum += more;
+            sum
+        })
+    }
+
+    /// Returns whether nearly all of the sample fails on the other plane too, so that a move could not help.
+    pub(super) fn both_planes_fail(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+        plane: &PlaneName,
+    ) -> bool {
+        let there = self.results(cx, group, plane).map(|it| it.there).unwrap_or_default();
+        there.requests >= 10 && u64::from(there.failed) * 10 >= u64::from(there.requests) * 9
     }
 }
 

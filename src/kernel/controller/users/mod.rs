@@ -1,5 +1,9 @@
-//! Collects evidence that users are served badly while the health checks pass.
+//! Collects what users get, and the evidence that they are served badly while the health checks
+//! pass.
 
+pub(super) mod alarm;
 pub(super) mod errors;
+pub(super) mod outages;
+pub(super) mod records;
 pub(super) mod slow;
 pub(super) mod way_in;

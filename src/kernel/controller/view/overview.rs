@@ -1,7 +1,8 @@
 //! API types of `GET /v1/overview`: the items that need attention, in a size that does not grow
 //! with the cluster.
 //!
-//! No field counts time, so two overviews are equal unless something has happened.
+//! No field counts time, so two overviews are equal unless something has happened, or the
+//! rounded rates of users have changed.
 
 use std::collections::BTreeMap;
 
@@ -17,6 +18,7 @@ use super::waiting::{AlarmStatus, AskStatus};
 use crate::controller::compare::shown::ComparisonSummary;
 use crate::controller::drill::next::NextDrill;
 use crate::controller::paths::readiness::ReadinessSummary;
+use crate::controller::users::records::UserRates;
 use crate::ledger::{LoggedEvent, Mode, RestrictionAuthor};
 
 /// The state of the cluster on one screen.
@@ -55,6 +57,9 @@ pub struct Overview {
     pub switchovers: Vec<SwitchoverRecord>,
     /// A page of the groups.
     pub groups: Vec<GroupRow>,
+    /// The requests of all groups' users, by their active plane. Absent for a plane without any.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub users: BTreeMap<PlaneName, UserRates>,
     /// The newest events, newest first.
     pub events: Vec<LoggedEvent>,
 }
@@ -185,6 +190,12 @@ pub struct GroupRow {
     /// The plane comparison, if its result is unusual.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonSummary>,
+    /// The requests of its users. Absent if no gateway reports any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub users: Option<UserRates>,
+    /// What fails for its users, if too much does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub users_failing: Option<String>,
 }
 
 /// The critical services of a group on one plane.

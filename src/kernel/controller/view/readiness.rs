@@ -1,6 +1,8 @@
 //! Readiness and path checks, as the API shows them.
 
+use crate::served::PagesToCheck;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use biplane_model::{Endpoint, GatewayName, GroupName, Moment, PlaneName};
 
@@ -88,6 +90,14 @@ impl View {
             .collect()
     }
 
+    /// Returns the pages that a gateway is to check, as the second point of view on a group.
+    fn pages_for(&self, gateway: &GatewayName, group: &GroupName) -> Option<PagesToCheck> {
+        let (witness, pages) = self.paths.users(group, self.made)?.to_confirm.as_ref()?;
+        let survey = self.survey(self.made)?;
+        let others = survey.http_gateways(group).into_iter().filter(|it| it.gateway != *witness);
+        others.take(limits::PAGE_CHECKERS).any(|it| it.gateway == *gateway).then(|| pages.clone())
+    }
+
     /// Returns the checks that the sender of this report must run, or `None` until there is a
     /// configuration.
     pub fn carrier_checks(&self, report: &CarrierReport) -> Option<CarrierChecks> {
@@ -96,7 +106,14 @@ impl View {
         let routes = routes.filter_map(|name| {
             Some((name.clone(), route_checks(config, config.routes.get(name)?)))
         });
+        let in_http = report.http_routes.iter().filter_map(|name| config.routes.get(name));
+        let groups: BTreeSet<&GroupName> = in_http.map(|route| &route.group).collect();
+        let pages =
+            |group: &&GroupName| Some(((*group).clone(), self.pages_for(&report.gateway, group)?));
         Some(CarrierChecks {
+            accepts_served: self.ledger.ruleset() >= crate::ledger::SERVED_SINCE,
+            usual: self.paths.usual_routes(|group| groups.contains(group), self.made),
+            pages: groups.iter().filter_map(pages).collect(),
             controller: config.name_of(self.member)?.clone(),
             config: self.ledger.config_version(),
             routes: routes.collect(),

@@ -390,7 +390,15 @@ impl View {
         decision: &Decision,
         listener: &HolderLiveness<'_>,
     ) -> String {
-        let asks = *decision == Decision::Ask;
+        let (asks, stays) = (*decision == Decision::Ask, *decision == Decision::Stay);
+        if let Some(evidence) = self.ledger.failing_users(group).filter(|_| stays) {
+            return match self.ledger.trying(group) {
+                Some(shift) => format!("{evidence}; {shift} is trying the other plane"),
+                None => format!(
+                    "{evidence}; the health checks pass, and `biplane alarms` says why nothing moves"
+                ),
+            };
+        }
         let lease = self.ledger.tenure(group).filter(|_| *decision == Decision::Stay);
         let trouble = lease.and_then(|_| listener.trouble_on_active_plane(&self.ledger, group));
         let missing = || no_running_agent_reason(group, lease?);

@@ -392,9 +392,14 @@ pub struct ImpactRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_lost: Option<u64>,
     /// The milliseconds within which an observer reports a fault of a critical service, according
-    /// to the active configuration.
+    /// to the active configuration. If gateways found the outage, the time since their first failed
+    /// request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_within_ms: Option<u64>,
+    /// What users got during the outage. Absent without gateways that have users, and until a few
+    /// seconds after a short outage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub users: Option<crate::served::UserImpact>,
     /// The cause that delayed the failover longest while the active plane was down, if the delay
     /// was a second or more.
     #[serde(default, skip_serializing_if = "Option::is_none")]

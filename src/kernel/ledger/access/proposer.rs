@@ -80,6 +80,8 @@ fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::WakeEnded { .. }
         | Command::Lag { .. }
         | Command::UsersFail { .. }
+        | Command::Impact { .. }
+        | Command::TrialFailed { .. }
         | Command::WayIn { .. }
         | Command::Relieve(_)
         | Command::Lost { .. }

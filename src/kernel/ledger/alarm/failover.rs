@@ -17,13 +17,16 @@ use super::apply::{clear_alarm, raise_alarm};
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
 use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::users::errors::left_for_user_errors;
 use crate::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
 use crate::switchover::{FailedCheck, Kind, State, Step, Switchover};
 
 /// Returns whether Biplane started the switchover on its own, as a failover or failback outside a
 /// drill.
-fn is_self_initiated(switchover: &Switchover) -> bool {
-    let by_itself = switchover.kind == Kind::Automatic || switchover.by == FAILBACK;
+fn is_self_initiated(ledger: &Ledger, switchover: &Switchover) -> bool {
+    let ends_trial =
+        left_for_user_errors(switchover) && ledger.is_automatic_relief(switchover.shift);
+    let by_itself = switchover.kind == Kind::Automatic || switchover.by == FAILBACK || ends_trial;
     by_itself && switchover.drill.is_none()
 }
 
@@ -58,7 +61,7 @@ pub(crate) fn update_failover_alarms(ledger: &mut Ledger, entry: &mut Entry) {
     let first = SwitchoverId { index: entry.index, nth: 0 };
     let mut begun: BTreeMap<PlanePair, Vec<Arc<Switchover>>> = BTreeMap::new();
     for (_, switchover) in ledger.switchovers().range(first..) {
-        if is_self_initiated(switchover) && !switchover.state.ended() {
+        if is_self_initiated(ledger, switchover) && !switchover.state.ended() {
             begun.entry(way(switchover)).or_default().push(Arc::clone(switchover));
         }
     }
@@ -195,7 +198,8 @@ fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason>
 fn max_outage_ms(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
     let detected = switchover.steps.iter().find(|step| step.step == Step::Detected)?;
     let end = switchover.done_step()?;
-    let before = ledger.seen_within_ms(&switchover.group).unwrap_or_default();
+    let measured = switchover.impact.seen_within_ms;
+    let before = measured.or_else(|| ledger.seen_within_ms(&switchover.group)).unwrap_or_default();
     Some(before.saturating_add(end.at.0.saturating_sub(detected.at.0)))
 }
 
@@ -203,7 +207,8 @@ fn max_outage_ms(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
 /// progress.
 fn shared_end_text(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     let own = |switchover: &&Arc<Switchover>| {
-        is_self_initiated(switchover) && alarm.condition.subject == subject(&way(switchover))
+        is_self_initiated(ledger, switchover)
+            && alarm.condition.subject == subject(&way(switchover))
     };
     // Search from the newest, which is the most likely to be still running.
     if switchovers_since(ledger, alarm)

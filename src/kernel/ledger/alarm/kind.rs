@@ -90,6 +90,8 @@ named! {
         /// A database server has transactions that the primary lacks, or a database cannot fail
         /// over within `max_loss`.
         Database = "database",
+        /// Gateways count too many failed requests on a plane whose health checks pass.
+        UsersFail = "users-fail",
         /// One kind has more alarms than the limit allows to list.
         More = "more",
     }
@@ -134,6 +136,7 @@ impl AlarmKind {
                 | Self::NotReady
                 | Self::PathBroken
                 | Self::SiteLost
+                | Self::UsersFail
         )
     }
 
@@ -143,6 +146,7 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Database => DATABASES_SINCE,
+            Self::UsersFail => crate::ledger::SERVED_SINCE,
             Self::Comparison => INSIGHT_SINCE,
             Self::Duplicate | Self::Storage | Self::OutdatedFile => crate::ledger::OPERATIONS_SINCE,
             Self::NotReady | Self::PathBroken | Self::SiteLost => EVIDENCE_SINCE,

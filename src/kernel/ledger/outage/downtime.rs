@@ -7,6 +7,7 @@ use biplane_model::{GroupName, LedgerTime, Stamp, WallTime};
 
 use super::month::{Downtime, FailedPlane, Month, Months, OutageKey};
 use super::rewind::count_in;
+use super::state::{Outage, OutageResult};
 use super::times::{after_fault, month_of};
 use crate::ledger::groups::GroupStore;
 use crate::ledger::{Evidence, INSIGHT_SINCE, Ledger};
@@ -52,11 +53,36 @@ pub(super) fn begin_downtime(ledger: &mut Ledger, group: &GroupName, detected: S
 }
 
 /// Adds the downtime with failover to its month, because the group's users are served again.
-pub(super) fn end_downtime(ledger: &mut Ledger, group: &GroupName) {
+pub(super) fn end_downtime(ledger: &mut Ledger, group: &GroupName, until: Stamp) {
     let state = ledger.groups().get(group);
     let Some(detected) = state.and_then(|state| state.downtime.with_failover) else { return };
     change(&mut ledger.groups, group, |downtime| downtime.with_failover = None);
-    count(ledger, group, detected, Total::WithFailover);
+    count(ledger, group, [detected, until], Total::WithFailover);
+}
+
+/// Counts an outage's downtime on, and takes back the `counted_ms` of its apparent end.
+pub(super) fn resume_downtime(
+    ledger: &mut Ledger,
+    outage: &Outage,
+    result: OutageResult,
+    counted_ms: u64,
+) {
+    let Outage { group, plane, detected, .. } = outage.clone();
+    let mut totals = vec![Total::WithFailover];
+    change(&mut ledger.groups, &group, |downtime| {
+        downtime.with_failover = Some(detected);
+        if result == OutageResult::Recovered && downtime.without_failover.is_none() {
+            downtime.without_failover = Some(FailedPlane { plane, detected, reported: true });
+            totals.push(Total::WithoutFailover);
+        }
+    });
+    if let Some(month) = Arc::make_mut(&mut ledger.outages.months).get_mut(&month_of(detected.wall))
+    {
+        for total in totals {
+            let sum = total.of(month);
+            *sum = sum.map(|ms| ms.saturating_sub(counted_ms));
+        }
+    }
 }
 
 /// Ends the downtime without failover once the failed plane is healthy again.
@@ -67,9 +93,18 @@ pub(super) fn look_at_failed_plane(ledger: &mut Ledger, group: &GroupName, movin
     };
     let plane = ledger.settings.plane_index(&failed.plane);
     let healthy = plane.is_none_or(|plane| ledger.sum(group, plane, Evidence::Reports).good());
+    let has_users = ledger.is_active(group, &failed.plane);
+    let users_fail = ledger.failing(group).is_some() || ledger.trying(group).is_some();
+    let healthy = healthy && !(has_users && users_fail);
     if healthy && (failed.reported || !moving) {
         change(&mut ledger.groups, group, |downtime| downtime.without_failover = None);
-        count(ledger, group, failed.detected, Total::WithoutFailover);
+        let is_its_own =
+            |it: &&Outage| has_users && it.users.is_some() && it.detected == failed.detected;
+        let outage =
+            ledger.measured_ms(group, failed.detected).and_then(|_| ledger.last_outage(group));
+        let end = outage.filter(is_its_own).and_then(|it| it.end);
+        let until = end.map_or_else(|| ledger.stamp(), |end| end.when);
+        count(ledger, group, [failed.detected, until], Total::WithoutFailover);
     } else if !healthy && !failed.reported {
         let failed = FailedPlane { reported: true, ..failed };
         change(&mut ledger.groups, group, |downtime| downtime.without_failover = Some(failed));
@@ -98,9 +133,9 @@ fn change(groups: &mut GroupStore, group: &GroupName, change: impl FnOnce(&mut D
     }
 }
 
-/// Adds the time from the fault until the current entry to the month's total.
-fn count(ledger: &mut Ledger, group: &GroupName, detected: Stamp, total: Total) {
-    let ms = after_fault(ledger, group, detected, ledger.stamp());
+/// Adds the time from the fault until `until` to the month's total.
+fn count(ledger: &mut Ledger, group: &GroupName, [detected, until]: [Stamp; 2], total: Total) {
+    let ms = after_fault(ledger, group, detected, until);
     add(Arc::make_mut(&mut ledger.outages.months), detected, total, ms);
 }
 

@@ -3,6 +3,7 @@
 
 pub(super) mod downtime;
 pub(super) mod faults;
+pub(super) mod impact;
 pub(super) mod month;
 pub(super) mod months;
 pub(super) mod records;

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use biplane_model::{GroupName, Stamp};
 
-use super::downtime::{begin_downtime, end_downtime};
+use super::downtime::{begin_downtime, end_downtime, resume_downtime};
 use super::month::OutageKey;
 use super::records::{close_record, open_record};
+use super::state::{Outage, OutageEnd};
 use super::times::{after_fault, month_of};
-use crate::ledger::{DATABASES_SINCE, Ledger, MONTHS_SINCE, limits};
+use crate::ledger::{DATABASES_SINCE, Ledger, MONTHS_SINCE, is_take_back, limits};
 use crate::switchover::Switchover;
 
 /// Starts an outage because the group's active plane has failed, whether or not the group can move.
@@ -51,12 +52,15 @@ pub(crate) fn begin_outage(
 /// Ends the group's outage, because its users are served as far as Biplane can tell.
 pub(crate) fn end_outage(ledger: &mut Ledger, group: &GroupName) {
     let Some(detected) = ledger.groups().get(group).and_then(|state| state.outage) else { return };
+    if ledger.failing(group).is_some() {
+        return;
+    }
+    let now = ledger.served_since(group);
     if let Some(state) = ledger.groups.outage_mut(group, OutageKey(())) {
         *state.outage = None;
     }
-    end_downtime(ledger, group);
-    close_record(ledger, group);
-    let now = ledger.stamp();
+    end_downtime(ledger, group, now);
+    close_record(ledger, group, now);
     let took = after_fault(ledger, group, detected, now);
     let in_time = u128::from(took) <= ledger.settings.goals().recover.as_millis();
     if let Some(month) = Arc::make_mut(&mut ledger.outages.months).get_mut(&month_of(detected.wall))
@@ -66,6 +70,21 @@ pub(crate) fn end_outage(ledger: &mut Ledger, group: &GroupName) {
     }
 }
 
+/// Takes an outage out of its month's counts of ended ones, because it turns out to go on.
+pub(super) fn resume_outage(ledger: &mut Ledger, outage: &Outage, end: OutageEnd) {
+    let Outage { group, detected, .. } = outage;
+    if let Some(state) = ledger.groups.outage_mut(group, OutageKey(())) {
+        *state.outage = Some(*detected);
+    }
+    let took = after_fault(ledger, group, *detected, end.when);
+    let in_time = u128::from(took) <= ledger.settings.goals().recover.as_millis();
+    if let Some(month) = Arc::make_mut(&mut ledger.outages.months).get_mut(&month_of(detected.wall))
+    {
+        month.recovered_in_time = month.recovered_in_time.saturating_sub(in_time.into());
+    }
+    resume_downtime(ledger, outage, end.result, took);
+}
+
 /// Returns the time at which the need to move was first seen, and the time at which the quorum knew
 /// what had failed. Both can be long before the deciding confirmation round, because of an approval
 /// request or a cooldown, and users have been without service since then.
@@ -73,6 +92,10 @@ pub(crate) fn detection_times(
     ledger: &Ledger,
     switchover: &Switchover,
 ) -> Option<(Stamp, Option<Stamp>)> {
+    let open = ledger.open_outage(&switchover.group).filter(|_| switchover.drill.is_none());
+    if let Some(outage) = open.filter(|it| it.found_by_gateways && !is_take_back(switchover)) {
+        return Some((outage.detected, Some(outage.located)));
+    }
     let state = ledger.groups().get(&switchover.group);
     let out = state.and_then(|state| state.out_since).filter(|_| switchover.drill.is_none());
     let found = match switchover.question {

@@ -73,6 +73,21 @@ impl Ledger {
         self.outages.records.kept.get(&id).map(|outage| outage.shown(self))
     }
 
+    /// Returns the group's outage, if it has one.
+    pub fn open_outage(&self, group: &GroupName) -> Option<&Outage> {
+        let Outages { kept, open } = self.outages.records.as_ref();
+        kept.get(open.get(group)?).map(Arc::as_ref)
+    }
+
+    pub(crate) fn open_outages(&self) -> impl Iterator<Item = &Outage> {
+        self.outages.records.open.keys().filter_map(|group| self.open_outage(group))
+    }
+
+    /// Returns the retained outages as they are stored, newest first.
+    pub(crate) fn stored_outages(&self) -> impl Iterator<Item = &Outage> {
+        self.outages.records.kept.values().rev().map(Arc::as_ref)
+    }
+
     /// Returns the newest outage of a group that began no later than the log entry `index`.
     pub fn newest_outage_of(&self, group: &GroupName, index: u64) -> Option<OutageId> {
         let mut newest_first = self.outages.records.kept.values().rev();
@@ -104,7 +119,9 @@ pub(super) fn open_record(ledger: &mut Ledger, group: &GroupName, detected: Stam
         plane,
         detected,
         located,
-        seen_within_ms: ledger.seen_within_ms(group).unwrap_or_default(),
+        seen_within_ms: ledger.before_detection_ms(group, detected),
+        found_by_gateways: ledger.measured_ms(group, detected).is_some(),
+        users: None,
         failed_checks: Vec::new(),
         held: Vec::new(),
         switchover: None,
@@ -148,7 +165,7 @@ pub(crate) fn note_switchover(ledger: &mut Ledger, switchover: &Switchover) {
     });
 }
 
-pub(super) fn close_record(ledger: &mut Ledger, group: &GroupName) {
+pub(super) fn close_record(ledger: &mut Ledger, group: &GroupName, when: Stamp) {
     if !ledger.outages.records.open.contains_key(group) {
         return;
     }
@@ -160,7 +177,7 @@ pub(super) fn close_record(ledger: &mut Ledger, group: &GroupName) {
             Some(_) => OutageResult::Moved,
         };
         outage.add_delays(ledger);
-        outage.end = Some(OutageEnd { when: ledger.stamp(), result });
+        outage.end = Some(OutageEnd { when, result });
     });
     let records = Arc::make_mut(&mut ledger.outages.records);
     records.open.remove(group);
@@ -177,6 +194,7 @@ pub(crate) fn rename_outage(
     let Some(old) = ledger.groups().get(from) else { return };
     (state.ill_since, state.out_since, state.outage) = (old.ill_since, old.out_since, old.outage);
     (state.downtime, state.delays) = (old.downtime.clone(), old.delays.clone());
+    state.measured_fault = old.measured_fault;
     change(ledger, from, |_, outage| outage.group = to.clone());
     if let Some(id) = ledger.outages.records.open.get(from).copied() {
         let open = &mut Arc::make_mut(&mut ledger.outages.records).open;
@@ -190,5 +208,5 @@ pub(super) fn close_removed(ledger: &mut Ledger) {
     let open = ledger.outages.records.open.keys();
     let removed: Vec<GroupName> =
         open.filter(|group| !ledger.groups().contains_key(*group)).cloned().collect();
-    removed.iter().for_each(|group| close_record(ledger, group));
+    removed.iter().for_each(|group| close_record(ledger, group, ledger.stamp()));
 }

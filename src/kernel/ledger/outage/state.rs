@@ -10,6 +10,7 @@ use biplane_model::{
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::limits;
+use crate::served::UserImpact;
 use crate::switchover::{Delay, FailedCheck};
 
 /// The result of a failed or slow check.
@@ -49,7 +50,7 @@ named! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum OutageResult {
-        /// The failed plane passed its checks again.
+        /// The failed plane passed its checks, or served its users, again.
         Recovered = "recovered",
         /// The group moved to the other plane.
         Moved = "moved",
@@ -93,6 +94,13 @@ pub struct Outage {
     /// The last switchover that began during the outage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub switchover: Option<SwitchoverId>,
+    /// Whether gateways found the outage, and not health checks. `seen_within_ms` is then measured.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub found_by_gateways: bool,
+    /// What users got. Absent without gateways that have users, and until a few seconds after a
+    /// short outage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub users: Option<UserImpact>,
     /// The end of the outage. Absent while it lasts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<OutageEnd>,

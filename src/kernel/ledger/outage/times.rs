@@ -1,6 +1,7 @@
 //! Estimates when a fault began, and determines the month in which it counts.
 
-use biplane_model::{GroupName, Stamp, WallTime};
+use biplane_model::{GroupName, LedgerTime, Stamp, WallTime};
+use serde::{Deserialize, Serialize};
 
 use crate::health::Check;
 use crate::ledger::Ledger;
@@ -9,7 +10,25 @@ pub(super) fn month_of(at: WallTime) -> String {
     at.to_string().chars().take(7).collect()
 }
 
+/// The time from the first failed request to the detection of an outage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MeasuredFault {
+    pub detected: LedgerTime,
+    pub before_ms: u64,
+}
+
 impl Ledger {
+    /// Returns the measured milliseconds before the detection of an outage that gateways found.
+    pub(super) fn measured_ms(&self, group: &GroupName, detected: Stamp) -> Option<u64> {
+        let measured = self.groups().get(group)?.measured_fault?;
+        (measured.detected == detected.at).then_some(measured.before_ms)
+    }
+
+    /// Returns the most milliseconds that can lie between a fault and its detection.
+    pub(super) fn before_detection_ms(&self, group: &GroupName, detected: Stamp) -> u64 {
+        self.measured_ms(group, detected).or_else(|| self.seen_within_ms(group)).unwrap_or_default()
+    }
+
     /// Returns the maximum time, in milliseconds, until an observer reports a fault of one of the
     /// group's critical services. This is the wait for the next probe, plus the time for `fall`
     /// failed probes.
@@ -37,6 +56,6 @@ pub(super) fn after_fault(
     detected: Stamp,
     until: Stamp,
 ) -> u64 {
-    let before = ledger.seen_within_ms(group).unwrap_or_default();
+    let before = ledger.before_detection_ms(group, detected);
     before.saturating_add(until.at.0.saturating_sub(detected.at.0))
 }

@@ -12,7 +12,7 @@ use super::records::{add_failed_checks, close_removed};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::begin_delays;
 use crate::ledger::switchover::failback::update_failback_wait;
-use crate::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE};
+use crate::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE, SERVED_SINCE};
 use crate::switchover::State;
 
 /// Re-evaluates the groups whose reports, route or switchover this entry changed.
@@ -32,6 +32,9 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
             }
             Applied::Switchover(id) => {
                 groups.extend(ledger.switchovers().get(id).map(|last| last.group.clone()));
+            }
+            Applied::Shift(id) if ledger.ruleset() >= SERVED_SINCE => {
+                groups.extend(ledger.shifts().kept.get(id).map(|shift| shift.group.clone()));
             }
             Applied::Lost(_) | Applied::Configured => all = true,
             _ => {}
@@ -54,9 +57,10 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
     }
 }
 
-/// Returns whether the group has a switchover in progress.
+/// Returns whether the group has a switchover or the steps of a trial in progress.
 fn is_moving(ledger: &Ledger, group: &GroupName) -> bool {
     ledger.last_switchover(group).is_some_and(|last| !last.state.ended())
+        || ledger.trying(group).is_some()
 }
 
 /// Returns whether a switchover got stuck during the group's outage, so that users may still be

@@ -21,9 +21,10 @@ use crate::ledger::split::course::Course;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::admit;
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
-use crate::ledger::switchover::budget::note_automatic;
+use crate::ledger::switchover::budget::note_trial_time;
 use crate::ledger::switchover::step::{Transition, abort_event};
 use crate::ledger::switchover::wake::begin_waking;
+use crate::ledger::users::trial::{note_last_step, note_steps_end};
 use crate::ledger::{
     Applied, DRILLS_SINCE, EventKind, Evidence, MONTHS_SINCE, Move, Outcome, RefusalReason, limits,
 };
@@ -170,6 +171,10 @@ pub(crate) fn shift_compared(
     });
     match found {
         StepComparisonResult::Fit => take_next_rung(ledger, entry, id),
+        // The source had all users seconds ago, so it needs no time to warm up.
+        _ if ledger.trial_of_errors(&shift).is_some() => {
+            end_shift(ledger, entry, id, Verdict::Failed, why);
+        }
         StepComparisonResult::Worse => {
             let why = reasons::shift_target_worse(&shift.to, &why);
             turn_shift_back(ledger, entry, id, Verdict::Failed, why);
@@ -215,14 +220,17 @@ fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId) {
     }
     let Some(base) = ledger.routes().get(&shift.group).map(|route| route.epoch) else { return };
     let moved = Move { group: shift.group.clone(), to: shift.to.clone(), base };
-    let cause = reasons::on_behalf_of(&id, &shift.reason);
+    let errors = ledger.trial_of_errors(&shift).and_then(|trial| trial.errors.clone());
+    let is_for_slowness = errors.is_none();
+    let cause = errors.unwrap_or_else(|| reasons::on_behalf_of(&id, &shift.reason));
     match admit(ledger, &moved, Kind::Planned, &shift.by, cause) {
         Ok(switchover) => {
             let switchover =
                 begin_switchover(ledger, entry, Switchover { shift: Some(id), ..switchover });
             ledger.shifts.advance(id, Event::Switch);
-            if ledger.is_automatic_relief(Some(id)) {
-                note_automatic(ledger, &shift.group);
+            note_last_step(ledger, &shift, switchover);
+            if is_for_slowness && ledger.is_automatic_relief(Some(id)) {
+                note_trial_time(ledger, &shift.group);
             }
             ledger.shifts.change(id, |shift| {
                 shift.switchover = Some(switchover);
@@ -458,6 +466,7 @@ pub(crate) fn end_shift(
         note_shift_end(ledger, &shift, verdict);
     }
     note_trial(ledger, &shift, verdict, &why);
+    note_steps_end(ledger, &shift, verdict);
     let text = reasons::ended_with_verdict(&id, &verdict, &why);
     ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
     ledger.shifts.forget_old(id);

@@ -16,8 +16,10 @@ use crate::ledger::approval::apply::{close_request, forget_old_asks, insert_ask}
 use crate::ledger::author::Attribution;
 use crate::ledger::drill::relief::{lend_group, note_relief};
 use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::users::trial::note_relief_start;
 use crate::ledger::{ApprovalRequest, AskState, Evidence, RequestKey};
 use crate::policy::{Facts, Hold, Mode, WhenSlow, automatic_holds};
+use crate::served::Share;
 use crate::shift::{Relief, Shift, limits, relief_steps};
 
 /// The finding of a majority of the controllers that a group's active plane is worse than usual,
@@ -64,9 +66,10 @@ impl Ledger {
             && self.routes().get(group)?.epoch == *base
             && is_due
             && facts.mode() != Mode::Observe
-            && obstacles.is_empty();
+            && obstacles.is_empty()
+            && (drill.is_some() || self.against_trial(group, Share::default()).is_none());
         let holds = match when_slow {
-            WhenSlow::Auto => holds_of_relief(facts),
+            WhenSlow::Auto => holds_of_relief(self.counting_trials(group, facts)),
             WhenSlow::Ask => return may_start.then(|| ReliefStart::Ask(Vec::new())),
         };
         let start = if holds.is_empty() { ReliefStart::Automatic } else { ReliefStart::Ask(holds) };
@@ -80,6 +83,10 @@ impl Ledger {
         }
         shift.relief.filter(|relief| *relief == Relief::Automatic)?;
         let facts = self.facts(&shift.group, Evidence::Reports)?;
+        if self.trial_of_errors(shift).is_some() {
+            let is_allowed = facts.policy.max_errors.is_some() && facts.mode() == Mode::Auto;
+            return (!is_allowed).then(reasons::trial_turned_off);
+        }
         if facts.policy.when_slow != Some(WhenSlow::Auto) {
             return Some(reasons::relief_turned_off());
         }
@@ -121,7 +128,7 @@ pub(crate) fn relieve(ledger: &mut Ledger, entry: &mut Entry, command: ReliefCom
     let cause = note_relief(ledger, entry, &group, cause, ask);
     let steps = relief_steps(capacity_proven);
     let ReliefStart::Ask(holds) = start else {
-        begin_relief(ledger, entry, group, steps, &cause, None, drill.is_some());
+        begin_for_slowness(ledger, entry, group, steps, &cause, None, drill.is_some());
         return;
     };
     let ask = ApprovalRequest {
@@ -158,7 +165,15 @@ pub(crate) fn approve_relief(
     let is_current = ledger.routes().get(group).is_some_and(|route| route.epoch == *base);
     let is_drill = ledger.is_ask_of_drill(ask);
     let begin = || {
-        begin_relief(ledger, entry, group.clone(), steps.to_vec(), cause, Some(&done.by), is_drill)
+        begin_for_slowness(
+            ledger,
+            entry,
+            group.clone(),
+            steps.to_vec(),
+            cause,
+            Some(&done.by),
+            is_drill,
+        )
     };
     let state = match is_current.then(begin).flatten() {
         Some(shift) => AskState::Shifted { done, shift },
@@ -168,11 +183,34 @@ pub(crate) fn approve_relief(
     ledger.set_timers();
 }
 
-fn begin_relief(
+fn begin_for_slowness(
     ledger: &mut Ledger,
     entry: &mut Entry,
     group: GroupName,
-    steps: Vec<u8>,
+    shares: Vec<u8>,
+    cause: &Reason,
+    approved_by: Option<&str>,
+    is_drill: bool,
+) -> Option<ShiftId> {
+    let steps = ReliefSteps { shares, bake_ms: whole_ms(limits::RELIEF_BAKE) };
+    let id = begin_relief(ledger, entry, group, steps, cause, approved_by, is_drill)?;
+    if !is_drill {
+        note_relief_start(ledger, id);
+    }
+    Some(id)
+}
+
+/// The percentages of users on the target, and the shortest duration of each step.
+pub(crate) struct ReliefSteps {
+    pub(crate) shares: Vec<u8>,
+    pub(crate) bake_ms: u64,
+}
+
+pub(crate) fn begin_relief(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    group: GroupName,
+    steps: ReliefSteps,
     cause: &Reason,
     approved_by: Option<&str>,
     is_drill: bool,
@@ -181,8 +219,8 @@ fn begin_relief(
         request: RequestKey::new(MemberId(0), Incarnation(0), 0),
         by: approved_by.unwrap_or("quorum").to_owned(),
         group: group.clone(),
-        steps,
-        bake_ms: whole_ms(limits::RELIEF_BAKE),
+        steps: steps.shares,
+        bake_ms: steps.bake_ms,
         answers: limits::RELIEF_ANSWERS,
         admit_permille: None,
         trial: false,

@@ -163,6 +163,11 @@ fn add_cause(ledger: &mut Ledger, switchover: &mut Switchover) {
         switchover.cause = switchover.cause.clone().with_detail(FailedCheck::brief(&checks));
     }
     switchover.impact.failed_checks = checks;
+    if let Some(outage) = ledger.open_outage(&switchover.group) {
+        switchover.impact.seen_within_ms =
+            outage.found_by_gateways.then_some(outage.seen_within_ms);
+        switchover.impact.users = outage.users.clone().map(Box::new);
+    }
     note_switchover(ledger, switchover);
 }
 

@@ -1,13 +1,18 @@
 //! Tracks the budget and the cooldown (dwell) of a group. Only automatic switchovers count, not
 //! those of operators.
+//!
+//! From ruleset 13 on, trials count only against further trials. They must never keep a group on a
+//! dead plane.
 
+use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, LedgerTime};
 
 use super::kept::{FAILBACK, SwitchoverKey};
 use crate::ledger::groups::GroupStore;
 use crate::ledger::since::{ALL_TIMES_SINCE, OWN_COOLDOWN_SINCE};
-use crate::ledger::{Ledger, limits};
-use crate::switchover::Kind;
+use crate::ledger::{Ledger, SERVED_SINCE, is_take_back, limits};
+use crate::policy::Facts;
+use crate::switchover::{Kind, Step};
 
 /// Returns the start of the cooldown for a group whose route is changing. An automatic switchover
 /// starts a cooldown, and an operator's switchover ends it.
@@ -24,7 +29,10 @@ pub(super) fn cooldowns_from(
         return if practised { before } else { Some(ledger.time) };
     }
     let last = ledger.last_switchover(group)?;
+    let is_trial = ledger.trial(group).is_some_and(|it| it.switchover == Some(last.id))
+        && (last.kind == Kind::Automatic || ledger.is_automatic_relief(last.shift));
     match last.kind {
+        _ if is_trial && !mutants::active(Mutant::M148TrialUsesBudget) => before,
         Kind::Automatic if !practised => Some(ledger.time),
         // An automatic failback is not an operator's switchover, and it leaves a healthy plane, so
         // the cooldown is unchanged.
@@ -46,15 +54,67 @@ pub(crate) fn note_automatic(ledger: &mut Ledger, group: &GroupName) {
         let keep = if all { most } else { keep.clamp(1, most) };
         let excess = state.automatic.len().saturating_sub(keep);
         state.automatic.drain(..excess);
+        if !state.automatic_with_trials.is_empty() {
+            push_bounded(state.automatic_with_trials, ledger.time);
+        }
     }
 }
 
+/// Records the time of an automatic trial.
+pub(crate) fn note_trial_time(ledger: &mut Ledger, group: &GroupName) {
+    if ledger.ruleset() < SERVED_SINCE || mutants::active(Mutant::M148TrialUsesBudget) {
+        return note_automatic(ledger, group);
+    }
+    if let Some(state) = ledger.groups.switchover_mut(group, SwitchoverKey(())) {
+        if state.automatic_with_trials.is_empty() {
+            state.automatic_with_trials.clone_from(state.automatic);
+        }
+        push_bounded(state.automatic_with_trials, ledger.time);
+    }
+}
+
+fn push_bounded(times: &mut Vec<LedgerTime>, time: LedgerTime) {
+    times.push(time);
+    times.drain(..times.len().saturating_sub(limits::AUTOMATIC_TIMES_KEPT));
+}
+
 impl Ledger {
+    /// Returns the facts for a trial, whose cooldown and budget also count earlier trials.
+    pub(in crate::ledger) fn counting_trials<'a>(
+        &'a self,
+        group: &GroupName,
+        facts: Facts<'a>,
+    ) -> Facts<'a> {
+        let Some(state) = self.groups().get(group) else { return facts };
+        let Some(last) = state.automatic_with_trials.last().copied() else { return facts };
+        let routed = self.last_switchover(group).and_then(|it| {
+            Some((
+                it,
+                it.steps.iter().find(|step| step.step == Step::Routed && step.at >= last)?.at,
+            ))
+        });
+        let since = match routed {
+            None => Some(last),
+            Some((it, at)) if it.kind == Kind::Automatic || self.is_automatic_relief(it.shift) => {
+                Some(at)
+            }
+            Some((it, at)) if is_take_back(it) => Some(at),
+            Some((it, _)) if it.by == FAILBACK => Some(last),
+            // An operator's switchover ends the cooldown.
+            Some(_) => None,
+        };
+        let changed_at = facts.changed_at.max(since);
+        Facts { automatic: &state.automatic_with_trials, changed_at, ..facts }
+    }
+
     /// Returns whether any group is still in its cooldown, by ledger time.
     pub fn dwells(&self) -> bool {
         let Some(config) = self.config() else { return false };
         self.groups().iter().any(|(name, state)| {
-            let (Some(changed), Some(group)) = (state.changed_at, config.groups.get(name)) else {
+            // A trial's steps lie between its start and its switchover.
+            let trial = state.automatic_with_trials.last().map(|at| *at + limits::MOVE_WATCHED);
+            let changed = state.changed_at.max(trial);
+            let (Some(changed), Some(group)) = (changed, config.groups.get(name)) else {
                 return false;
             };
             self.time < changed + group.policy.dwell
@@ -66,5 +126,6 @@ impl Ledger {
 pub(crate) fn reset_budget(groups: &mut GroupStore, group: &GroupName) {
     if let Some(state) = groups.switchover_mut(group, SwitchoverKey(())) {
         state.automatic.clear();
+        state.automatic_with_trials.clear();
     }
 }

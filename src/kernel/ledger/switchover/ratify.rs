@@ -10,6 +10,7 @@ use super::checks::{check_base, check_round};
 use super::command::Move;
 use crate::ledger::round::verdicts::{Evidence, votes_about};
 use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::users::trial::begin_trial;
 use crate::ledger::{AskState, RefusalReason, Refused};
 use crate::policy::{Hold, Mode, holds};
 use crate::switchover::{Kind, Switchover};
@@ -19,7 +20,8 @@ pub(crate) fn decide(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, 
     for moved in moves {
         let group = moved.group.clone();
         match ratify(ledger, round, &moved) {
-            Ok(switchover) => {
+            Ok((switchover, true)) => begin_trial(ledger, entry, switchover),
+            Ok((switchover, false)) => {
                 // A drill does not use the budget, which a real outage may need.
                 let automatic = switchover.kind == Kind::Automatic && switchover.drill.is_none();
                 begin_switchover(ledger, entry, switchover);
@@ -32,8 +34,13 @@ pub(crate) fn decide(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, 
     }
 }
 
-/// Checks the mandatory conditions from replicated state alone, and returns the new switchover.
-fn ratify(ledger: &Ledger, round: QuestionId, moved: &Move) -> Result<Switchover, RefusalReason> {
+/// Checks the mandatory conditions from replicated state alone, and returns the new switchover and
+/// whether it is a trial.
+fn ratify(
+    ledger: &Ledger,
+    round: QuestionId,
+    moved: &Move,
+) -> Result<(Switchover, bool), RefusalReason> {
     let route = ledger
         .routes()
         .get(&moved.group)
@@ -55,26 +62,26 @@ fn ratify(ledger: &Ledger, round: QuestionId, moved: &Move) -> Result<Switchover
     }
     let from = ledger.settings.other_plane(&moved.to).unwrap_or(&route.plane).clone();
     let cause = facts.source.cause(&from);
-    let (kind, by) = kind_and_author(ledger, &moved.group);
+    let (kind, by) = kind_and_author(ledger, &moved.group, facts.mode());
     let drill = ledger.rehearsed(&moved.group).filter(|_| facts.source.rehearsed);
-    Ok(Switchover {
+    let switchover = Switchover {
         from,
         drill,
         question: Some(round),
         ballots: votes_about(ledger, round, &moved.group),
         ..new_switchover(ledger, moved, route, kind, &by, cause)
-    })
+    };
+    Ok((switchover, ledger.is_trial_from(&facts.source)))
 }
 
 /// Returns the kind and author of a decided switchover: the quorum, or the operator who approved
 /// it.
-fn kind_and_author(ledger: &Ledger, group: &GroupName) -> (Kind, String) {
+fn kind_and_author(ledger: &Ledger, group: &GroupName, mode: Mode) -> (Kind, String) {
     let ask = ledger.groups().get(group).and_then(|state| ledger.asks().get(&state.ask?));
-    let settings = ledger.settings.group(group);
-    let is_drilled = ledger.licensed(group);
-    let asks = settings.is_some_and(|group| group.policy.decides(is_drilled) == Mode::Ask);
     match ask.map(|ask| &ask.state) {
-        Some(AskState::Approved { done, .. }) if asks => (Kind::Approved, done.by.clone()),
+        Some(AskState::Approved { done, .. }) if mode == Mode::Ask => {
+            (Kind::Approved, done.by.clone())
+        }
         _ => (Kind::Automatic, "quorum".to_owned()),
     }
 }

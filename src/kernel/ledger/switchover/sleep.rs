@@ -83,7 +83,7 @@ impl Ledger {
     }
 
     /// Returns the group's health on `plane`, by the observers' reports.
-    pub(super) fn reported(&self, group: &GroupName, plane: &PlaneName) -> PlaneSum {
+    pub(crate) fn reported(&self, group: &GroupName, plane: &PlaneName) -> PlaneSum {
         let plane = self.settings.plane_index(plane);
         plane.map(|plane| self.sum(group, plane, Evidence::Reports)).unwrap_or_default()
     }

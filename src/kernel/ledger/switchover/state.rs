@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_model::{DrillId, GroupName, LedgerTime, SwitchoverId, WallTime};
+use biplane_model::{DrillId, GroupName, LedgerTime, Reason, SwitchoverId, Verification, WallTime};
 
 use crate::ledger::store::store;
 use crate::ledger::{GroupState, limits};
+use crate::served::UserImpact;
 use crate::switchover::{Fencing, Step, Switchover};
 
 store! {
@@ -25,6 +26,16 @@ impl SwitchoverStore {
     /// Records how many connections the gateways lost.
     pub(crate) fn note_lost(&mut self, id: SwitchoverId, connections: u64) {
         self.change(id, |s| s.impact.connections_lost = Some(connections));
+    }
+
+    /// Records what users got in the outage of which the switchover is part.
+    pub(crate) fn note_users(&mut self, id: SwitchoverId, users: UserImpact) {
+        self.change(id, |s| s.impact.users = Some(Box::new(users)));
+    }
+
+    /// Replaces the verification, because users have failed since.
+    pub(crate) fn note_broken(&mut self, id: SwitchoverId, found: Verification, outcome: Reason) {
+        self.change(id, |s| (s.impact.verification, s.outcome) = (Some(Arc::new(found)), outcome));
     }
 
     /// Records how many transactions only the old primary had, and where they were saved.

@@ -279,6 +279,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     ruleset_12::story_of_rewinds(&mut each);
     databases::story_of_databases(&mut each);
     users::story_of_users(&mut each);
+    trials::story_of_trials(&mut each);
     wakings::story_of_wakings(&mut each);
     ways_in::story_of_ways_in(&mut each);
 }
@@ -326,6 +327,8 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Lag { .. } => "lag",
         Command::UsersFail { .. } => "users-fail",
         Command::WayIn { .. } => "way-in",
+        Command::Impact { .. } => "impact",
+        Command::TrialFailed { .. } => "trial-failed",
         Command::Relieve(_) => "relieve",
         Command::Intervene(_) => "intervene",
         Command::AskDevice { .. } => "ask-device",
@@ -358,7 +361,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let reported: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(reported.len(), 59);
+    assert_eq!(reported.len(), 61);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

@@ -46,6 +46,7 @@ mod shifts;
 mod splits;
 mod succession;
 mod switchovers;
+mod trials;
 mod users;
 mod wakings;
 mod ways_in;

@@ -23,7 +23,7 @@ fn watching(change: impl FnOnce(&mut Policy)) -> TestLedger {
 }
 
 /// Returns the command for `gateways` that each see every request fail on `failing`.
-fn users_fail(book: &TestLedger, failing: &str, gateways: usize) -> Command {
+pub(super) fn users_fail(book: &TestLedger, failing: &str, gateways: usize) -> Command {
     let count = |requests, failed| Count { requests, failed, rejected: 0 };
     let observation = Observation {
         plane: plane(failing),
@@ -40,10 +40,10 @@ fn users_fail(book: &TestLedger, failing: &str, gateways: usize) -> Command {
     let named =
         |number| (GatewayName::new(&format!("edge-{number}")).unwrap(), observation.clone());
     let gateways = (0..gateways).map(named).collect();
-    Command::UsersFail { group: group("shop"), plane: plane(failing), gateways }
+    Command::UsersFail { group: group("shop"), plane: plane(failing), gateways, context: None }
 }
 
-fn decision(book: &TestLedger) -> Decision {
+pub(super) fn decision(book: &TestLedger) -> Decision {
     book.ledger.decision(&group("shop"), Evidence::Reports).unwrap()
 }
 
@@ -82,7 +82,7 @@ fn relieve(book: &TestLedger, controllers: u64) -> Command {
     })
 }
 
-fn live_shift(book: &TestLedger) -> Option<ShiftId> {
+pub(super) fn live_shift(book: &TestLedger) -> Option<ShiftId> {
     book.ledger.shifts().live.get(&group("shop")).copied()
 }
 

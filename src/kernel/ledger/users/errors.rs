@@ -9,9 +9,13 @@ use biplane_model::{DrillId, GatewayName, GroupName, LedgerTime, PlaneName, Reas
 use serde::{Deserialize, Serialize};
 
 use super::UsersKey;
-use crate::experiment::{Observation, Proof, judge, refutes};
+use crate::experiment::{
+    Observation, Proof, Results, judge, judge_further, refutes, refutes_further,
+};
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, EventKind, Evidence, limits};
+use crate::ledger::{Applied, EventKind, Evidence, SERVED_SINCE, limits};
+use crate::policy::PlaneSum;
+use crate::served::Share;
 use crate::shift::{Compared, Shift};
 use crate::switchover::Switchover;
 
@@ -32,6 +36,27 @@ pub struct UserErrors {
     pub until: LedgerTime,
     /// Whether it has not expired yet.
     pub current: bool,
+    /// The gateways' counts at that time. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub context: Option<ErrorContext>,
+}
+
+/// What the gateways have recorded beside their experiments.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ErrorContext {
+    /// The latest requests, and those that the plane failed.
+    pub plane: Share,
+    /// The same requests, and those that no retry saved.
+    pub users: Share,
+    /// Whether writes fail, and reads do not.
+    pub only_writes_fail: bool,
+    /// Whether there are enough users and requests to move them in steps. In the ledger, also
+    /// whether the group can shift.
+    pub allows_steps: bool,
+    /// The results of the gateways without users that have requested the failing pages.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub checks: BTreeMap<GatewayName, Results>,
 }
 
 impl Ledger {
@@ -46,14 +71,29 @@ impl Ledger {
         if let Some(dead) = self.dead_way_in(group).filter(|it| self.is_active(group, &it.plane)) {
             return Some(dead.text.clone());
         }
-        let errors = self.user_errors(group).filter(|it| self.is_active(group, &it.plane))?;
+        let Some(errors) = self.user_errors(group).filter(|it| self.is_active(group, &it.plane))
+        else {
+            return self.failing_on(group, &self.routes().get(group)?.plane);
+        };
         Some(errors.proof.reason(&errors.plane, self.settings.other_plane(&errors.plane)?))
+    }
+
+    /// Describes the failures that gateways count, if `plane` is the active one and passes its
+    /// health checks.
+    pub(crate) fn failing_on(&self, group: &GroupName, plane: &PlaneName) -> Option<Reason> {
+        let (impact, failing) = self.failing(group)?;
+        // Failures before a move were those of the other plane.
+        let is_here = self.routes().get(group)?.plane == *plane
+            && impact.last_failure?.0 > self.settled_at(group).0 + 2_000
+            && self.reported(group, plane).down == 0;
+        is_here.then(|| reasons::users_failures_began(plane, &failing.reason()))
     }
 
     /// Returns whether there is evidence that the group's users fail, or would fail, on `plane`.
     pub fn fails_users(&self, group: &GroupName, plane: &PlaneName) -> bool {
         self.user_errors(group).is_some_and(|it| it.plane == *plane)
             || self.dead_way_in(group).is_some_and(|it| it.plane == *plane)
+            || self.failing_on(group, plane).is_some()
     }
 
     /// Returns the current evidence that this drill has caused, or with `None` the real one.
@@ -88,6 +128,7 @@ impl Ledger {
         group: &GroupName,
         plane: &PlaneName,
         gateways: &BTreeMap<GatewayName, Observation>,
+        context: Option<&ErrorContext>,
     ) -> Option<Proof> {
         let max_errors = self.settings.group(group)?.policy.max_errors?;
         let epoch = self.routes().get(group)?.epoch;
@@ -95,7 +136,31 @@ impl Ledger {
         let applies = gateways.values().all(|it| it.plane == *plane && it.epoch == epoch);
         // Old samples must not keep users away from the only plane that is left.
         let other_is_up = self.sum(group, other, Evidence::Reports).down == 0;
-        judge(gateways, max_errors).filter(|_| applies && other_is_up)
+        let context = context.filter(|_| self.ruleset() >= SERVED_SINCE);
+        let further = || {
+            let ErrorContext { checks, only_writes_fail, .. } = context?;
+            judge_further(gateways, checks, *only_writes_fail, max_errors)
+        };
+        let proof =
+            judge(gateways, max_errors).or_else(further).filter(|_| applies && other_is_up)?;
+        if self.injecting_errors(group).is_some() {
+            return (!proof.basis.is_unconfirmed && proof.basis.untested.is_none())
+                .then_some(proof);
+        }
+        let failing = context.map(|it| it.plane).unwrap_or_default();
+        (self.trying(group).is_none() && self.against_trial(group, failing).is_none())
+            .then_some(proof)
+    }
+
+    /// Returns whether the only evidence against the active plane is too weak to move users without
+    /// an operator: one gateway's, or about requests that could be tested only with all users.
+    pub(crate) fn errors_need_approval(&self, group: &GroupName, source: &PlaneSum) -> bool {
+        let is_only_evidence = source.users_fail.is_some() && source.down == 0 && !source.no_way_in;
+        self.user_errors(group).filter(|_| is_only_evidence).is_some_and(|errors| {
+            let basis = &errors.proof.basis;
+            let allows_steps = errors.context.as_ref().is_some_and(|it| it.allows_steps);
+            basis.is_unconfirmed || (basis.untested.is_some() && !allows_steps)
+        })
     }
 
     /// Returns whether the observations end the current evidence against `plane` before it expires.
@@ -107,9 +172,15 @@ impl Ledger {
     ) -> bool {
         let max_errors = self.settings.group(group).and_then(|it| it.policy.max_errors);
         let epoch = self.routes().get(group).map(|route| route.epoch);
-        self.user_errors(group).is_some_and(|it| it.plane == *plane)
-            && gateways.values().all(|it| it.plane == *plane && Some(it.epoch) == epoch)
-            && max_errors.is_some_and(|max_errors| refutes(gateways, max_errors))
+        let errors = self.user_errors(group).filter(|it| it.plane == *plane);
+        let Some((errors, max_errors)) = errors.zip(max_errors) else { return false };
+        let basis = &errors.proof.basis;
+        gateways.values().all(|it| it.plane == *plane && Some(it.epoch) == epoch)
+            && if basis.is_plain() {
+                refutes(gateways, max_errors)
+            } else {
+                refutes_further(gateways, basis, max_errors)
+            }
     }
 
     /// Returns a reason if the target of a shift fails `max_errors` of its requests, and more than
@@ -158,6 +229,7 @@ pub(crate) fn users_fail(
     group: &GroupName,
     plane: PlaneName,
     gateways: &BTreeMap<GatewayName, Observation>,
+    context: Option<&ErrorContext>,
 ) {
     if ledger.is_refuted(group, &plane, gateways) {
         let state = ledger.groups.users_mut(group, UsersKey(()));
@@ -167,7 +239,7 @@ pub(crate) fn users_fail(
         expire_user_errors(ledger, entry);
         return ledger.set_timers();
     }
-    let Some(proof) = ledger.proof_against(group, &plane, gateways) else { return };
+    let Some(proof) = ledger.proof_against(group, &plane, gateways, context) else { return };
     let drill = ledger.injecting_errors(group);
     if drill.is_none() && gateways.values().any(|it| ledger.began_in_drill(group, it.failing_ms)) {
         return;
@@ -178,11 +250,18 @@ pub(crate) fn users_fail(
         let text = proof.reason(&plane, other);
         ledger.emit(entry, EventKind::Health, Some(group.clone()), text);
     }
-    if known != Some(entry.term) {
+    let was_unconfirmed = ledger.errors_of(group, drill).map(|it| it.proof.basis.is_unconfirmed);
+    if known != Some(entry.term) || was_unconfirmed != Some(proof.basis.is_unconfirmed) {
         entry.applied.push(Applied::Users(group.clone()));
     }
     let until = ledger.time + limits::USER_ERRORS_LAST;
-    let errors = UserErrors { plane, proof, drill, term: entry.term, until, current: true };
+    let context = context.filter(|_| ledger.ruleset() >= SERVED_SINCE).map(|it| ErrorContext {
+        // The obstacles depend on the group's facts, so those cannot look them up in turn.
+        allows_steps: it.allows_steps && ledger.can_try_in_steps(group),
+        ..it.clone()
+    });
+    let errors =
+        UserErrors { plane, proof, drill, term: entry.term, until, current: true, context };
     if let Some(state) = ledger.groups.users_mut(group, UsersKey(())) {
         *state.user_errors = Some(Arc::new(errors));
     }

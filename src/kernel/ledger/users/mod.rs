@@ -2,6 +2,7 @@
 //! and a dead way in.
 
 pub(super) mod errors;
+pub(super) mod trial;
 pub(super) mod way_in;
 
 /// A key type that grants write access to the fields of `GroupState` that this directory's modules

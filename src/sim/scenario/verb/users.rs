@@ -1,4 +1,4 @@
-//! The verbs `fail`, `delay`, `capacity`, `load` and `provoke`: faults behind passing health checks,
+//! The verbs `fail`, `delay`, `lose`, `capacity`, `collapse`, `load` and `provoke`: faults behind passing health checks,
 //! and what the users send.
 
 use super::Verb;
@@ -9,6 +9,7 @@ use crate::workload::{Scope, UserAction};
 
 pub(super) const VERB: Verb = Verb {
     usage: "fail N percent of requests|pages|other-pages|clients|writes on P · delay users on P by TIME · \
+            lose N percent of pages on P · collapse P above N a second · \
             capacity of P is N a second · load is N percent · provoke N errors a second on P|both",
     read,
     write,
@@ -35,6 +36,14 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
         ["capacity", "of", name, "is", rate, "a", "second"] => {
             both(plane(name), at_most(rate, CAPACITY_MAX))
                 .map(|(plane, rate)| UserAction::Capacity { plane, rate })
+        }
+        ["lose", percent, "percent", "of", "pages", "on", name] => {
+            both(plane(name), at_most(percent, 100))
+                .map(|(plane, percent)| UserAction::Lose { plane, percent })
+        }
+        ["collapse", name, "above", rate, "a", "second"] => {
+            both(plane(name), at_most(rate, CAPACITY_MAX))
+                .map(|(plane, rate)| UserAction::Collapse { plane, rate })
         }
         ["load", "is", percent, "percent"] => {
             at_most(percent, LOAD_MAX).map(|percent| UserAction::Load { percent })
@@ -63,6 +72,12 @@ fn write(action: &Action) -> Option<String> {
         }
         UserAction::Capacity { plane, rate } => {
             format!("capacity of {} is {rate} a second", PLANES[plane])
+        }
+        UserAction::Lose { plane, percent } => {
+            format!("lose {percent} percent of pages on {}", PLANES[plane])
+        }
+        UserAction::Collapse { plane, rate } => {
+            format!("collapse {} above {rate} a second", PLANES[plane])
         }
         UserAction::Load { percent } => format!("load is {percent} percent"),
         UserAction::Provoke { planes, rate } => {

@@ -1,8 +1,11 @@
 //! The readiness checks of a group that acts on what its users get.
 
+use biplane_model::reasons;
+
 use super::super::finding::{Finding, ReadinessTopic};
 use super::{Inspector, Subject};
 use crate::experiment::limits::WITNESSES;
+use crate::ledger::SetbackKind;
 
 impl Inspector<'_> {
     /// Names what keeps `max_errors` or `when_slow` from ever acting.
@@ -12,17 +15,25 @@ impl Inspector<'_> {
         if settings.policy.max_errors.is_some() {
             let gateways = self.survey.http_gateways(name).len();
             findings.push(if gateways < WITNESSES {
-                let text = format!(
-                    "`max_errors` cannot act: it needs {WITNESSES} gateways in `http` mode, and {name} has {gateways}"
-                );
-                let advice = "run two gateways with mode = \"http\" in [[listen]], and send users to both";
+                let text = if gateways == 0 {
+                    format!("`max_errors` cannot act: {name} has no gateway in `http` mode")
+                } else {
+                    format!("`max_errors` can only ask for approval: {name} has one gateway in `http` mode")
+                };
+                let advice = "run two gateways with mode = \"http\" in [[listen]]";
                 Finding::unproven(ReadinessTopic::Gateway, text.into(), advice)
             } else {
-                let text = format!(
-                    "{gateways} gateways in `http` mode watch for `max_errors`; two of them must have users"
-                );
+                let text = format!("{gateways} gateways in `http` mode watch for `max_errors`");
                 Finding::ok(ReadinessTopic::Gateway, text)
             });
+        }
+        if let Some((trial, setback)) = self.survey.ledger.standing_setback(name)
+            && trial.to == *group.standby
+            && matches!(setback.kind, SetbackKind::Worse | SetbackKind::NoBetter)
+        {
+            let text = reasons::trial_not_repeated(&trial.to, &setback.at.wall, &setback.why);
+            let advice = "repair PLANE, and test it with a few users: `biplane shift start GROUP --steps 1 --trial`";
+            findings.push(Finding::unproven(ReadinessTopic::Users, text, advice));
         }
         if let Some(text) = self.survey.ledger.not_known_repaired(name, group.standby) {
             let advice =

@@ -50,6 +50,7 @@ fn deliver(f: &mut Fixture, report: CarrierReport) {
         lost: BTreeMap::new(),
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
+        served: BTreeMap::new(),
     };
     f.pass(MS);
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows, report.kind);

@@ -2,8 +2,9 @@
 //! the page are rendered.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
-use biplane_model::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
+use biplane_model::{GroupName, HealthState, Moment, PlaneName, ServiceName, WallTime, whole_ms};
 
 use crate::controller::drill::next::next_drill;
 use crate::controller::lease::contacts::HolderLiveness;
@@ -12,7 +13,8 @@ use crate::controller::view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
 use crate::controller::{
-    AlarmStatus, CarrierKind, DatabaseSummary, MemberStatus, SwitchoverRecord, View, limits,
+    AlarmStatus, CarrierKind, DatabaseSummary, MemberStatus, SwitchoverRecord, UserRates, View,
+    limits,
 };
 use crate::health::Verdict;
 use crate::ledger::{AlarmKind, ApprovalRequest, AskState, Cluster, Evidence, GroupState};
@@ -44,6 +46,7 @@ impl View {
             alarms: Vec::new(),
             switchovers: Vec::new(),
             groups: Vec::new(),
+            users: self.rates_by_plane(now),
             events: (self.ledger.events().kept.iter().rev().take(limits::OVERVIEW_ITEMS))
                 .map(|event| event.shown())
                 .collect(),
@@ -65,6 +68,19 @@ impl View {
         overview.switchovers = survey.switchovers(counts);
         overview.groups = survey.groups(page, counts);
         overview
+    }
+
+    fn rates_by_plane(&self, now: Moment) -> BTreeMap<PlaneName, UserRates> {
+        let mut planes: BTreeMap<PlaneName, UserRates> = BTreeMap::new();
+        for (group, route) in self.routes.iter() {
+            let Some(shown) = self.paths.users(group, now) else { continue };
+            let UserRates { per_minute, failed_per_minute, saved_per_minute } = shown.rates;
+            let sum = planes.entry(route.plane.clone()).or_default();
+            sum.per_minute = sum.per_minute.saturating_add(per_minute);
+            sum.failed_per_minute = sum.failed_per_minute.saturating_add(failed_per_minute);
+            sum.saved_per_minute = sum.saved_per_minute.saturating_add(saved_per_minute);
+        }
+        planes
     }
 }
 
@@ -241,6 +257,7 @@ impl OverviewBuilder<'_> {
         let group = self.view.group_status(self.config, name, self.inspector.as_ref(), self.now)?;
         let planes = self.config.planes.iter().enumerate();
         let health = planes.filter_map(|(at, it)| Some((it.name.clone(), self.health(name, at)?)));
+        let is_failing = ledger.failing_on(name, &group.plane).is_some();
         Some(GroupRow {
             name: group.name,
             plane: group.plane,
@@ -268,6 +285,11 @@ impl OverviewBuilder<'_> {
                 ..database
             }),
             health: health.collect(),
+            users: self.view.paths.users(name, self.now).map(|it| it.rates),
+            users_failing: ledger
+                .failing(name)
+                .filter(|_| is_failing)
+                .map(|(_, failing)| failing.reason().to_string()),
         })
     }
 
@@ -290,6 +312,7 @@ impl OverviewBuilder<'_> {
                 .count()
         };
         let sum = ledger.sum(group, plane, Evidence::Reports);
+        let failing = || ledger.failing_on(group, &self.config.planes[plane].name);
         Some(PlaneHealth {
             verdict: verdict.to_string(),
             since: since.flatten(),
@@ -298,7 +321,7 @@ impl OverviewBuilder<'_> {
             worst: worst.cloned(),
             votes: worst.map_or(0, against),
             sleep: ledger.sleep(group, &self.config.planes[plane].name),
-            users_fail: sum.users_fail.map(|it| it.to_string()),
+            users_fail: sum.users_fail.or_else(failing).map(|it| it.to_string()),
             no_way_in: sum.no_way_in,
         })
     }

@@ -85,7 +85,11 @@ impl View {
                 advice: advice::in_retrospect(s),
                 verification: s.impact.verification.as_ref().map(|it| it.shown()),
                 failed_checks: s.impact.failed_checks.clone(),
-                seen_within_ms: self.ledger.seen_within_ms(&s.group),
+                seen_within_ms: s
+                    .impact
+                    .seen_within_ms
+                    .or_else(|| self.ledger.seen_within_ms(&s.group)),
+                users: s.impact.users.as_deref().cloned(),
             },
             stuck_in: s.stuck_in.map(|state| state.to_string()),
             fencing: s.fencing.iter().map(FencingRecord::from).collect(),

@@ -50,7 +50,7 @@ impl TestLedger {
             Observation { plane: plane.clone(), epoch, recent: count(50), failing_ms, results };
         let gateway = |name| (GatewayName::new(name).expect("a good name"), seen.clone());
         let gateways = ["one", "two"].map(gateway).into();
-        self.log(vec![Command::UsersFail { group: group("shop"), plane, gateways }]);
+        self.log(vec![Command::UsersFail { group: group("shop"), plane, gateways, context: None }]);
     }
 
     fn controllers_find_east_slow(&mut self, drill: Option<DrillId>) {

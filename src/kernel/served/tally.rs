@@ -6,6 +6,8 @@ use std::time::Duration;
 use biplane_model::{Epoch, PlaneName};
 use serde::{Deserialize, Serialize};
 
+use super::totals::Share;
+
 /// Start of the first bucket of the latency histogram, in microseconds. Shorter latencies also
 /// count in that bucket.
 const FIRST_BUCKET_US: u128 = 64;
@@ -60,7 +62,7 @@ impl Waits {
 }
 
 /// Returns the bucket for a response time.
-pub(super) fn bucket(wait: Duration) -> u8 {
+pub(crate) fn bucket(wait: Duration) -> u8 {
     let wait = wait.as_micros().max(FIRST_BUCKET_US);
     let doublings = (wait / FIRST_BUCKET_US).ilog2();
     let part = (wait << 10) / (FIRST_BUCKET_US << doublings);
@@ -82,8 +84,8 @@ fn bucket_start_us(bucket: u8) -> u128 {
 pub struct Tally {
     /// Number of connections that the plane answered.
     pub answered: u64,
-    /// Number of connections that the plane did not accept, broke before responding, or answered
-    /// with a server error (HTTP 5xx).
+    /// Number of connections that the plane did not accept, broke off, answered with a server error
+    /// (HTTP 5xx), or answered clearly unlike their route usually is.
     pub failed: u64,
     /// Response times of the answered connections.
     #[serde(default)]
@@ -91,6 +93,21 @@ pub struct Tally {
 }
 
 impl Tally {
+    /// Counts a response that began after `wait`, or a failure for `None`.
+    pub fn count(&mut self, wait: Option<Duration>) {
+        match wait {
+            Some(wait) => {
+                self.answered += 1;
+                self.waits.add(wait);
+            }
+            None => self.failed += 1,
+        }
+    }
+
+    pub const fn share(&self) -> Share {
+        Share { requests: self.all(), failed: self.failed }
+    }
+
     /// Returns the total number of connections.
     pub const fn all(&self) -> u64 {
         self.answered.saturating_add(self.failed)

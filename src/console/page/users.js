@@ -1,0 +1,39 @@
+// What users get: the rates of their requests now, and the counts of an outage.
+
+import { count, localClock } from "./format.js";
+
+const twoDigits = number => Number(number.toPrecision(2)).toLocaleString("en");
+
+/** `30 requests/s, 2.5 % failing`, from the rates of a group or a plane. */
+export function rateWords({ per_minute: all, failed_per_minute: failed, saved_per_minute: saved }) {
+  if (!all) return "no requests";
+  const percent = part => `${twoDigits(Math.min(100, 100 * part / all))} %`;
+  return [
+    all < 60 ? `${all} requests/min` : `${twoDigits(all / 60)} requests/s`,
+    failed ? `${percent(failed)} failing` : "none failing",
+    saved && `${percent(saved)} saved by retries`,
+  ].filter(Boolean).join(", ");
+}
+
+/** Whether more than a few requests, and a twentieth of all, fail. It is known sooner than an outage. */
+export const isFailingNow = rates => rates?.failed_per_minute >= Math.max(30, rates?.per_minute / 20);
+
+/** The sum of the rates on both planes, or nothing if no gateway reports any. */
+export function allRates(byPlane = {}) {
+  const rates = Object.values(byPlane);
+  const sum = field => [field, rates.reduce((total, it) => total + it[field], 0)];
+  return rates.length > 0 && Object.fromEntries(["per_minute", "failed_per_minute", "saved_per_minute"].map(sum));
+}
+
+/** The impact of an outage, as sentences. */
+export function impactWords(users) {
+  if (!users) return "";
+  const { requests, failed, saved, first_failure: first, last_failure: last, unknown = [], failing } = users;
+  const until = () => (failing && !failing.is_over ? "so far" : `to ${localClock(last)}`);
+  return [
+    first && `From ${localClock(first)} ${until()}, ${failed.toLocaleString("en")} of ${count(requests, "request")} failed for users, `
+      + `and retries saved ${saved.toLocaleString("en")} more.`,
+    !first && requests > 0 && `None of the ${count(requests, "request")} that gateways counted failed.`,
+    unknown.length > 0 && `What users got at ${unknown.join(", ")} is unknown, because of a restart or missing reports.`,
+  ].filter(Boolean).join(" ");
+}

@@ -1,0 +1,299 @@
+//! Sums up the gateways' records of what users got. Every controller does this, because any may
+//! lead next.
+
+use std::collections::BTreeMap;
+
+use biplane_model::{
+    GatewayName, GroupName, Incarnation, Moment, PlaneName, Reason, Route, WallTime, legible,
+    reasons, whole_ms,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::controller::member::peers::Peers;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, GatewayReport, Sink, limits};
+use crate::ledger::{ErrorContext, Ledger, SERVED_SINCE};
+use crate::served::{
+    self, Failing, History, PagesToCheck, ServedReport, Share, Stretch, UserTotals,
+};
+use crate::shift::allows_steps;
+
+/// The time from a request until its report has arrived, and the second that counts it has ended.
+pub(super) const REPORT_LAG_MS: u64 = 2_000;
+/// The latest part of a failure that a trial is compared with.
+const BEFORE_TRIAL_MS: u64 = 30_000;
+/// An earlier part is added if that one has fewer requests than this.
+const BEFORE_TRIAL_REQUESTS: u64 = 100;
+
+/// One gateway process's records, as controllers relay them.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct GatewayRecords {
+    gateway: GatewayName,
+    incarnation: Incarnation,
+    groups: BTreeMap<GroupName, ServedReport>,
+}
+
+impl GatewayRecords {
+    pub(crate) fn of(report: &GatewayReport) -> Option<Self> {
+        let GatewayReport { gateway, incarnation, served, .. } = report;
+        (!served.is_empty()).then(|| Self {
+            gateway: gateway.clone(),
+            incarnation: *incarnation,
+            groups: served.clone(),
+        })
+    }
+
+    pub(crate) fn pass_on(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+        let json = serde_json::to_vec(self).expect("records hold only text keys: all JSON");
+        peers.broadcast_since(cx, out, SERVED_SINCE, &PeerMessage::Served(json).encode());
+    }
+}
+
+/// The requests of a group's users in the last ten seconds, rounded to two digits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct UserRates {
+    /// The requests in a minute. A connection in `tcp` mode counts as one.
+    pub per_minute: u64,
+    /// How many of those fail for their users.
+    pub failed_per_minute: u64,
+    /// How many more a plane fails, and a retry saves.
+    pub saved_per_minute: u64,
+}
+
+/// The part of a group's record that a controller publishes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct UsersShown {
+    pub(crate) at: Moment,
+    pub(crate) rates: UserRates,
+    /// The only gateway whose users fail, and the pages with which others could confirm that.
+    pub(crate) to_confirm: Option<(GatewayName, PagesToCheck)>,
+}
+
+/// The latest record of one gateway process.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Feed {
+    gateway: GatewayName,
+    incarnation: Incarnation,
+    at: Moment,
+    report: ServedReport,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct GroupRecord {
+    pub(super) history: History,
+    feeds: Vec<Feed>,
+    show_at: Moment,
+}
+
+/// The records of all groups that have had users.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct UserRecords {
+    pub(super) groups: BTreeMap<GroupName, GroupRecord>,
+}
+
+/// Returns the percentage of failed requests from which a group's users count as failing.
+pub(super) fn failing_percent(ledger: &Ledger, group: &GroupName) -> u8 {
+    let max_errors = ledger.config().and_then(|it| it.groups.get(group)?.policy.max_errors);
+    max_errors.unwrap_or(u8::MAX).min(served::limits::FAILING_PERCENT)
+}
+
+impl UserRecords {
+    pub(crate) fn size(&self) -> usize {
+        self.groups.len()
+    }
+
+    /// Forgets the groups that were removed.
+    pub(crate) fn keep(&mut self, ledger: &Ledger) {
+        self.groups.retain(|group, _| ledger.routes().contains_key(group));
+    }
+
+    /// Forgets a gateway that was removed.
+    pub(crate) fn forget(&mut self, gateway: &GatewayName) {
+        self.groups.values_mut().for_each(|it| it.feeds.retain(|feed| feed.gateway != *gateway));
+    }
+
+    /// Adds what a gateway has counted since its last report. Returns what is due to be published.
+    pub(crate) fn on_records(
+        &mut self,
+        cx: &Context,
+        records: GatewayRecords,
+    ) -> Vec<(GroupName, UsersShown)> {
+        let GatewayRecords { gateway, incarnation, groups } = records;
+        let known = groups.into_iter().filter(|(group, _)| cx.ledger.routes().contains_key(group));
+        let add = |(group, report): (GroupName, ServedReport)| {
+            let record = self.groups.entry(group.clone()).or_default();
+            record.add(
+                cx,
+                Feed { gateway: gateway.clone(), incarnation, at: cx.now, report: bounded(report) },
+            );
+            (cx.now >= record.show_at).then(|| (group, record.show(cx)))
+        };
+        known.filter_map(add).collect()
+    }
+
+    /// Returns what the gateways have recorded about the failures on a plane, for the ledger.
+    pub(super) fn context(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+        plane: &PlaneName,
+        route: &Route,
+    ) -> Option<ErrorContext> {
+        let record = self.groups.get(group).filter(|_| cx.ledger.ruleset() >= SERVED_SINCE)?;
+        let (percent, now) = (failing_percent(&cx.ledger, group), cx.wall_now());
+        let totals = record.before_trial(percent, cx.ledger.settled_at(group), now);
+        let checks = record.current(cx.now).filter_map(|feed| {
+            let checked = feed.report.checked.as_ref()?;
+            let applies = checked.plane == *plane && checked.epoch == route.epoch;
+            applies.then(|| (feed.gateway.clone(), checked.results))
+        });
+        let spread = record.current(cx.now).map(|feed| feed.report.spread).max().unwrap_or(0);
+        let (reads, writes) = (totals.reads().ppm(), totals.writes);
+        Some(ErrorContext {
+            plane: totals.plane,
+            users: totals.harm(),
+            only_writes_fail: writes.exceeds(percent)
+                && reads < u64::from(percent) * 10_000
+                && writes.ppm() > 4 * reads,
+            allows_steps: allows_steps(totals.plane, record.rates(now).per_minute, spread),
+            checks: checks.collect(),
+        })
+    }
+
+    /// Describes the failures that a group's users have had since its route last changed, if they
+    /// are too many.
+    pub(crate) fn against_stay(&self, cx: &Context, group: &GroupName) -> Option<Reason> {
+        let record = self.groups.get(group)?;
+        let stretch = record.since_move(cx, group, cx.ledger.settled_at(group))?;
+        Some(reasons::users_fail_after_move(&record.describe(cx, stretch).reason()))
+    }
+}
+
+impl GroupRecord {
+    fn add(&mut self, cx: &Context, new: Feed) {
+        self.feeds.retain(|feed| cx.now.since(feed.at) < limits::RECORD_KEPT);
+        let is_same =
+            |it: &&mut Feed| (&it.gateway, it.incarnation) == (&new.gateway, new.incarnation);
+        let is_full = self.feeds.len() >= 2 * limits::GATEWAYS;
+        let totals = new.report.totals;
+        // Older counts are of unknown age.
+        let is_young = new.report.counted_ms <= whole_ms(limits::GATEWAY_SILENCE);
+        let more = match self.feeds.iter_mut().find(is_same) {
+            Some(feed) if totals.users.requests >= feed.report.totals.users.requests => {
+                totals.since(&std::mem::replace(feed, new).report.totals)
+            }
+            // Reports can overtake each other when a gateway turns to another controller.
+            Some(feed) if cx.now.since(feed.at) < limits::GATEWAY_SILENCE => return,
+            Some(feed) => return *feed = new,
+            None if is_full => return,
+            None => {
+                self.feeds.push(new);
+                if is_young { totals } else { UserTotals::default() }
+            }
+        };
+        self.history.add(cx.wall_now(), &more);
+    }
+
+    fn current(&self, now: Moment) -> impl Iterator<Item = &Feed> {
+        self.feeds.iter().filter(move |feed| now.since(feed.at) <= limits::GATEWAY_SILENCE)
+    }
+
+    fn rates(&self, now: WallTime) -> UserRates {
+        let after = WallTime(now.0.saturating_sub(whole_ms(limits::RATES_OVER)));
+        let UserTotals { users, saved, .. } = self.history.sum(after, now);
+        let per_minute =
+            |count: u64| two_digits(count.saturating_mul(60) / limits::RATES_OVER.as_secs());
+        UserRates {
+            per_minute: per_minute(users.requests),
+            failed_per_minute: per_minute(users.failed),
+            saved_per_minute: per_minute(saved),
+        }
+    }
+
+    fn show(&mut self, cx: &Context) -> UsersShown {
+        self.show_at = cx.now + limits::RATES_EVERY;
+        let pages = |feed: &Feed| Some((feed.gateway.clone(), feed.report.failing_pages.clone()?));
+        let mut failing = self.current(cx.now).filter_map(pages);
+        let to_confirm = failing.next().filter(|_| failing.next().is_none());
+        UsersShown { at: cx.now, rates: self.rates(cx.wall_now()), to_confirm }
+    }
+
+    /// Returns the latest counts of the failures that go on.
+    fn before_trial(&self, percent: u8, settled: WallTime, now: WallTime) -> UserTotals {
+        let Some(stretch) = self.history.failing(percent, std::time::Duration::ZERO, settled, now)
+        else {
+            return self.history.latest(served::limits::SERVED_AFTER, now);
+        };
+        // The first second may have begun before the failures.
+        let whole =
+            WallTime(stretch.after.0 + 1_000).min(WallTime(now.0.saturating_sub(REPORT_LAG_MS)));
+        let latest = whole.max(WallTime(now.0.saturating_sub(BEFORE_TRIAL_MS)));
+        let [latest, whole] =
+            [latest, whole].map(|after| self.history.sum(after, WallTime(u64::MAX)));
+        if latest.plane.requests >= BEFORE_TRIAL_REQUESTS { latest } else { whole }
+    }
+
+    /// Returns the failures that go on, among the requests that have ended since a move.
+    pub(super) fn since_move(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+        moved: WallTime,
+    ) -> Option<Stretch> {
+        let (percent, lasting) =
+            (failing_percent(&cx.ledger, group), served::limits::LASTING_AFTER_MOVE);
+        self.history.failing(percent, lasting, WallTime(moved.0 + REPORT_LAG_MS), cx.wall_now())
+    }
+
+    pub(super) fn describe(&self, cx: &Context, stretch: Stretch) -> Failing {
+        let routes = self.current(cx.now).flat_map(|feed| &feed.report.broken_routes);
+        let mut routes: Vec<String> = routes.cloned().collect();
+        routes.sort();
+        routes.dedup();
+        routes.truncate(served::limits::ROUTES_NAMED);
+        let kind = self.history.sum(stretch.after, stretch.until).commonest();
+        Failing { scope: stretch.scope, share: stretch.share, kind, routes, is_over: false }
+    }
+
+    /// Returns the gateways with a process that has stopped reporting since `from`, or that had
+    /// stopped before and has no successor.
+    pub(super) fn unknown_since(
+        &self,
+        cx: &Context,
+        from: WallTime,
+    ) -> impl Iterator<Item = &GatewayName> {
+        let period_ms = cx.wall_now().0.saturating_sub(from.0) + REPORT_LAG_MS;
+        let is_unknown = move |feed: &&Feed| {
+            let silence = cx.now.since(feed.at);
+            silence > limits::GATEWAY_SILENCE
+                && (whole_ms(silence) <= period_ms
+                    || self.current(cx.now).all(|other| other.gateway != feed.gateway))
+        };
+        self.feeds.iter().filter(is_unknown).map(|feed| &feed.gateway)
+    }
+
+    pub(super) fn latest_share(&self, now: WallTime) -> Share {
+        self.history.latest(limits::RATES_OVER, now).plane
+    }
+}
+
+/// Rounds to two digits, so that steady traffic seldom changes what is published.
+fn two_digits(number: u64) -> u64 {
+    let unit = 10_u64.pow(number.checked_ilog10().unwrap_or(0).saturating_sub(1));
+    number.saturating_add(unit / 2) / unit * unit
+}
+
+/// Cuts a report from outside the cluster to the limits.
+fn bounded(mut report: ServedReport) -> ServedReport {
+    use served::limits::{ROUTE_CHARS, ROUTES_NAMED};
+    report.broken_routes.truncate(ROUTES_NAMED);
+    for route in &mut report.broken_routes {
+        *route = legible::shortened(&legible::one_line(route), ROUTE_CHARS);
+    }
+    if let Some(failing) = &mut report.failing_pages {
+        failing.pages.truncate(ROUTES_NAMED);
+        failing.pages.retain(|page| page.host.len() <= 255 && page.path.len() <= ROUTE_CHARS);
+    }
+    report
+}

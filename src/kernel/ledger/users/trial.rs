@@ -1,0 +1,347 @@
+//! A *trial* is a move away from a plane whose health checks pass, for `max_errors` or `when_slow`.
+//! Since ruleset 13.
+//!
+//! It moves users in steps where it can, and is compared with the time before it. If users are
+//! worse off they are taken back. That is a *setback*, after which no further trial starts until
+//! something has changed.
+
+use std::sync::Arc;
+
+use biplane_model::mutants::{self, Mutant};
+use biplane_model::{
+    GroupName, PlaneName, Reason, ShiftId, Stamp, SwitchoverId, Verdict, reasons, whole_ms,
+};
+use serde::{Deserialize, Serialize};
+
+use super::UsersKey;
+use crate::ledger::approval::apply::close_request;
+use crate::ledger::outage::impact::mark_broken;
+use crate::ledger::shift::relief::{ReliefSteps, begin_relief};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::admit::admit;
+use crate::ledger::switchover::apply::begin_switchover;
+use crate::ledger::switchover::budget::note_trial_time;
+use crate::ledger::{Applied, AskState, FAILBACK, Move, SERVED_SINCE, limits};
+use crate::policy::{Mode, PlaneSum};
+use crate::served::Share;
+use crate::shift::{self, Shift, StepComparisonResult, TRIAL_STEPS, TrialTerms};
+use crate::switchover::{Kind, Step, Switchover};
+
+/// A group's latest trial.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trial {
+    pub from: PlaneName,
+    pub to: PlaneName,
+    pub began: Stamp,
+    /// The evidence of errors. Absent for a slow plane.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub errors: Option<Reason>,
+    /// The requests before it, and those that the source failed.
+    pub plane_before: Share,
+    /// The same requests, and those that no retry saved.
+    pub users_before: Share,
+    /// The shift that moves users in steps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shift: Option<ShiftId>,
+    /// The switchover that moves all users.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub switchover: Option<SwitchoverId>,
+    /// Whether the source had recovered in the trial before, and failed again with all users.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_second: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setback: Option<Setback>,
+}
+
+/// The way in which a trial has not helped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SetbackKind {
+    Worse,
+    NoBetter,
+    /// The source stopped failing once it had fewer users.
+    Recovered,
+    /// A step had too few requests.
+    Unmeasured,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Setback {
+    pub kind: SetbackKind,
+    pub why: Reason,
+    pub at: Stamp,
+    /// The index of its log entry.
+    pub index: u64,
+    /// The version of the configuration at that time.
+    pub config: u64,
+}
+
+impl Ledger {
+    pub fn trial(&self, group: &GroupName) -> Option<&Trial> {
+        self.groups().get(group)?.trial.as_deref()
+    }
+
+    /// Returns the shift with which users are leaving a plane that fails them.
+    pub fn trying(&self, group: &GroupName) -> Option<ShiftId> {
+        let shift = self.trial(group).filter(|trial| trial.errors.is_some())?.shift?;
+        (self.shifts().live.get(group) == Some(&shift)).then_some(shift)
+    }
+
+    /// Returns the trial of which this shift is part, if errors have caused it.
+    pub fn trial_of_errors(&self, shift: &Shift) -> Option<&Trial> {
+        self.trial(&shift.group).filter(|it| it.shift == Some(shift.id) && it.errors.is_some())
+    }
+
+    pub(crate) fn trial_terms(&self, shift: &Shift) -> Option<TrialTerms> {
+        let trial = self.trial_of_errors(shift)?;
+        Some(TrialTerms { before: trial.plane_before, needs_failing_source: !trial.is_second })
+    }
+
+    /// Returns the switchover of a trial whose users would still be taken back, and the time of its
+    /// route.
+    pub(crate) fn watched_move(&self, group: &GroupName) -> Option<(&Trial, &Switchover, Stamp)> {
+        let trial = self.trial(group).filter(|it| it.plane_before.requests > 0)?;
+        let last = self.last_switchover(group).filter(|it| Some(it.id) == trial.switchover)?;
+        let routed = last.steps.iter().find(|step| step.step == Step::Routed)?;
+        let route = self.routes().get(group)?;
+        let is_watched = Some(route.epoch) == last.epoch
+            && self.time < routed.at + limits::MOVE_WATCHED
+            && self.settings.group(group)?.split.is_empty();
+        is_watched.then_some((trial, last, Stamp { at: routed.at, wall: routed.wall }))
+    }
+
+    /// Returns the last trial's setback, unless something has changed since: the configuration, the
+    /// health of the plane that was tried, the route, or a test with real users. A setback also
+    /// lapses for an outage that begins long after it.
+    pub fn standing_setback(&self, group: &GroupName) -> Option<(&Trial, &Setback)> {
+        let (state, settings) = self.groups().get(group).zip(self.settings.group(group))?;
+        let trial = state.trial.as_deref()?;
+        let setback = trial.setback.as_ref()?;
+        let target = self.settings.plane_index(&trial.to)?;
+        let mut verdicts = settings.services.iter().filter_map(|it| self.verdict_since(it, target));
+        let outage = state.outage.map_or(self.time, |it| it.at);
+        let has_changed = self.config_version() != setback.config
+            || verdicts.any(|since| since > setback.at.wall)
+            || state.switchover.is_some_and(|it| it.index > setback.index)
+            || state.tried.as_ref().is_some_and(|it| it.well && it.shift.index > setback.index)
+            || outage > setback.at.at + limits::SETBACK_KEPT;
+        (!has_changed).then_some((trial, setback))
+    }
+
+    /// Returns why no trial may start while the active plane fails this share. Twice the failures
+    /// are a change too.
+    pub(crate) fn against_trial(&self, group: &GroupName, failing: Share) -> Option<Reason> {
+        let (trial, setback) = self.standing_setback(group)?;
+        let blocks = matches!(setback.kind, SetbackKind::Worse | SetbackKind::NoBetter)
+            && !failing.is_clearly_above(2 * trial.plane_before.ppm());
+        blocks.then(|| reasons::trial_not_repeated(&trial.to, &setback.at.wall, &setback.why))
+    }
+
+    /// Returns whether the users who fail could leave their plane with a shift.
+    pub(super) fn can_try_in_steps(&self, group: &GroupName) -> bool {
+        let is_plain =
+            self.settings.group(group).is_some_and(|it| it.split.is_empty() && !it.two_persons);
+        let unhealthy = reasons::active_plane_unhealthy(&"");
+        is_plain
+            && self.last_setback(group) != Some(SetbackKind::Unmeasured)
+            && self
+                .against_shift(group, &TRIAL_STEPS)
+                .iter()
+                .all(|it| it.kind() == unhealthy.kind())
+    }
+
+    fn last_setback(&self, group: &GroupName) -> Option<SetbackKind> {
+        let (_, setback) = self.standing_setback(group)?;
+        (self.time < setback.at.at + shift::limits::RELIEF_PAUSE).then_some(setback.kind)
+    }
+
+    /// Returns whether a failover from a plane in this state would be a trial.
+    pub(in crate::ledger) fn is_trial_from(&self, source: &PlaneSum) -> bool {
+        self.ruleset() >= SERVED_SINCE
+            && source.users_fail.is_some()
+            && source.down == 0
+            && !source.no_way_in
+            && !source.rehearsed
+    }
+}
+
+fn change(ledger: &mut Ledger, group: &GroupName, how: impl FnOnce(&mut Trial)) {
+    let state = ledger.groups.users_mut(group, UsersKey(()));
+    if let Some(trial) = state.and_then(|state| state.trial.as_mut()) {
+        how(Arc::make_mut(trial));
+    }
+}
+
+fn store(ledger: &mut Ledger, group: &GroupName, trial: Trial) {
+    if let Some(state) = ledger.groups.users_mut(group, UsersKey(())) {
+        *state.trial = Some(Arc::new(trial));
+    }
+}
+
+/// Carries out a failover that was decided for users' errors. Where half of the requests fail and a
+/// sample has shown the other plane to be better, steps would only cost time.
+pub(crate) fn begin_trial(ledger: &mut Ledger, entry: &mut Entry, switchover: Switchover) {
+    let group = &switchover.group.clone();
+    let Some(errors) = ledger.user_errors(group) else { return };
+    let context = errors.context.clone().unwrap_or_default();
+    let is_urgent = context.plane.ppm() >= 500_000 && errors.proof.basis.untested.is_none();
+    let mut trial = Trial {
+        from: switchover.from.clone(),
+        to: switchover.to.clone(),
+        began: ledger.stamp(),
+        errors: Some(switchover.cause.clone()),
+        plane_before: context.plane,
+        users_before: context.users,
+        shift: None,
+        switchover: None,
+        is_second: ledger.last_setback(group) == Some(SetbackKind::Recovered),
+        setback: None,
+    };
+    let is_automatic = switchover.kind == Kind::Automatic;
+    if is_urgent || !context.allows_steps || !ledger.can_try_in_steps(group) {
+        trial.switchover = Some(begin_switchover(ledger, entry, switchover));
+    } else {
+        trial.shift = begin_steps(ledger, entry, &switchover);
+    }
+    if is_automatic {
+        note_trial_time(ledger, group);
+    }
+    store(ledger, group, trial);
+}
+
+/// Starts the shift in place of the switchover. The shift's comparison replaces the evidence.
+fn begin_steps(ledger: &mut Ledger, entry: &mut Entry, instead: &Switchover) -> Option<ShiftId> {
+    let group = &instead.group;
+    let state = ledger.groups.users_mut(group, UsersKey(()))?;
+    Arc::make_mut(state.user_errors.as_mut()?).current = false;
+    entry.applied.push(Applied::Users(group.clone()));
+    let ask = ledger.groups().get(group).and_then(|state| ledger.asks().get(&state.ask?)).cloned();
+    let approval = ask.as_ref().and_then(|ask| match &ask.state {
+        AskState::Approved { done, .. } if instead.kind == Kind::Approved => Some(done.clone()),
+        _ => None,
+    });
+    let steps =
+        ReliefSteps { shares: TRIAL_STEPS.to_vec(), bake_ms: whole_ms(shift::limits::TRIAL_BAKE) };
+    let by = approval.as_ref().map(|done| done.by.as_str());
+    let shift = begin_relief(ledger, entry, group.clone(), steps, &instead.cause, by, false)?;
+    if let Some((ask, done)) = ask.zip(approval) {
+        close_request(ledger, entry, ask.id, AskState::Shifted { done, shift });
+    }
+    ledger.set_timers();
+    Some(shift)
+}
+
+/// Records a shift away from a slow plane as a trial.
+pub(crate) fn note_relief_start(ledger: &mut Ledger, id: ShiftId) {
+    let shift = ledger.shifts().kept.get(&id).cloned();
+    let Some(shift) = shift.filter(|it| ledger.ruleset() >= SERVED_SINCE && it.ended.is_none())
+    else {
+        return;
+    };
+    let trial = Trial {
+        from: shift.home.clone(),
+        to: shift.to.clone(),
+        began: shift.began,
+        errors: None,
+        plane_before: Share::default(),
+        users_before: Share::default(),
+        shift: Some(id),
+        switchover: None,
+        is_second: false,
+        setback: None,
+    };
+    store(ledger, &shift.group, trial);
+}
+
+/// Records the switchover that ends the steps of a trial.
+pub(crate) fn note_last_step(ledger: &mut Ledger, shift: &Shift, switchover: SwitchoverId) {
+    let first = shift.rungs.first().and_then(|step| step.compared.as_ref()).map(|it| it.home);
+    change(ledger, &shift.group, |trial| {
+        if trial.shift != Some(shift.id) {
+            return;
+        }
+        trial.switchover = Some(switchover);
+        if let Some(source) = first.filter(|_| trial.errors.is_none()) {
+            let requests = source.answered.saturating_add(source.failed);
+            trial.plane_before = Share { requests, failed: source.failed };
+            trial.users_before = trial.plane_before;
+        }
+    });
+}
+
+/// Records the setback of a trial whose last step has not passed.
+pub(crate) fn note_steps_end(ledger: &mut Ledger, shift: &Shift, verdict: Verdict) {
+    let trial = ledger.trial(&shift.group).filter(|it| it.shift == Some(shift.id));
+    let Some(trial) = trial.filter(|it| verdict == Verdict::Failed && it.switchover.is_none())
+    else {
+        return;
+    };
+    let Some(step) = shift.rungs.iter().rev().find_map(|step| step.compared.as_ref()) else {
+        return;
+    };
+    let is = |reason: Reason| reason.kind() == step.why.kind();
+    let kind = match step.found {
+        StepComparisonResult::Worse => SetbackKind::Worse,
+        StepComparisonResult::Fit => return,
+        StepComparisonResult::Unsure if trial.errors.is_none() => return,
+        StepComparisonResult::Unsure if is(reasons::trial_no_better(&"")) => SetbackKind::NoBetter,
+        StepComparisonResult::Unsure if is(reasons::trial_source_recovered(&"", &"", &"")) => {
+            SetbackKind::Recovered
+        }
+        StepComparisonResult::Unsure => SetbackKind::Unmeasured,
+    };
+    set_back(ledger, &shift.group, kind, step.why.clone());
+}
+
+fn set_back(ledger: &mut Ledger, group: &GroupName, kind: SetbackKind, why: Reason) {
+    let (at, index, config) = (ledger.stamp(), ledger.index, ledger.config_version());
+    change(ledger, group, |trial| trial.setback = Some(Setback { kind, why, at, index, config }));
+}
+
+/// Handles users who still fail after a trial's switchover. If they are worse off, a failback takes
+/// them back, unless an operator has stopped all moves or their old plane is not up.
+pub(crate) fn trial_failed(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    id: SwitchoverId,
+    is_worse: bool,
+    after: Share,
+) {
+    let Some(group) = &ledger.switchovers().get(&id).map(|it| it.group.clone()) else { return };
+    let Some((trial, ..)) = ledger.watched_move(group).filter(|(_, it, _)| it.id == id) else {
+        return;
+    };
+    let Trial { from, to, plane_before, users_before, setback, .. } = trial.clone();
+    let before = if is_worse { users_before } else { plane_before };
+    let counts = reasons::trial_compared(&after.failed, &after.requests, &to, &before.ppm(), &from);
+    let back =
+        is_worse.then(|| way_back(ledger, group, &from, reasons::trial_taken_back(&id, &counts)));
+    if let Some(back) = back.flatten() {
+        mark_broken(ledger, entry, id, reasons::users_fail_after_move(&counts));
+        begin_switchover(ledger, entry, back);
+        set_back(ledger, group, SetbackKind::Worse, counts);
+    } else if setback.is_none() {
+        set_back(ledger, group, SetbackKind::NoBetter, reasons::trial_no_better(&counts));
+    }
+}
+
+fn way_back(
+    ledger: &Ledger,
+    group: &GroupName,
+    to: &PlaneName,
+    cause: Reason,
+) -> Option<Switchover> {
+    let is_allowed = ledger.groups().get(group)?.frozen.is_none()
+        && ledger.settings.group(group)?.policy.mode != Mode::Observe
+        && ledger.reported(group, to).good()
+        && !ledger.drills().live.contains_key(group)
+        && !mutants::active(Mutant::M147NeverTakenBack);
+    let moved =
+        Move { group: group.clone(), to: to.clone(), base: ledger.routes().get(group)?.epoch };
+    admit(ledger, &moved, Kind::Planned, FAILBACK, cause).ok().filter(|_| is_allowed)
+}
+
+/// Returns whether a switchover takes users back after a trial.
+pub fn is_take_back(switchover: &Switchover) -> bool {
+    switchover.cause.kind() == reasons::trial_taken_back(&"", &"").kind()
+}

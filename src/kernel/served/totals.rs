@@ -1,0 +1,160 @@
+//! A gateway's running counts of a group's requests, and the test for too many failures.
+
+use biplane_model::named;
+use serde::{Deserialize, Serialize};
+
+use crate::experiment::beyond_chance;
+
+/// The share of all requests, in parts per million.
+const ALL: u64 = 1_000_000;
+
+/// A number of requests, and how many of them failed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "FailedShare"))]
+pub struct Share {
+    /// All requests.
+    pub requests: u64,
+    /// The requests that failed.
+    pub failed: u64,
+}
+
+impl Share {
+    /// Returns the share of failures in parts per million, or 0 without requests.
+    pub fn ppm(self) -> u64 {
+        let ppm = u128::from(self.failed) * u128::from(ALL) / u128::from(self.requests.max(1));
+        u64::try_from(ppm).map_or(ALL, |ppm| ppm.min(ALL))
+    }
+
+    /// Returns whether chance cannot explain the failures, if `ppm` were their true share.
+    pub fn is_clearly_above(self, ppm: u64) -> bool {
+        self.failed >= beyond_chance(self.requests, ppm)
+    }
+
+    /// Returns whether at least `percent` fail, and clearly more than half of that.
+    pub fn exceeds(self, percent: u8) -> bool {
+        let limit = u64::from(percent) * 10_000;
+        self.ppm() >= limit && self.is_clearly_above(limit / 2)
+    }
+
+    /// Returns whether clearly more requests fail than `before`, by at least a quarter.
+    pub fn is_worse_than(self, before: Self) -> bool {
+        self.ppm() * 4 >= before.ppm() * 5 && self.is_clearly_above(before.ppm())
+    }
+
+    pub(super) const fn count(&mut self, has_failed: bool) {
+        self.requests += 1;
+        self.failed += has_failed as u64;
+    }
+
+    pub(super) fn zip(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
+        Self {
+            requests: join(self.requests, other.requests),
+            failed: join(self.failed, other.failed),
+        }
+    }
+}
+
+named! {
+    /// The way in which a request failed.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+    pub enum FailureKind {
+        /// A status of 500 or above, or one in `retry_statuses`.
+        ServerError = "server-error",
+        /// The connection was refused, or broke before a response.
+        NoResponse = "no-response",
+        /// No response came in time.
+        Timeout = "timeout",
+        /// The response broke off.
+        Cut = "cut",
+        /// A redirect or a 4xx status on a route that usually gets a success.
+        Unusual = "unusual",
+    }
+}
+
+named! {
+    /// The requests among which too many fail, from the widest to the narrowest.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+    pub enum FailureScope {
+        /// All requests.
+        All = "all",
+        /// The requests that are not safe to repeat, such as POST.
+        Writes = "writes",
+        /// The requests for a few paths.
+        Paths = "paths",
+    }
+}
+
+/// Counts of a group's requests, without probes, copies and the faults of drills.
+///
+/// `users` and `saved` have every request. The other fields are evidence against the plane that a
+/// user is sent to, so they leave out the client with the most failures, and count a request as
+/// failed even if a retry has saved it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct UserTotals {
+    /// The requests, and those that failed for their users.
+    pub users: Share,
+    /// The requests that their plane failed, and a retry saved.
+    pub saved: u64,
+    /// The requests, and those that their plane failed.
+    pub plane: Share,
+    /// How many of those failures no retry saved.
+    pub unsaved: u64,
+    /// The part of `plane` that is not safe to repeat.
+    pub writes: Share,
+    /// The part of `plane` on routes that have recently failed most of their requests.
+    pub paths: Share,
+    /// The failures of `plane`: server errors, no response, timeouts, cut and unusual responses.
+    pub kinds: [u64; FailureKind::ALL.len()],
+}
+
+impl UserTotals {
+    /// Returns the counts that were added since `earlier`.
+    #[must_use]
+    pub fn since(&self, earlier: &Self) -> Self {
+        self.zip(earlier, u64::saturating_sub)
+    }
+
+    pub fn add(&mut self, more: &Self) {
+        *self = self.zip(more, u64::saturating_add);
+    }
+
+    pub const fn of(&self, scope: FailureScope) -> Share {
+        match scope {
+            FailureScope::All => self.plane,
+            FailureScope::Writes => self.writes,
+            FailureScope::Paths => self.paths,
+        }
+    }
+
+    /// Returns the failures that users saw, without those of the worst client.
+    pub const fn harm(&self) -> Share {
+        Share { requests: self.plane.requests, failed: self.unsaved }
+    }
+
+    pub fn reads(&self) -> Share {
+        self.plane.zip(self.writes, u64::saturating_sub)
+    }
+
+    /// Returns the most frequent kind of failure.
+    pub fn commonest(&self) -> FailureKind {
+        let kinds = FailureKind::ALL.into_iter().rev();
+        kinds.max_by_key(|kind| self.kinds[*kind as usize]).unwrap_or(FailureKind::ServerError)
+    }
+
+    fn zip(&self, other: &Self, join: fn(u64, u64) -> u64) -> Self {
+        Self {
+            users: self.users.zip(other.users, join),
+            saved: join(self.saved, other.saved),
+            plane: self.plane.zip(other.plane, join),
+            unsaved: join(self.unsaved, other.unsaved),
+            writes: self.writes.zip(other.writes, join),
+            paths: self.paths.zip(other.paths, join),
+            kinds: std::array::from_fn(|kind| join(self.kinds[kind], other.kinds[kind])),
+        }
+    }
+}
