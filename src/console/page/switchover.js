@@ -109,7 +109,8 @@ export function summary(record) {
     skipped.length > 0 && `Skipped: ${skipped.join("; ")}.`,
     lossWords(record),
     impactWords(record.users),
-    (lost || (lost === 0 && !record.users)) && (lost ? `Gateways lost ${count(lost, "connection")}.` : "Gateways counted no lost connection."),
+    lost > 0 && `Gateways lost ${count(lost, "connection")}.`,
+    lost === 0 && !record.users && "Gateways counted no lost connection.",
   ].filter(Boolean);
 }
 

@@ -5,7 +5,7 @@ use super::entry::{Entry, build, catalogue};
 
 catalogue! {
     approve_relief(group, to, cause) = "may users of {group} try {to}, and all move there if it serves them better? {cause}";
-    failing(percent, requests, kind, routes) = "{percent} % of {requests} fail, mostly {kind}[ ({routes})]";
+    failing(percent, requests, how, routes) = "{percent} % of {requests} fail, mostly {how}[ ({routes})]";
     failing_paths() = "the requests for some paths";
     failing_requests() = "the requests";
     failing_writes() = "the writes";
