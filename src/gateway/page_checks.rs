@@ -1,7 +1,7 @@
 //! Requests the pages that another gateway's users fail to get from both planes, as a second point
 //! of view. The requests are probes: they have no query, cookie or other header of any user.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use biplane_io::probe::PathProber;
@@ -67,6 +67,7 @@ pub(super) fn renew(
 
 async fn keep_checking(shared: Arc<GatewayState>, prober: Arc<PathProber>, group: GroupName) {
     let faulted = Sample::default();
+    let mut public = VecDeque::new();
     for turn in 0.. {
         let Some(Order { asked, pages, .. }) = shared.page_checks.current(&group) else { break };
         let pause = sleep(limits::PAGE_CHECK_EVERY * if turn < PAGE_CHECKS { 1 } else { 5 });
@@ -84,10 +85,15 @@ async fn keep_checking(shared: Arc<GatewayState>, prober: Arc<PathProber>, group
             let fault =
                 entry.fault.as_ref().filter(|it| it.delay_ms.is_none() && it.plane == asked.plane);
             let here = here && !fault.is_some_and(|fault| faulted.picks(fault.percent));
-            shared
-                .records
-                .of_entry(&entry)
-                .with(|record, _| record.add_check(&asked, [here, there]));
+            // A page behind a login passes on neither plane, and would blur their difference.
+            if (here || there) && !public.contains(page) {
+                public.truncate(PAGE_CHECKS);
+                public.push_front(page.clone());
+            }
+            if public.contains(page) {
+                let record = shared.records.of_entry(&entry);
+                record.with(|record, _| record.add_check(&asked, [here, there]));
+            }
         }
         pause.await;
     }
@@ -108,8 +114,7 @@ struct Checker<'a> {
 }
 
 impl Checker<'_> {
-    /// Returns whether the whole page arrives with a 2xx status. A page that needs a login passes on
-    /// neither plane, and so confirms nothing.
+    /// Returns whether the whole page arrives with a 2xx status.
     async fn passes(self, plane: &PlaneName) -> bool {
         let Page { host, path, .. } = self.page.clone();
         let http = HttpCheck { host, path, statuses: vec![(200, 299)], ..HttpCheck::default() };

@@ -47,7 +47,8 @@ impl Symptom {
     /// Returns the time that Biplane is given for a cure while nothing is in its way.
     const fn allowed(self) -> Micros {
         match self {
-            Self::Errors => 15 * SECOND,
+            // Half of it is for the proof, and half for the steps of the trial.
+            Self::Errors => 30 * SECOND,
             Self::Slowness => 60 * SECOND,
         }
     }
@@ -212,7 +213,7 @@ mod tests {
             outage.excuse()
         };
         assert_eq!(excuse(4, 4), Fate::Brief);
-        assert_eq!(excuse(14, 4), Fate::Guard);
-        assert_eq!(excuse(15, 60), Fate::Missed);
+        assert_eq!(excuse(29, 4), Fate::Guard);
+        assert_eq!(excuse(30, 60), Fate::Missed);
     }
 }

@@ -66,7 +66,9 @@ impl Workload {
     pub(crate) fn request(&self, rng: &mut Rng) -> HttpRequest {
         let (client, page) = (rng.below(self.clients), rng.below(PAGES));
         let is_safe = rng.below(100) >= u64::from(self.writes);
-        let fingerprint = mix((client * PAGES + page) * 2 + u64::from(is_safe) + 1);
+        // Behind a proxy, gateways leave the headers out of a request's fingerprint.
+        let headers = if self.proxied { 0 } else { client };
+        let fingerprint = mix((headers * PAGES + page) * 2 + u64::from(is_safe) + 1);
         let sender = Sender::User { client, page };
         let is_mirrored = is_safe && self.mirror > 0 && rng.below(100) < u64::from(self.mirror);
         let route = u32::try_from(page * 2 + u64::from(is_safe)).unwrap_or(0);

@@ -114,7 +114,7 @@ class Watch:
             self.alarm_after = elapsed
         if any(it["ask"]["group"] == "app" for it in overview["asks"]):
             self.approvals += 1
-            deployment.biplane("approve app", code=None)
+            deployment.biplane("approve app --no-wait", code=None)
 
 
 def planes_of(requests):
@@ -139,9 +139,9 @@ def strike(deployment, crowd, name):
     began, watch, settled, course = time.time(), Watch(), time.time(), [(home, 0)]
     while (elapsed := time.time() - began) < alarm_limit + 120:
         watch.look(deployment, elapsed)
-        [group] = [it for it in deployment.get("/v1/status")["groups"] if it["name"] == "app"]
-        active = group["plane"]
-        if course[-1] != (step := (active, group.get("share") or 0)) or step[1]:
+        route = deployment.get("/v1/routes")["routes"]["web"]
+        active = route["plane"]
+        if course[-1] != (step := (active, route.get("share", 0))) or step[1]:
             course += [step] * (course[-1] != step)
             settled = time.time()
         # A plane with a fault may still be left, so users must stay on it for longer.

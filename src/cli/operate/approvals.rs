@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use biplane_kernel::controller::{AlarmStatus, AskStatus};
 use biplane_kernel::ledger::{AlarmKind, ApprovalState};
-use biplane_model::{AlarmId, AskId, nearest};
+use biplane_model::{AlarmId, AskId, ShiftId, nearest};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
@@ -171,10 +171,7 @@ async fn wait_for(
         let Some(id) = ask.shift else {
             return Err(not_approved(ask, "see the state of the group"));
         };
-        if !json {
-            print(&format!("{} approved: shift {id} starts\n", ask.id));
-        }
-        return shift::until_it_rests(reach, id, json).await;
+        return follow_shift(reach, ask.id, id, json).await;
     }
     if !json {
         let next = if ask.proposed_by.is_some() {
@@ -187,7 +184,15 @@ async fn wait_for(
     until_switched(reach, ask.id, limit, json).await
 }
 
-/// Waits until an approval request is decided and its switchover has ended.
+async fn follow_shift(reach: &Reach, ask: AskId, id: ShiftId, json: bool) -> Result<Exit, Failure> {
+    if !json {
+        print(&format!("{ask} approved: shift {id} starts\n"));
+    }
+    shift::until_it_rests(reach, id, json).await
+}
+
+/// Waits until an approval request is decided, and its switchover or the steps of its trial have
+/// ended.
 pub(crate) async fn until_switched(
     reach: &Reach,
     id: AskId,
@@ -197,10 +202,14 @@ pub(crate) async fn until_switched(
     let began = Instant::now();
     let settled = |ask: &AskStatus| {
         ask.switchover.is_some()
+            || ask.shift.is_some()
             || ask.state == ApprovalState::Over
             || ask.state == ApprovalState::Denied
     };
     let ask = until(reach, id, limit, settled).await?;
+    if let Some(shift) = ask.shift {
+        return follow_shift(reach, id, shift, json).await;
+    }
     let Some(switchover) = ask.switchover.map(|id| id.to_string()) else {
         return Err(not_approved(ask, "see what prevents the switchover"));
     };

@@ -88,6 +88,8 @@ fn summary(outage: &Outage) -> Vec<String> {
     }];
     sentences.extend(outage.users.as_ref().map(impact_sentence));
     sentences.extend(failed_check_sentences(&outage.failed_checks));
+    sentences
+        .extend(outage.setback.iter().map(|why| format!("Users tried the other plane: {why}.")));
     for delay in &outage.held {
         sentences.push(format!("It was not moved for {}: {}.", millis(delay.ms), delay.why));
     }

@@ -33,6 +33,7 @@ function incident(outage) {
       outage.users && h("p", h("b", impactWords(outage.users))),
       h("p", end ? `It ended when ${ENDS[end.result]}. ` : "It is not over. ",
         switchover ? ["It led to switchover ", switchoverLink(switchover), "."] : `There ${end ? "was" : "has been"} no switchover.`),
+      outage.setback && h("p", prose(`Users tried the other plane: ${stop(outage.setback)}`)),
       held.map(it => h("p", prose(`It was not moved for ${span(it.ms)}: ${stop(it.why)}`)))),
     eventCharts(group, detected.wall, end?.when.wall),
     failedChecks(outage),

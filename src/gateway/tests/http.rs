@@ -10,6 +10,7 @@ mod messages;
 mod mirror;
 mod protocols;
 mod retries;
+mod served;
 mod server;
 mod servers;
 mod untidy;

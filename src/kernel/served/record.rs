@@ -161,6 +161,8 @@ pub struct Record {
     worst: Box<WorstClient>,
     served: Fingerprints,
     checks: Option<(usize, VecDeque<PageCheck>)>,
+    /// A gateway that stopped reporting after its checks would count as silent.
+    has_checked: bool,
 }
 
 impl Record {
@@ -180,6 +182,7 @@ impl Record {
             worst: Box::default(),
             served: Fingerprints::default(),
             checks: None,
+            has_checked: false,
         };
         record.follow(entry);
         record
@@ -338,6 +341,7 @@ impl Record {
     pub fn add_check(&mut self, asked: &PagesToCheck, passed: [bool; 2]) {
         let plane = self.planes.iter().position(|it| it.as_ref() == Some(&asked.plane));
         let Some(plane) = plane.filter(|_| asked.epoch == self.traffic.epoch) else { return };
+        self.has_checked = true;
         self.checks.take_if(|(checked, _)| *checked != plane);
         let (_, checks) = self.checks.get_or_insert_with(|| (plane, VecDeque::new()));
         checks.truncate(limits::PAGE_CHECKS - 1);
@@ -378,7 +382,7 @@ impl Record {
             epoch: self.traffic.epoch,
             pages: self.usual.failing_pages(),
         });
-        (self.first_request.is_some() || checked.is_some()).then(|| ServedReport {
+        (self.first_request.is_some() || self.has_checked).then(|| ServedReport {
             totals: self.totals,
             counted_ms: self.first_request.map_or(0, |at| whole_ms(now.since(at))),
             spread: self.worst.spread(),

@@ -67,7 +67,7 @@ async fn failures_of_one_client_count_only_against_target_of_relief() {
     for (relief, expected) in [(false, [1, 1]), (true, [0, 1])] {
         let (site, mut client) = failing(500, |entry| entry.relief = relief).await;
         site.west.set(Behaviour::Status(500));
-        client.get().await;
+        client.ask("GET /never-served", "").await;
         let planes = &site.world.gateway().report().traffic["shop"].planes;
         assert_eq!(["east", "west"].map(|plane| planes[plane].failed), expected);
     }

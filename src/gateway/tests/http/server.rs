@@ -188,6 +188,14 @@ async fn answer(
             response
                 .body(StreamBody::new(first.chain(futures_util::stream::pending())).boxed_unsync())
         }
+        "/cut" => {
+            let first = futures_util::stream::iter([Ok(Frame::data(Bytes::from("begun")))]);
+            let end = futures_util::stream::once(async {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+                Err(io::Error::other("on order"))
+            });
+            response.body(StreamBody::new(first.chain(end)).boxed_unsync())
+        }
         "/socket" => {
             tokio::spawn(async move {
                 let Ok(socket) = upgrade.await else { return };

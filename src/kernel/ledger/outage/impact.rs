@@ -99,6 +99,14 @@ pub(crate) fn note_impact(
     judge_last_move(ledger, entry, group, &impact);
 }
 
+/// Adds the end of a trial that has not helped to the group's open outage.
+pub(crate) fn note_setback(ledger: &mut Ledger, group: &GroupName, why: &Reason) {
+    let Some(id) = ledger.open_outage(group).map(|it| it.id) else { return };
+    if let Some(outage) = Arc::make_mut(&mut ledger.outages.records).kept.get_mut(&id) {
+        Arc::make_mut(outage).setback = Some(why.to_string());
+    }
+}
+
 fn begin_measured(ledger: &mut Ledger, group: &GroupName, impact: &UserImpact) {
     if ledger.open_outage(group).is_some() {
         return;

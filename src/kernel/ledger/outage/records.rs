@@ -121,6 +121,7 @@ pub(super) fn open_record(ledger: &mut Ledger, group: &GroupName, detected: Stam
         located,
         seen_within_ms: ledger.before_detection_ms(group, detected),
         found_by_gateways: ledger.measured_ms(group, detected).is_some(),
+        setback: None,
         users: None,
         failed_checks: Vec::new(),
         held: Vec::new(),

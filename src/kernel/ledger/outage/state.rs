@@ -101,6 +101,9 @@ pub struct Outage {
     /// short outage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users: Option<UserImpact>,
+    /// Why users who had tried the other plane did not stay there. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setback: Option<String>,
     /// The end of the outage. Absent while it lasts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<OutageEnd>,

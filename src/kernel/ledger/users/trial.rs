@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::UsersKey;
 use crate::ledger::approval::apply::close_request;
-use crate::ledger::outage::impact::mark_broken;
+use crate::ledger::outage::impact::{mark_broken, note_setback};
 use crate::ledger::shift::relief::{ReliefSteps, begin_relief};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::admit;
@@ -294,6 +294,7 @@ pub(crate) fn note_steps_end(ledger: &mut Ledger, shift: &Shift, verdict: Verdic
 }
 
 fn set_back(ledger: &mut Ledger, group: &GroupName, kind: SetbackKind, why: Reason) {
+    note_setback(ledger, group, &why);
     let (at, index, config) = (ledger.stamp(), ledger.index, ledger.config_version());
     change(ledger, group, |trial| trial.setback = Some(Setback { kind, why, at, index, config }));
 }

@@ -9,7 +9,7 @@ use crate::workload::{Scope, UserAction};
 
 pub(super) const VERB: Verb = Verb {
     usage: "fail N percent of requests|pages|other-pages|clients|writes on P · delay users on P by TIME · \
-            lose N percent of pages on P · collapse P above N a second · \
+            hide N percent of pages on P · collapse P above N a second · \
             capacity of P is N a second · load is N percent · provoke N errors a second on P|both",
     read,
     write,
@@ -37,7 +37,7 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
             both(plane(name), at_most(rate, CAPACITY_MAX))
                 .map(|(plane, rate)| UserAction::Capacity { plane, rate })
         }
-        ["lose", percent, "percent", "of", "pages", "on", name] => {
+        ["hide", percent, "percent", "of", "pages", "on", name] => {
             both(plane(name), at_most(percent, 100))
                 .map(|(plane, percent)| UserAction::Lose { plane, percent })
         }
@@ -74,7 +74,7 @@ fn write(action: &Action) -> Option<String> {
             format!("capacity of {} is {rate} a second", PLANES[plane])
         }
         UserAction::Lose { plane, percent } => {
-            format!("lose {percent} percent of pages on {}", PLANES[plane])
+            format!("hide {percent} percent of pages on {}", PLANES[plane])
         }
         UserAction::Collapse { plane, rate } => {
             format!("collapse {} above {rate} a second", PLANES[plane])
