@@ -105,14 +105,17 @@ def set_faults(deployment, plane, *faults):
 class Watch:
     """What an operator sees during an outage. The operator approves what Biplane asks for."""
 
+    last_event: str
     alarm_after: float | None = None
     approvals: int = 0
 
     def look(self, deployment, elapsed):
-        overview = deployment.get("/v1/overview")
-        if self.alarm_after is None and any(it["kind"] in ("users-fail", "failover") and not it.get("acknowledged") for it in deployment.get("/v1/alarms")):
-            self.alarm_after = elapsed
-        if any(it["ask"]["group"] == "app" for it in overview["asks"]):
+        # The alarm of a quick failover may be over before the next look.
+        for event in deployment.get(f"/v1/events?after={self.last_event}"):
+            self.last_event = event["id"]
+            if self.alarm_after is None and event["kind"] == "alarm" and event["text"].split()[1] in ("users-fail:", "failover:"):
+                self.alarm_after = elapsed
+        if any(it["ask"]["group"] == "app" for it in deployment.get("/v1/overview")["asks"]):
             self.approvals += 1
             deployment.biplane("approve app --no-wait", code=None)
 
@@ -127,16 +130,21 @@ def strike(deployment, crowd, name):
     outage = OUTAGES[name.split("/")[0]]
     home, standby = (active := deployment.planes()["app"]), standby_faults(name, outage)
     crowd.proxy = crowd.addresses[0] if outage.through_proxy else None
-    time.sleep(45 if outage.through_proxy else 15)
+    # Gateways need a few thousand requests to forget the other addresses.
+    crowd.rate = 3 * RATE if outage.through_proxy else RATE
+    time.sleep(35 if outage.through_proxy else 0)
+    crowd.rate = RATE
+    time.sleep(15)
     crowd.rate = outage.rate
     shares = {home: outage.fault.share(outage.rate), OTHER[home]: sum(it.share(outage.rate) for it in standby)}
     # If one plane fails less than half as often, it is the better one.
     acceptable = {plane for plane in PLANES if shares[plane] <= 2 * shares[OTHER[plane]]}
     alarm_limit = 120 if outage.rate == NIGHT_RATE else 30
     old_outages = {it["id"] for it in deployment.get("/v1/outages")}
+    last_event = json.loads(deployment.biplane("events --json").splitlines()[-1])["id"]
     set_faults(deployment, OTHER[home], *standby)
     set_faults(deployment, home, outage.fault)
-    began, watch, settled, course = time.time(), Watch(), time.time(), [(home, 0)]
+    began, watch, settled, course = time.time(), Watch(last_event), time.time(), [(home, 0)]
     while (elapsed := time.time() - began) < alarm_limit + 120:
         watch.look(deployment, elapsed)
         route = deployment.get("/v1/routes")["routes"]["web"]

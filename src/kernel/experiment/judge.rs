@@ -124,7 +124,7 @@ fn shows_better_plane(results: Results, max_errors: u8) -> bool {
 /// Returns a proof for the cases that [`judge()`] leaves open, in which most gateways with users
 /// see the plane fail:
 ///
-/// - Only one gateway has users. `checks` then has the results of those that requested its failing
+/// - Only one gateway has enough users. `checks` then has the results of those that requested its failing
 ///   pages. If none confirms it in time, the proof is unconfirmed.
 /// - The requests that fail are not sampled, because they are writes or must not be retried.
 pub(crate) fn judge_further(
@@ -134,22 +134,36 @@ pub(crate) fn judge_further(
     max_errors: u8,
 ) -> Option<Proof> {
     let voters = || gateways.iter().filter(|(_, it)| has_users(it));
+    let is_sampled =
+        |it: &Observation| it.results.here.requests > 0 || it.results.there.requests > 0;
+    let is_untested = only_writes_fail || !voters().any(|(_, it)| is_sampled(it));
+    let testifies = |it: &Observation| {
+        if is_untested { is_failing(it, max_errors) } else { is_witness(it, max_errors) }
+    };
     let mut proof =
         Proof { witnesses: Vec::new(), results: Results::default(), basis: Basis::default() };
     let (mut recent, mut failing_ms) = (Count::default(), u64::MAX);
-    for (name, observation) in voters().filter(|(_, it)| is_failing(it, max_errors)) {
+    for (name, observation) in voters().filter(|(_, it)| testifies(it)) {
         proof.witnesses.push(name.clone());
         proof.results += observation.results;
         recent += observation.recent;
         failing_ms = failing_ms.min(observation.failing_ms);
     }
-    if proof.witnesses.len() * 2 <= voters().count() {
+    // A gateway with a trickle of users, such as those with an old DNS answer, has too few requests
+    // to confirm the failures or to deny them.
+    let denies = |it: &Observation| {
+        let is_busy = u64::from(it.recent.requests) * 2 >= u64::from(recent.requests);
+        !testifies(it)
+            && (recent.fails_significantly_more(it.recent, SUSPICIOUS)
+                || (is_busy && it.results.there.failed >= WITNESS_SAMPLE))
+    };
+    if proof.witnesses.len() <= voters().filter(|(_, it)| denies(it)).count() {
         return None;
     }
     let is_alone = proof.witnesses.len() < limits::WITNESSES;
     let has_waited = failing_ms >= whole_ms(limits::CONFIRMED_WITHIN);
     let Results { here, there, .. } = proof.results;
-    if only_writes_fail || (here.requests == 0 && there.requests == 0) {
+    if is_untested {
         proof.basis = Basis { checked: None, untested: Some(recent), is_unconfirmed: is_alone };
         let reads_are_no_worse = !there
             .with_rejected_as_failed()
@@ -158,7 +172,7 @@ pub(crate) fn judge_further(
             if is_alone { has_waited } else { failing_ms >= whole_ms(limits::UNTESTED_FOR) };
         return (has_lasted && reads_are_no_worse).then_some(proof);
     }
-    if !is_alone || !voters().all(|(_, it)| is_witness(it, max_errors)) {
+    if !is_alone {
         return None;
     }
     let mut pooled = proof.results;

@@ -187,14 +187,15 @@ impl Experiment {
         sum(self.periods.iter().take(limits::RECENT_PERIODS))
     }
 
-    /// Returns the counts of the latest periods if they fail too often. Otherwise it looks further
-    /// back, because few requests may have few failures by chance.
+    /// Returns the counts of the latest periods, or of a longer time if only that fails too often.
+    /// Few requests may have few failures by chance.
     fn recent(&self) -> Counts {
         let latest = self.latest();
         if self.fails(latest.all) {
             return latest;
         }
-        sum(self.periods.iter().take(self.periods_for_chance()))
+        let longer = sum(self.periods.iter().take(self.periods_for_chance()));
+        if self.fails(longer.all) { longer } else { latest }
     }
 
     /// Returns the number of periods whose requests should have enough failures to tell a pause

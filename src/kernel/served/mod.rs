@@ -20,7 +20,7 @@ mod usual;
 mod worst_client;
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 
 pub use history::{History, Stretch};
 pub use impact::{Failing, UserImpact};

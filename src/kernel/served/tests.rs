@@ -1,5 +1,7 @@
 //! Tests of the record on modelled requests, and of the search for failures in its counts.
 
+mod experiments;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -12,12 +14,12 @@ use super::Answer::{Redirect, Refusal, Success};
 use super::*;
 use crate::experiment::Plan;
 
-pub(crate) const EAST: usize = 0;
-pub(crate) const WEST: usize = 1;
-pub(crate) const ERROR: Answer = Answer::Failed(FailureKind::ServerError);
+const EAST: usize = 0;
+const WEST: usize = 1;
+const ERROR: Answer = Answer::Failed(FailureKind::ServerError);
 
 /// Returns the route of a group with `max_errors = 5`.
-pub(crate) fn route_to(plane: usize, counter: u64) -> RouteEntry {
+fn route_to(plane: usize, counter: u64) -> RouteEntry {
     let planes = ["east", "west"].map(|name| PlaneName::new(name).unwrap());
     let endpoint = Endpoint { host: "192.0.2.1".to_owned(), port: 80 };
     RouteEntry {
@@ -43,7 +45,7 @@ pub(crate) fn route_to(plane: usize, counter: u64) -> RouteEntry {
 }
 
 /// Returns a read of a route's only page, before any attempt.
-pub(crate) fn read(entry: &RouteEntry, client: u64, route: u32) -> Request {
+fn read(entry: &RouteEntry, client: u64, route: u32) -> Request {
     Request {
         epoch: entry.epoch,
         plane: plane_index(entry, &entry.plane),
@@ -61,13 +63,13 @@ pub(crate) fn read(entry: &RouteEntry, client: u64, route: u32) -> Request {
     }
 }
 
-pub(crate) fn attempt(request: &mut Request, plane: usize, answer: Answer) -> Answer {
+fn attempt(request: &mut Request, plane: usize, answer: Answer) -> Answer {
     request.add(Attempt { plane, answer, wait: Duration::from_millis(5) });
     request.served_by = Some(plane);
     answer
 }
 
-pub(crate) fn name_of(route: u32) -> RouteName {
+fn name_of(route: u32) -> RouteName {
     RouteName { text: format!("GET /{route}"), page: None }
 }
 
