@@ -111,7 +111,7 @@ class Watch:
 
     def look(self, deployment, elapsed):
         # The alarm of a quick failover may be over before the next look.
-        for event in deployment.get(f"/v1/events?after={self.last_event}"):
+        for event in deployment.get(f"/v1/events?since={self.last_event}")["events"]:
             self.last_event = event["id"]
             if self.alarm_after is None and event["kind"] == "alarm" and event["text"].split()[1] in ("users-fail:", "failover:"):
                 self.alarm_after = elapsed
@@ -141,7 +141,7 @@ def strike(deployment, crowd, name):
     acceptable = {plane for plane in PLANES if shares[plane] <= 2 * shares[OTHER[plane]]}
     alarm_limit = 120 if outage.rate == NIGHT_RATE else 30
     old_outages = {it["id"] for it in deployment.get("/v1/outages")}
-    last_event = json.loads(deployment.biplane("events --json").splitlines()[-1])["id"]
+    last_event = deployment.get("/v1/events?limit=1")["events"][-1]["id"]
     set_faults(deployment, OTHER[home], *standby)
     set_faults(deployment, home, outage.fault)
     began, watch, settled, course = time.time(), Watch(last_event), time.time(), [(home, 0)]

@@ -198,7 +198,7 @@ impl Record {
         self.planes = [names.next(), names.next()];
         let active = plane_index(entry, &entry.plane);
         let has_users = [0, 1].map(|plane| plane == active || entry.share > 0);
-        for plane in [0, 1].into_iter().filter(|it| has_users[*it] && !self.has_users[*it]) {
+        for plane in [0, 1].into_iter().filter(|it| has_users[*it] != self.has_users[*it]) {
             self.usual.begin_again(plane);
         }
         self.has_users = has_users;

@@ -303,6 +303,18 @@ fn standby_that_lacks_one_route_fails_its_users() {
 }
 
 #[test]
+fn plane_that_was_left_is_judged_from_its_first_answer() {
+    let mut site = Site::healthy(1);
+    site.move_to(WEST);
+    site.serve(30, |_| Success);
+    let mut retried = read(&site.entry, 1, 3);
+    attempt(&mut retried, WEST, ERROR);
+    attempt(&mut retried, EAST, Redirect);
+    site.record.add(site.now(), retried, || name_of(3));
+    assert_eq!((site.totals().users.failed, site.totals().saved), (1, 0));
+}
+
+#[test]
 fn service_that_always_redirects_a_third_is_served_by_both_planes() {
     let by_chance = |it: Visit| if it.luck < 33 { Redirect } else { Success };
     let by_route = |it: Visit| if it.route < 3 { Refusal } else { Success };

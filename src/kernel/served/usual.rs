@@ -212,7 +212,7 @@ impl Usual {
         self.homes = homes;
     }
 
-    /// Forgets a plane's recent answers, because it gets users anew.
+    /// Forgets a plane's recent answers, because it has got users or has lost them.
     pub(super) fn begin_again(&mut self, plane: usize) {
         self.upheavals[plane] = Upheaval::default();
         self.routes.values_mut().for_each(|route| route.recent[plane] = Recent::default());
