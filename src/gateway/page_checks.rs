@@ -16,7 +16,7 @@ use super::limits;
 use super::path_check::{Dialing, check_one_server};
 use super::shared::GatewayState;
 
-/// What the controllers have last asked for a group.
+/// The checks that the controllers have last asked for a group.
 #[derive(Clone)]
 struct Order {
     asked: PagesToCheck,

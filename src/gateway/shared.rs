@@ -59,7 +59,7 @@ pub(super) struct GatewayState {
     pub(super) failed: AtomicU64,
     /// The number of failed connections, by group. `failed` holds the total.
     pub(super) lost: Mutex<BTreeMap<GroupName, u64>>,
-    /// What each group's users get.
+    /// The record of each group's requests.
     pub(super) records: Records,
     pub(super) mirrored: Mirrored,
     pub(super) page_checks: PageChecks,

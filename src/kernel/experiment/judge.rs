@@ -30,7 +30,7 @@ pub struct Proof {
     pub basis: Basis,
 }
 
-/// The evidence that stands in for a second gateway with users, or for the samples.
+/// The evidence that replaces a second gateway with users, or the samples.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Basis {

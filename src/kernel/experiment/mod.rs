@@ -47,7 +47,7 @@ pub mod limits {
     pub const PERIODS_MAX: usize = 360;
     /// Number of failures in the sample on the users' plane from which it is large enough.
     pub const SAMPLED_FAILURES: u64 = 50;
-    /// Requests that no sample can stand for, such as writes, must fail for this long.
+    /// Requests that no sample can test, such as writes, must fail for this long.
     pub const UNTESTED_FOR: Duration = Duration::from_secs(8);
     /// Time for which one gateway's evidence waits for another's, before an operator is asked.
     pub const CONFIRMED_WITHIN: Duration = Duration::from_secs(15);

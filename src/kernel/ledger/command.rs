@@ -99,11 +99,11 @@ pub enum Command {
         plane: PlaneName,
         /// The observation of each gateway that sends users to the plane.
         gateways: BTreeMap<GatewayName, Observation>,
-        /// What else the gateways have recorded. Since ruleset 13.
+        /// The gateways' other counts. Since ruleset 13.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         context: Option<super::ErrorContext>,
     },
-    /// What the group's users have got in its latest outage. Failures that go on begin an outage if
+    /// The requests and failures of the group's latest outage. Failures that go on begin an outage if
     /// there is none. Since ruleset 13.
     Impact {
         group: GroupName,

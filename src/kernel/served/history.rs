@@ -14,7 +14,7 @@ use super::limits;
 use super::totals::{FailureScope, Share, UserTotals};
 
 const SECOND_MS: u64 = 1_000;
-/// The most time that one second's counts stand for when requests are rare.
+/// The most time that one second's counts cover when requests are rare.
 const COVERS_MS_MAX: u64 = 4_000;
 /// Failures are over when this many more than the tolerated ones were expected, and none came.
 const MISSING_FAILURES: u64 = 20;

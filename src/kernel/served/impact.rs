@@ -1,4 +1,4 @@
-//! What an outage did to users, as the ledger stores it and reports show it.
+//! The impact of an outage on users, as the ledger stores it and reports show it.
 
 use biplane_model::{Field as _, GatewayName, Reason, WallTime, reasons};
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ pub struct UserImpact {
     /// When the last one failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<WallTime>,
-    /// The gateways that were silent or restarted. What their users got is unknown.
+    /// The gateways that were silent or restarted. Their counts are unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<GatewayName>,
     /// The counts have all reports up to this time.

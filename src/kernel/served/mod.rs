@@ -1,4 +1,4 @@
-//! What users got, and the one meaning of *served*.
+//! The record of users' requests, and the one meaning of *served*.
 //!
 //! A plane fails a request if it gives no response, a server error, a response that breaks off, or
 //! an answer that differs clearly from what the route usually gets. A gateway judges each request

@@ -1,4 +1,4 @@
-//! What gateways and controllers tell each other about a group's users, beside traffic and
+//! The messages of gateways and controllers about a group's users, beside traffic and
 //! observations.
 
 use biplane_model::{Epoch, PlaneName, ServiceName};

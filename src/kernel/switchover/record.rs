@@ -201,7 +201,7 @@ pub struct Impact {
     /// ruleset 13.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_within_ms: Option<u64>,
-    /// What users got during the outage. Since ruleset 13.
+    /// The requests and failures during the outage. Since ruleset 13.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users: Option<Box<UserImpact>>,
 }

@@ -29,7 +29,7 @@ pub struct PathReports {
     pub(super) controllers: BTreeMap<MemberId, Received<ControllerReport>>,
     /// When this process last saw gateways count users served by each plane.
     pub(super) served: BTreeMap<GroupName, BTreeMap<PlaneName, WallTime>>,
-    /// What the users of each group get at present.
+    /// The current rates of each group's requests and failures.
     #[serde(default)]
     pub(super) users: BTreeMap<GroupName, UsersShown>,
 }

@@ -193,7 +193,7 @@ pub struct GroupRow {
     /// The requests of its users. Absent if no gateway reports any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users: Option<UserRates>,
-    /// What fails for its users, if too much does.
+    /// The failures of its users, if there are too many.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users_failing: Option<String>,
 }

@@ -396,7 +396,7 @@ pub struct ImpactRecord {
     /// request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_within_ms: Option<u64>,
-    /// What users got during the outage. Absent without gateways that have users, and until a few
+    /// The requests and failures during the outage. Absent without gateways that have users, and until a few
     /// seconds after a short outage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users: Option<crate::served::UserImpact>,

@@ -97,7 +97,7 @@ pub struct Outage {
     /// Whether gateways found the outage, and not health checks. `seen_within_ms` is then measured.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub found_by_gateways: bool,
-    /// What users got. Absent without gateways that have users, and until a few seconds after a
+    /// The requests and failures. Absent without gateways that have users, and until a few seconds after a
     /// short outage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users: Option<UserImpact>,

@@ -41,7 +41,7 @@ pub struct UserErrors {
     pub context: Option<ErrorContext>,
 }
 
-/// What the gateways have recorded beside their experiments.
+/// The gateways' counts beside their experiments.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ErrorContext {
