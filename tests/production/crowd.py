@@ -46,8 +46,8 @@ class Crowd:
     def keep_visiting(self, address):
         client = Client(self.tls)
         while True:
-            time.sleep(random.expovariate(4))
-            if random.random() >= self.rate / 4 / USERS:
+            time.sleep(random.expovariate(1))
+            if random.random() >= self.rate / USERS:
                 continue
             if random.random() < 1 / 3 or client.address != (self.proxy or address):
                 client.disconnect()
