@@ -166,7 +166,7 @@ impl Record {
 }
 
 /// Fetches the record that `which` names. `last` is the newest switchover, unless an outage began
-/// after it.
+/// after it, or it took users back during an outage.
 async fn find(reach: &Reach, which: &str) -> Result<Record, ApiError> {
     let outage = async || reach.show::<Outage>(&format!("/v1/outages/{which}")).await.map(Box::new);
     if which.parse::<OutageId>().is_ok() {
@@ -181,11 +181,18 @@ async fn find(reach: &Reach, which: &str) -> Result<Record, ApiError> {
     // Errors are ignored, because older controllers do not have the outages endpoint.
     if let Some(index) = decided_in
         && let Ok(outage) = outage().await
-        && outage.id.index > index
+        && (outage.id.index > index || switchover.as_ref().is_ok_and(|it| returns_in(it, &outage)))
     {
         return Ok(Record::Outage(outage));
     }
     switchover.map(|record| Record::Switchover(Box::new(record)))
+}
+
+fn returns_in(record: &SwitchoverRecord, outage: &Outage) -> bool {
+    let is_during = |at| outage.end.is_none_or(|end| end.when.wall >= at);
+    record.by == biplane_kernel::ledger::FAILBACK
+        && record.group == outage.group
+        && record.steps.first().is_some_and(|step| is_during(step.wall))
 }
 
 /// The `--json` output if there are current problems but no switchover yet.

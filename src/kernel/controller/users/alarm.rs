@@ -10,6 +10,7 @@ use crate::controller::alarm::conditions::Conditions;
 use crate::ledger::{AlarmKind, Evidence, Ledger};
 use crate::policy::Decision;
 use crate::served::{self, UserImpact};
+use crate::switchover::Step;
 
 /// Fewest requests in a sample that say something about the other plane.
 const SAMPLE: u32 = 10;
@@ -29,8 +30,16 @@ pub(crate) fn conditions_of_users(
         if !is_open && !is_news(ledger, group, plane, impact) {
             continue;
         }
-        let (since, what) = (impact.first_failure, failing.reason());
+        // Failures before a move were those of the other plane.
+        let steps = ledger.last_switchover(group).into_iter().flat_map(|it| &it.steps);
+        let moved = steps.filter(|it| it.step == Step::Routed).map(|it| it.wall).max();
+        let (since, what) = (impact.first_failure.max(moved), failing.reason());
+        let is_frozen = ledger.groups().get(group).is_some_and(|it| it.frozen.is_some());
         let text = match ledger.trying(group) {
+            Some(shift) if is_frozen => {
+                let why = reasons::stays_trial_frozen(&shift, group);
+                reasons::users_fail_staying(group, plane, &since, &what, &why)
+            }
             Some(shift) => reasons::users_fail_moving(group, plane, &since, &what, other, &shift),
             None => {
                 let why = why_it_stays(cx, records, samples, group, [plane, other]);

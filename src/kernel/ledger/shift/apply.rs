@@ -466,7 +466,7 @@ pub(crate) fn end_shift(
         note_shift_end(ledger, &shift, verdict);
     }
     note_trial(ledger, &shift, verdict, &why);
-    note_steps_end(ledger, &shift, verdict);
+    note_steps_end(ledger, &shift, verdict, &why);
     let text = reasons::ended_with_verdict(&id, &verdict, &why);
     ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
     ledger.shifts.forget_old(id);

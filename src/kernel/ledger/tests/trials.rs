@@ -140,6 +140,20 @@ fn worse_step_is_not_repeated_until_something_changes() {
 }
 
 #[test]
+fn aborted_trial_is_not_repeated() {
+    let mut book = watching();
+    east_fails(&mut book, QUARTER, 2, true);
+    decide(&mut book, "web=uu", "west");
+    let (shift, what) = (live_shift(&book).unwrap(), ShiftControl::Abort);
+    let (by, reason) = ("bob".to_owned(), String::new());
+    book.log(vec![Command::Steer(SteerCommand { request: key(1, 1), by, shift, what, reason })]);
+    book.pass(secs(300));
+    assert_eq!(live_shift(&book), None);
+    east_fails(&mut book, QUARTER, 2, true);
+    assert_eq!(decision(&book), Decision::Stay);
+}
+
+#[test]
 fn users_who_are_worse_off_are_taken_back() {
     let (mut book, id) = moved_at_once();
     book.log(vec![worse(id)]);

@@ -63,6 +63,8 @@ pub enum SetbackKind {
     Recovered,
     /// A step had too few requests.
     Unmeasured,
+    /// An operator has ended it.
+    Aborted,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -132,8 +134,10 @@ impl Ledger {
     /// are a change too.
     pub(crate) fn against_trial(&self, group: &GroupName, failing: Share) -> Option<Reason> {
         let (trial, setback) = self.standing_setback(group)?;
-        let blocks = matches!(setback.kind, SetbackKind::Worse | SetbackKind::NoBetter)
-            && !failing.is_clearly_above(2 * trial.plane_before.ppm());
+        let blocks = matches!(
+            setback.kind,
+            SetbackKind::Worse | SetbackKind::NoBetter | SetbackKind::Aborted
+        ) && !failing.is_clearly_above(2 * trial.plane_before.ppm());
         blocks.then(|| reasons::trial_not_repeated(&trial.to, &setback.at.wall, &setback.why))
     }
 
@@ -269,9 +273,12 @@ pub(crate) fn note_last_step(ledger: &mut Ledger, shift: &Shift, switchover: Swi
     });
 }
 
-/// Records the setback of a trial whose last step has not passed.
-pub(crate) fn note_steps_end(ledger: &mut Ledger, shift: &Shift, verdict: Verdict) {
+/// Records the setback of a trial that was aborted, or whose last step has not passed.
+pub(crate) fn note_steps_end(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &Reason) {
     let trial = ledger.trial(&shift.group).filter(|it| it.shift == Some(shift.id));
+    if trial.is_some() && why.kind() == reasons::aborted_by(&"").kind() {
+        return set_back(ledger, &shift.group, SetbackKind::Aborted, why.clone());
+    }
     let Some(trial) = trial.filter(|it| verdict == Verdict::Failed && it.switchover.is_none())
     else {
         return;
@@ -315,6 +322,7 @@ pub(crate) fn trial_failed(
     let Trial { from, to, plane_before, users_before, setback, .. } = trial.clone();
     let before = if is_worse { users_before } else { plane_before };
     let counts = reasons::trial_compared(&after.failed, &after.requests, &to, &before.ppm(), &from);
+    let counts = if is_worse { reasons::trial_after_retries(&counts) } else { counts };
     let back =
         is_worse.then(|| way_back(ledger, group, &from, reasons::trial_taken_back(&id, &counts)));
     if let Some(back) = back.flatten() {

@@ -33,10 +33,12 @@ catalogue! {
     stays_needs_approval(group) = "a move needs approval (`biplane approve {group}`)";
     stays_other_down(plane) = "{plane} is not healthy either";
     stays_other_no_better(plane, failed, all) = "{plane} is no better: {failed} of {all} requests in a sample got no success there";
+    stays_trial_frozen(shift, group) = "a freeze holds shift {shift} at its step (`biplane thaw {group}`)";
     stays_unproven(plane) = "the gateways have not shown yet that {plane} would serve them better";
     stays_without_max_errors() = "the group has no `max_errors`";
     suspected_by_users() = "gateways report that users fail";
     suspected_by_way_in() = "its DNS address does not answer";
+    trial_after_retries(counts) = "after retries, {counts}";
     trial_compared(failed, all, target, before, source) =
         "{failed} of {all} requests failed on {target}, against {before:ppm} on {source} before";
     trial_no_better(counts) = "users are not served better: {counts}";
