@@ -53,6 +53,7 @@ pub(super) const FAKED: &[&str] = &[
     "BiplaneStandby",
     "BiplaneStorage",
     "BiplaneUpgrade",
+    "BiplaneUsersFail",
     "BiplaneVersionsDiffer",
 ];
 
