@@ -16,7 +16,7 @@ pub use record::{
 };
 pub use relief::{Relief, judge_relief, relief_steps};
 pub use table::{Event, State, TABLE, picture};
-pub(crate) use trial::{TRIAL_STEPS, TrialTerms, allows_steps, judge_trial};
+pub(crate) use trial::{TRIAL_REQUESTS, TRIAL_STEPS, TrialTerms, allows_steps, judge_trial};
 pub use windows::Windows;
 
 pub use crate::served::{BUCKETS, Tally, Traffic, Waits, WorstClient};

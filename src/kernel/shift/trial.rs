@@ -12,7 +12,7 @@ pub(crate) const TRIAL_STEPS: [u8; 3] = [25, 50, 90];
 /// A step needs enough requests for this many failures at the earlier rate.
 const EXPECTED_FAILURES: u64 = 8;
 /// Fewest requests on the target in a step.
-const REQUESTS: u64 = 50;
+pub(crate) const TRIAL_REQUESTS: u64 = 50;
 /// Fewest buckets of clients, of 64, with which a percentage of the addresses is about that
 /// percentage of the requests.
 const SPREAD: u8 = 16;
@@ -27,7 +27,7 @@ pub(crate) struct TrialTerms {
 }
 
 fn wanted(before: Share) -> u64 {
-    (EXPECTED_FAILURES * 1_000_000 / before.ppm().max(1)).max(REQUESTS)
+    (EXPECTED_FAILURES * 1_000_000 / before.ppm().max(1)).max(TRIAL_REQUESTS)
 }
 
 /// Returns whether the first step would get enough requests in half of its time.

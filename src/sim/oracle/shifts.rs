@@ -29,6 +29,8 @@ pub(super) struct Shifts {
     wanted: BTreeMap<u64, Vec<GroupName>>,
     /// How often an operator skipped a step of each shift.
     skipped: BTreeMap<ShiftId, usize>,
+    /// The shifts that leave a plane for its errors.
+    trials: BTreeSet<ShiftId>,
     ended: BTreeSet<ShiftId>,
     /// When each paused shift was first published as paused.
     waits: BTreeMap<ShiftId, Micros>,
@@ -122,15 +124,20 @@ impl Shifts {
             // Beyond half, a shift away from a slow plane tests the target under load. The source
             // then has few users, and is fast for that reason alone.
             let tests_load = shift.relief.is_some() && before.share > 50;
-            if let Some(compared) =
-                before.compared.as_ref().filter(|it| passed && plainly_worse(shift, it, tests_load))
+            // A trial for errors is compared with the time before it. The oracle `users` judges that.
+            let is_trial = self.trials.contains(&shift.id);
+            if let Some(compared) = before
+                .compared
+                .as_ref()
+                .filter(|it| passed && !is_trial && plainly_worse(shift, it, tests_load))
             {
                 let id = shift.id;
                 let to = &shift.to;
                 return Err(format!("{id} took {to} for fit: {compared:?}"));
             }
             if let Some(Compared { home, to, .. }) = before.compared.as_ref().filter(|_| fit)
-                && let counted = if tests_load { all(to) } else { all(home).min(all(to)) }
+                && let counted =
+                    if tests_load || is_trial { all(to) } else { all(home).min(all(to)) }
                 && counted < shift.answers
             {
                 let id = shift.id;
@@ -260,6 +267,7 @@ impl Oracle for Shifts {
             if shift.state == State::Ended && !self.ended.insert(shift.id) {
                 continue;
             }
+            self.trials.extend(view.ledger.trial_of_errors(shift).map(|_| shift.id));
             self.check_steps(shift)?;
             if is_return(shift) {
                 check_return(view, shift)?;

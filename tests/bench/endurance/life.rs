@@ -221,6 +221,7 @@ impl Workload {
                 lost: BTreeMap::new(),
                 traffic: BTreeMap::new(),
                 users: BTreeMap::new(),
+                served: BTreeMap::new(),
             };
             for node in 0..NODES.len() {
                 trio.put(node, BEAT / 4, Input::Gateway(report.clone()));

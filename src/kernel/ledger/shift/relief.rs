@@ -192,7 +192,11 @@ fn begin_for_slowness(
     approved_by: Option<&str>,
     is_drill: bool,
 ) -> Option<ShiftId> {
-    let steps = ReliefSteps { shares, bake_ms: whole_ms(limits::RELIEF_BAKE) };
+    let steps = ReliefSteps {
+        shares,
+        bake_ms: whole_ms(limits::RELIEF_BAKE),
+        answers: limits::RELIEF_ANSWERS,
+    };
     let id = begin_relief(ledger, entry, group, steps, cause, approved_by, is_drill)?;
     if !is_drill {
         note_relief_start(ledger, id);
@@ -204,6 +208,8 @@ fn begin_for_slowness(
 pub(crate) struct ReliefSteps {
     pub(crate) shares: Vec<u8>,
     pub(crate) bake_ms: u64,
+    /// Fewest requests in a step.
+    pub(crate) answers: u64,
 }
 
 pub(crate) fn begin_relief(
@@ -221,7 +227,7 @@ pub(crate) fn begin_relief(
         group: group.clone(),
         steps: steps.shares,
         bake_ms: steps.bake_ms,
-        answers: limits::RELIEF_ANSWERS,
+        answers: steps.answers,
         admit_permille: None,
         trial: false,
         // The text is stored, so it must be the same in every version.

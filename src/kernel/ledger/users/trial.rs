@@ -24,7 +24,7 @@ use crate::ledger::switchover::budget::note_trial_time;
 use crate::ledger::{Applied, AskState, FAILBACK, Move, SERVED_SINCE, limits};
 use crate::policy::{Mode, PlaneSum};
 use crate::served::Share;
-use crate::shift::{self, Shift, StepComparisonResult, TRIAL_STEPS, TrialTerms};
+use crate::shift::{self, Shift, StepComparisonResult, TRIAL_REQUESTS, TRIAL_STEPS, TrialTerms};
 use crate::switchover::{Kind, Step, Switchover};
 
 /// A group's latest trial.
@@ -224,8 +224,11 @@ fn begin_steps(ledger: &mut Ledger, entry: &mut Entry, instead: &Switchover) -> 
         AskState::Approved { done, .. } if instead.kind == Kind::Approved => Some(done.clone()),
         _ => None,
     });
-    let steps =
-        ReliefSteps { shares: TRIAL_STEPS.to_vec(), bake_ms: whole_ms(shift::limits::TRIAL_BAKE) };
+    let steps = ReliefSteps {
+        shares: TRIAL_STEPS.to_vec(),
+        bake_ms: whole_ms(shift::limits::TRIAL_BAKE),
+        answers: TRIAL_REQUESTS,
+    };
     let by = approval.as_ref().map(|done| done.by.as_str());
     let shift = begin_relief(ledger, entry, group.clone(), steps, &instead.cause, by, false)?;
     if let Some((ask, done)) = ask.zip(approval) {
