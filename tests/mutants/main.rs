@@ -47,7 +47,7 @@ const SEEDS: u64 = 5_000;
 /// Four out of five faults must be detected within this many seeds.
 const SOON: u64 = 200;
 /// Faults whose trigger is too rare in random runs, each with a scenario that sets it up.
-const BY_SCENARIO: [(Mutant, &str); 31] = [
+const BY_SCENARIO: [(Mutant, &str); 34] = [
     (Mutant::M11LeaseReads, "old-leader-is-asked-after-a-pause"),
     (Mutant::M25FencesForgotten, "exclusive-old-controllers-return-from-copies"),
     (Mutant::M40ReadContextOfBefore, "answer-to-a-read-arrives-after-a-restart"),
