@@ -169,7 +169,7 @@ impl Site {
             let totals = self.totals();
             self.history.add(WallTime(self.ms - 1), &totals.since(&self.reported));
             self.reported = totals;
-            found = found.or(self.failing().map(|_| second));
+            found = found.or_else(|| self.failing().map(|_| second));
         }
         found
     }
