@@ -325,7 +325,6 @@ pub(crate) fn trial_failed(
     let Trial { from, to, plane_before, users_before, setback, .. } = trial.clone();
     let before = if is_worse { users_before } else { plane_before };
     let counts = reasons::trial_compared(&after.failed, &after.requests, &to, &before.ppm(), &from);
-    let counts = if is_worse { reasons::trial_after_retries(&counts) } else { counts };
     let back =
         is_worse.then(|| way_back(ledger, group, &from, reasons::trial_taken_back(&id, &counts)));
     if let Some(back) = back.flatten() {

@@ -38,7 +38,6 @@ catalogue! {
     stays_without_max_errors() = "the group has no `max_errors`";
     suspected_by_users() = "gateways report that users fail";
     suspected_by_way_in() = "its DNS address does not answer";
-    trial_after_retries(counts) = "after retries, {counts}";
     trial_compared(failed, all, target, before, source) =
         "{failed} of {all} requests failed on {target}, against {before:ppm} on {source} before";
     trial_no_better(counts) = "users are not served better: {counts}";
