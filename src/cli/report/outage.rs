@@ -44,7 +44,7 @@ pub(super) fn impact_sentence(users: &UserImpact) -> String {
     if !unknown.is_empty() {
         let names: Vec<&str> = unknown.iter().map(GatewayName::as_str).collect();
         sentences.push(format!(
-            "What users got at {} is unknown, because of a restart or missing reports.",
+            "The counts of {} are unknown, because of a restart or missing reports.",
             names.join(", ")
         ));
     }

@@ -1,7 +1,7 @@
 //! Learns how often each route gets a success, and finds the redirects and 4xx statuses that differ
 //! clearly from that. A *route* here is a host and a pattern of paths, for reads or for writes.
 //!
-//! A difference has two possible causes, a release and a fault. They are told apart like this:
+//! A difference has two possible causes, a release and a fault. These rules decide which:
 //!
 //! - On a plane that has been giving the route its usual answers, a change of some routes is a
 //!   release, and is learned. A change of nearly all routes is a fault, and is never learned.
