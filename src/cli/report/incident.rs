@@ -230,7 +230,7 @@ fn arrival(record: &SwitchoverRecord, after: &str) -> Vec<String> {
         .map(|all| all.iter().map(ToString::to_string).collect::<Vec<_>>());
     served
         .into_iter()
-        .chain(list(&format!("Not all users reached {to}"), &broken))
+        .chain(list(&format!("Not all users were served on {to}"), &broken))
         .chain(list("Not verified", &unproven))
         .collect()
 }

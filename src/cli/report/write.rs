@@ -240,7 +240,7 @@ mod tests {
             serde_json::json!({ "result": "broken", "proven": 1, "broken": ["gateway edge cannot reach west"] }),
         );
         assert!(
-            broken.contains("Not all users reached west: gateway edge cannot reach west."),
+            broken.contains("Not all users were served on west: gateway edge cannot reach west."),
             "{broken}"
         );
         assert!(!broken.contains("verified"), "{broken}");

@@ -14,6 +14,7 @@ import {
 } from "./parts.js";
 import { picture } from "./picture.js";
 import { card, hasEnded, isOutage, needsPerson, title } from "./switchover.js";
+import { allRates, rateWords } from "./users.js";
 
 /**
  * Renders the error of the failed service's check. The error is fetched once, and placed below the
@@ -108,10 +109,14 @@ export function nowView() {
   const { asks, switchovers, groups, counts, warnings, events } = live.overview;
   const current = isCurrent();
   const advice = current && nextStep();
+  const rates = current && allRates(live.overview.users);
   const prominent = it => !hasEnded(it) || it === (switchovers.find(isOutage) ?? switchovers[0]) || it === switchovers[0];
   const others = switchovers.filter(it => !prominent(it));
   return [
-    h("div", { "aria-live": "polite" }, heading(current ? marked(...headline()) : "The last known state", whereabouts())),
+    h("div.say",
+      h("div", { "aria-live": "polite" }, heading(current ? marked(...headline()) : "The last known state", whereabouts())),
+      // The rates change every second, which a screen reader must not announce.
+      rates && h("p.soft.rates", stop(`Gateways count ${rateWords(rates)}`))),
     h("div.board",
       h("div.stack.wide.decisions",
         advice && h("p.notice", h("b", "Next step: "), prose(advice)),

@@ -38,7 +38,7 @@ export function arrival({ to, verification: found }, within) {
   return [
     result === "verified" && `Every path to ${to} was verified within ${within}${served ? ", and gateways counted users there" : ""}.`,
     result === "unverified" && `${proven ? `The paths that could be checked led to ${to}` : "The route changed"} within ${within}.`,
-    broken.length > 0 && `Not all users reached ${to}: ${broken.join("; ")}.`,
+    broken.length > 0 && `Not all users were served on ${to}: ${broken.join("; ")}.`,
     unproven.length > 0 && `Not verified: ${unproven.join("; ")}.`,
   ];
 }

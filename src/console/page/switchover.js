@@ -30,7 +30,7 @@ export const needsPerson = ({ state, group }) => state === "stuck" || state === 
 export function title(record) {
   const { group, from, to, state } = record;
   if (state === "fencing" && needsPerson(record)) return `${group} cannot start on ${to} yet, and needs an operator`;
-  if (state === "done" && isBroken(record)) return `${group} was switched to ${to}, but not all users arrived`;
+  if (state === "done" && isBroken(record)) return `${group} was switched to ${to}, but not all users were served`;
   if (state === "done") {
     return `${group} ${isOutage(record) ? "failed over" : "switched"} from ${from} to ${to}${isUnverified(record) ? ", not verified" : ""}`;
   }

@@ -34,6 +34,6 @@ export function impactWords(users) {
     first && `From ${localClock(first)} ${until()}, ${failed.toLocaleString("en")} of ${count(requests, "request")} failed for users, `
       + `and retries saved ${saved.toLocaleString("en")} more.`,
     !first && requests > 0 && `None of the ${count(requests, "request")} that gateways counted failed.`,
-    unknown.length > 0 && `What users got at ${unknown.join(", ")} is unknown, because of a restart or missing reports.`,
+    unknown.length > 0 && `The counts of ${unknown.join(", ")} are unknown, because of a restart or missing reports.`,
   ].filter(Boolean).join(" ");
 }

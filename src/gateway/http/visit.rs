@@ -1,6 +1,6 @@
 //! Counts one request in its group's record, when its response has ended.
 
-use std::hash::{Hash as _, Hasher as _};
+use std::hash::{BuildHasher as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use biplane_kernel::served::limits::ROUTE_CHARS;
 use biplane_kernel::served::{Answer, Attempt, FailureKind, Page, Request, RouteName, plane_index};
 use biplane_model::{PlaneName, RouteEntry, ServiceName, legible, lot};
 use fnv::FnvHasher;
+use foldhash::quality::FixedState;
 use hyper::Method;
 use hyper::header::HeaderName;
 use hyper::http::uri::{Authority, PathAndQuery};
@@ -189,13 +190,15 @@ impl Hashes {
         }
         hasher.write_u8(request.is_safe().into());
         let route = hasher.finish();
+        // The other two stay in this process. Queries and cookies are long, and FNV reads single bytes.
+        let mut hasher = FixedState::with_seed(route).build_hasher();
         hasher.write(request.method.as_str().as_bytes());
         hasher.write(request.path.as_str().as_bytes());
         let url = hasher.finish();
         // Behind a proxy, no two users send the same headers.
         if !request.headers.keys().any(names_proxy) {
             let headers = request.headers.iter().filter(|(name, _)| !is_unique(name));
-            headers.for_each(|(_, value)| value.hash(&mut hasher));
+            headers.for_each(|(_, value)| hasher.write(value.as_bytes()));
         }
         Self { route: (route >> 32) as u32 ^ route as u32, url, fingerprint: hasher.finish() }
     }

@@ -297,8 +297,11 @@ impl Record {
                 && !is_evidence
                 && self.relieved == Some(attempt.plane)
                 && !mutants::active(Mutant::M145OneClientRelieves);
-            if let Some(plane) = self.planes[attempt.plane].clone().filter(|_| !is_left_out) {
-                let tally = self.traffic.planes.entry(plane).or_default();
+            if let Some(plane) = self.planes[attempt.plane].as_ref().filter(|_| !is_left_out) {
+                let tally = match self.traffic.planes.get_mut(plane) {
+                    Some(tally) => tally,
+                    None => self.traffic.planes.entry(plane.clone()).or_default(),
+                };
                 tally.count((!has_failed).then_some(attempt.wait));
             }
         }

@@ -64,8 +64,8 @@ impl Waits {
 /// Returns the bucket for a response time.
 pub(crate) fn bucket(wait: Duration) -> u8 {
     let wait = wait.as_micros().max(FIRST_BUCKET_US);
-    let doublings = (wait / FIRST_BUCKET_US).ilog2();
-    let part = (wait << 10) / (FIRST_BUCKET_US << doublings);
+    let doublings = wait.ilog2() - FIRST_BUCKET_US.ilog2();
+    let part = (wait << 10) >> wait.ilog2();
     let eighth = EIGHTHS.iter().filter(|begin| **begin <= part).count() - 1;
     let bucket = u128::from(doublings) * 8 + eighth as u128;
     u8::try_from(bucket).unwrap_or(u8::MAX).min(BUCKETS - 1)

@@ -140,7 +140,7 @@ fn forced_switchover_to_wrong_upstream_exits_1_and_is_reversible() {
     ready_says(&world, 1, "leads to east");
     let (code, output, received) =
         with_user(&world, &["switch", "shop", "--to", "west", "--forced", "--reason", "test"]);
-    assert!(code == Some(1) && output.contains("not all users reach west"), "{output}");
+    assert!(code == Some(1) && output.contains("not all users are served on west"), "{output}");
     assert!(!received.contains(&UserOutcome::Plane(WEST)), "{received:?}");
     run_ok(&world, &["switch", "shop", "--to", "east"]);
     assert_eq!(world.last_ended()["verification"]["result"], "verified");

@@ -108,6 +108,6 @@ fn broken_path_is_shown_in_readiness_and_switchover() {
         world.biplane(&["switch", "shop", "--to", "west", "--forced", "--reason", "test"]);
     assert_eq!(code, Some(1), "{output}");
     let id = world.last_ended()["id"].as_str().unwrap().to_owned();
-    page.view(&format!("switchover/{id}"), "Not all users reached west");
+    page.view(&format!("switchover/{id}"), "Not all users were served on west");
     page.is_accessible("a broken switchover");
 }

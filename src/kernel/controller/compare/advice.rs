@@ -44,6 +44,8 @@ pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Opti
     // Until a window has passed, the results may be those from before a switchover.
     let mirror = compared.and_then(|it| it.mirror()).filter(|it| it.plane == *to);
     let failing = mirror.filter(|it| !it.failing.is_empty()).map(|it| it.reason(from));
+    let setback = ledger.trial(group).filter(|it| it.to == *to && !facts.source.no_way_in);
+    let setback = setback.and_then(|_| ledger.unhelpful_trial(group));
     let (helps, why) = match found.map(|it| it.plane.map(|plane| &config.planes[plane].name)) {
         _ if let Some(service) = facts.shared_down => {
             (Some(false), reasons::why_dependency_down(service))
@@ -55,6 +57,7 @@ pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Opti
         {
             (Some(false), reasons::why_rehearsed(from))
         }
+        _ if let Some(why) = setback.filter(|_| facts.source.down == 0) => (Some(false), why),
         _ if facts.source.out(facts.out_when, facts.policy.degraded_is_out) => {
             (Some(true), reasons::why_only_down(from, to).with_detail(failing.unwrap_or_default()))
         }

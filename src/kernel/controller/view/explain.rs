@@ -16,6 +16,7 @@ use crate::controller::drill::next::next_freeze;
 use crate::controller::{Explanation, GuardStatus, ObserverExplained, QuestionStatus};
 use crate::ledger::Cluster;
 use crate::policy::{Facts, Hold, holds};
+use crate::served::Share;
 use crate::shift::TrialResult;
 use crate::switchover::{Guards, State};
 
@@ -92,9 +93,13 @@ impl View {
         Some(GuardStatus { guard: "data".to_owned(), open, value: why.to_string(), reasons })
     }
 
-    /// Returns the result of the last gradual shift to the other plane as a condition. It is
-    /// informational and blocks nothing.
+    /// Returns the result of the last trial or gradual shift as a condition. Only a trial's setback
+    /// blocks anything, namely the next trial.
     fn trial_words(&self, group: &GroupName) -> Option<GuardStatus> {
+        if let Some(why) = self.ledger.against_trial(group, Share::default()) {
+            let (value, reasons) = (why.to_string(), Reasons::of("value", &why));
+            return Some(GuardStatus { guard: "trial".to_owned(), open: false, value, reasons });
+        }
         let tried = self.ledger.groups().get(group)?.tried.as_ref()?;
         let TrialResult { shift, plane, at, well, why, .. } = tried.as_ref();
         let verdict = if *well { "well" } else { "not well" };

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use biplane_model::{
     Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SwitchoverId,
-    VerificationResult, reasons,
+    VerificationResult, reasons, whole_ms,
 };
 
 use super::apply::{clear_alarm, raise_alarm};
@@ -183,6 +183,9 @@ fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason>
             }
             Some(found) if found.result == VerificationResult::Unverified => {
                 reasons::failover_done_unverified(&group, &from, &to, &found.unproven)
+            }
+            _ if ledger.watched_move(group).is_some_and(|(_, it, _)| it.id == *id) => {
+                reasons::trial_moved(&group, &from, &to, &whole_ms(limits::MOVE_WATCHED))
             }
             _ => reasons::failover_done(&group, &from, &to, &max_outage_ms(ledger, switchover)),
         }),

@@ -167,6 +167,23 @@ fn users_who_are_worse_off_are_taken_back() {
 }
 
 #[test]
+fn failover_alarm_of_a_trial_does_not_claim_that_users_are_served() {
+    let mut book = watching();
+    east_fails(&mut book, QUARTER, 2, false);
+    decide(&mut book, "web=uu", "west");
+    let id = finish(&mut book);
+    let mut alarms = book.ledger.events().kept.iter();
+    let last = alarms.rfind(|it| it.kind == EventKind::Alarm).unwrap().text.to_string();
+    assert!(last.contains("to west as a trial") && !last.contains("served"), "{last}");
+    assert_eq!(book.ledger.unhelpful_trial(&group("shop")), None);
+    book.pass(secs(10));
+    book.log(vec![worse(id)]);
+    book.carry_out("web=uu");
+    let why = book.ledger.unhelpful_trial(&group("shop")).unwrap().to_string();
+    assert!(why.starts_with("west was tried") && why.contains("400 of 400"), "{why}");
+}
+
+#[test]
 fn users_are_not_taken_back_to_a_dead_plane_or_in_a_freeze() {
     let (mut dead, id) = moved_at_once();
     dead.all_report("web=du imap=uu");

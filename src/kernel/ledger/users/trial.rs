@@ -141,6 +141,13 @@ impl Ledger {
         blocks.then(|| reasons::trial_not_repeated(&trial.to, &setback.at.wall, &setback.why))
     }
 
+    /// Describes the last trial, if it has shown that its target serves users no better.
+    pub(crate) fn unhelpful_trial(&self, group: &GroupName) -> Option<Reason> {
+        let (_, setback) = self.standing_setback(group)?;
+        let failing = self.failing(group).map(|(_, it)| it.share).unwrap_or_default();
+        self.against_trial(group, failing).filter(|_| setback.kind != SetbackKind::Aborted)
+    }
+
     /// Returns whether the users who fail could leave their plane with a shift.
     pub(super) fn can_try_in_steps(&self, group: &GroupName) -> bool {
         let is_plain =

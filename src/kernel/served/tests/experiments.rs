@@ -190,7 +190,7 @@ fn twice_the_limit_is_proven_although_the_rate_dips() {
 #[test]
 fn trickle_of_users_at_a_second_gateway_prevents_no_proof() {
     let count = |requests, failed| Count { requests, failed, rejected: 0 };
-    let (here, there) = (count(300, 36), count(150, 0));
+    let (here, there) = (count(300, 36), count(300, 0));
     let results = Results { here, there, retried: count(50, 0), control: count(6, 6) };
     let (plane, epoch) = (PlaneName::new("east").unwrap(), route_to(EAST, 1).epoch);
     let busy = Observation { plane, epoch, recent: count(200, 24), failing_ms: 20_000, results };

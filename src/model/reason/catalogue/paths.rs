@@ -25,11 +25,14 @@ catalogue! {
     driver_target_failing(name, why) = "driver target {name} may not follow a switchover: {why}; `biplane driver --check driver.toml` tries it";
     endpoints_equal(service, endpoint) = "both planes of {service} are checked at {endpoint}";
     failover_done_broken(group, from, to, why) =
-        "the route of {group} has moved from {from} to {to}, but not all users arrive: {why:clauses}; see `biplane explain {group}`";
+        "the route of {group} has moved from {from} to {to}, but not all users arrive: {why:clauses}; see `biplane explain {group}`"
+        => "the route of {group} has moved from {from} to {to}, but not all users are served: {why:clauses}; see `biplane explain {group}`";
     failover_done_unverified(group, from, to, why) = "the route of {group} has moved from {from} to {to}, not verified: {why:clauses}";
     failovers_not_verified(count, way, verified, unverified, broken, stuck, unfinished) =
         "the routes of {count} groups have moved from {way}, {verified} of them verified[; not verified: {unverified}][; not all \
-         users arrive: {broken}][; {stuck}][; {unfinished}]; `biplane status` shows all";
+         users arrive: {broken}][; {stuck}][; {unfinished}]; `biplane status` shows all"
+        => "the routes of {count} groups have moved from {way}, {verified} of them verified[; not verified: {unverified}][; not all \
+         users are served: {broken}][; {stuck}][; {unfinished}]; `biplane status` shows all";
     gateway_unreported(name, address) =
         "gateway {name} has signed off, but {address} accepts users again, and no gateway reports for it";
     group_not_carried(group) = "no DNS name, gateway or driver carries {group}";
@@ -56,7 +59,8 @@ catalogue! {
     public_endpoint_plane_unknown(endpoint, plane) = "the public endpoint {endpoint} answers, but no check shows that it leads to {plane}";
     receiver_unusable(controller, receiver, why) = "controller {controller} cannot deliver alarms to `{receiver}`: {why}";
     receivers_only_at_site(site) = "every receiver of alarms is at site {site}, so nobody would hear of its loss";
-    route_broken(to, why) = "route changed, but not all users reach {to}: {why:clauses}";
+    route_broken(to, why) = "route changed, but not all users reach {to}: {why:clauses}"
+        => "route changed, but not all users are served on {to}: {why:clauses}";
     route_not_carried(route) = "no gateway or driver carries the route {route}";
     route_not_verified(why) = "route changed, not verified: {why:clauses}";
     route_only_at_site(path, site, route) = "{path} is at site {site}, and nothing at another site takes its place for the route {route}";

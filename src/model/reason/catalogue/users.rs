@@ -40,18 +40,20 @@ catalogue! {
     suspected_by_way_in() = "its DNS address does not answer";
     trial_compared(failed, all, target, before, source) =
         "{failed} of {all} requests failed on {target}, against {before:ppm} on {source} before";
+    trial_moved(group, from, to, watched_ms) =
+        "{group} has moved from {from} to {to} as a trial; for {watched_ms:spoken}, Biplane takes its users back if they are worse off";
     trial_no_better(counts) = "users are not served better: {counts}";
     trial_not_repeated(plane, at, why) =
         "{plane} was tried at {at:time}, and nothing has changed since: {why}";
     trial_source_recovered(plane, failed, all) = "{plane} has recovered: {failed} of {all} requests failed there";
-    trial_taken_back(switchover, counts) = "users are worse off since {switchover}: {counts}";
+    trial_taken_back(switchover, counts) = "users are worse off since {switchover}, even with retries: {counts}";
     trial_turned_off() = "`max_errors` may no longer move the group by itself";
     users_checked(failed, all, plane, other_failed, other) =
         "a gateway without users requested the failing pages {all} times: {failed} failed on {plane}, and {other_failed} on {other}";
     users_control(passed, all, plane) = "{passed} of {all} passed on {plane} again";
     users_evidence_ended(plane) = "gateways no longer report that users fail on {plane}";
     users_fail(plane, results, gateways) = "users fail on {plane}: {results} (gateways: {gateways})";
-    users_fail_after_move(what) = "users are not served: {what}";
+    users_fail_after_move(what) = "since the move, {what}";
     users_fail_behind_checks(critical) = "all {critical} critical services up, but users' requests fail"
         => "the health checks pass, but users' requests fail";
     users_fail_moving(group, plane, since, what, other, operation) =
