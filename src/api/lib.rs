@@ -85,7 +85,7 @@ pub use chart::{
 pub use command::{AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody};
 pub use config::{ConfigBody, ConfigOrigin, ConfigWish, ConfiguredBody, ReadConfig};
 pub use console::{ConsoleFile, LoginLink, Whoami};
-pub use database::RejoinBody;
+pub use database::{MaintenanceBody, RejoinBody, StandbyBody};
 pub use drill::{DrillBegun, DrillBody};
 pub use evacuation::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 pub use events::EventsBody;

@@ -98,6 +98,8 @@ pub(super) const CHART_MARKS: usize = 200;
 pub(super) const ADDRESSES_LISTED: usize = 50;
 /// Longest time for which a group may be frozen or a plane excluded, in milliseconds: one year.
 pub const SPAN_MAX_MS: u64 = 365 * 24 * 3600 * 1000;
+/// Maximum length of a database's maintenance, in milliseconds. It can be extended.
+pub const MAINTENANCE_MAX_MS: u64 = 7 * 24 * 3600 * 1000;
 /// Maximum size of a configuration in a request, in bytes of JSON. A log entry can hold this size.
 pub const CONFIG_BYTES: usize = 24 * 1024 * 1024;
 /// Maximum size of a response, or of an event of a watch, that a client accepts, in bytes. It is

@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use biplane_model::{Address, DatabaseState, EngineKind, Epoch, MaxLoss, PlaneName};
+use biplane_model::{
+    Address, Concern, ConcernKind, DatabaseState, EngineKind, Epoch, MaxLoss, PlaneName,
+};
 
 use crate::mysql::{Mysql, MysqlSettings};
 use crate::patroni::{Patroni, PatroniSettings};
@@ -86,16 +88,47 @@ pub struct Finding {
     pub advice: String,
 }
 
+impl Finding {
+    /// Returns the finding as a concern, unless its check has passed.
+    pub fn into_concern(self) -> Option<Concern> {
+        let kind = match self.severity {
+            Severity::Ok => return None,
+            Severity::Warning => ConcernKind::Warning,
+            Severity::Error => ConcernKind::Error,
+        };
+        Some(Concern::new(kind, self.text, self.advice))
+    }
+}
+
+impl From<Concern> for Finding {
+    fn from(Concern { kind, text, advice }: Concern) -> Self {
+        let severity = match kind {
+            ConcernKind::Loss | ConcernKind::Error => Severity::Error,
+            ConcernKind::Backup | ConcernKind::Warning => Severity::Warning,
+        };
+        Self { severity, text, advice }
+    }
+}
+
+/// The servers about which a check reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    Both,
+    /// This host's server. A standby also reports how it differs from its primary.
+    Own,
+}
+
 /// Controls the database server of one plane.
 ///
-/// `state` and `mark` run beside the other steps, which run one at a time. The agent cancels a step
+/// `state`, `mark`, `review` and `tend` run beside the other steps, which run one at a time. The agent cancels a step
 /// by dropping its future, and may itself be killed at any point, so each step can be repeated
 /// after any interruption. No step may make the server writable after it was dropped and `fence`
 /// has succeeded. A second process, the guard, may call `state` and `fence` at any time.
 #[async_trait]
 pub trait Engine: fmt::Debug + Send + Sync {
     /// Reads the server's state. The agent calls this four times a second, and more often during a
-    /// switchover. It returns within two seconds, and describes failures by `role` and `note`.
+    /// switchover. It returns within two seconds, and describes failures by `role` and `note`. Its
+    /// `concerns` are those that cannot wait for the next `review`.
     async fn state(&self) -> DatabaseState;
 
     /// Stops all writes at once, within a second. It succeeds only if the server acknowledges no
@@ -129,4 +162,29 @@ pub trait Engine: fmt::Debug + Send + Sync {
 
     /// Checks, without changing anything, whether a switchover and a rejoin would work.
     async fn preflight(&self, topology: &Topology) -> Vec<Finding>;
+
+    /// Like `preflight`, without what the other plane's agent reports. It is repeated while
+    /// replication runs.
+    async fn review(&self, topology: &Topology) -> Vec<Finding>;
+
+    /// Does the upkeep that no change of role triggers. It is repeated every few seconds.
+    async fn tend(&self, _: &Topology) -> Result<(), EngineError> {
+        Ok(())
+    }
+
+    /// Lets an administrator start the primary by hand, until the next `tend`.
+    fn hand_over(&self) -> Result<(), EngineError> {
+        Ok(())
+    }
+
+    /// Shuts a standby down cleanly, so that the next `follow` starts it.
+    async fn stop_standby(&self) -> Result<(), EngineError> {
+        Err(EngineError("this engine restarts no standby".to_owned()))
+    }
+
+    /// Gives up a standby's data, so that the next `follow` makes a fresh copy. It fails if there is
+    /// no primary to copy, or the server has transactions that may not be discarded.
+    async fn give_up_data(&self, _: &Topology, _discard: Option<&str>) -> Result<(), EngineError> {
+        Err(EngineError("this engine rebuilds no standby".to_owned()))
+    }
 }

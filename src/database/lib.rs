@@ -13,6 +13,7 @@ mod login;
 pub mod mysql;
 pub mod patroni;
 pub mod postgresql;
+mod replay;
 mod tool;
 
 pub use engine::{Engine, EngineContext, EngineError, EngineSettings, Finding, Severity, Topology};

@@ -205,12 +205,12 @@ pub mod api {
         ConfigWish, ConfiguredBody, ConsoleUrl, CurrentOutbound, DatabaseReportBody, DeviceLogin,
         DeviceLoginBody, DeviceLoginState, DrainBody, DrillBegun, DrillBody, EvacuateBody,
         EvacuationBegun, EvacuationPlan, EventsBody, FinishBody, FreezeBody, Grant, HashToken,
-        HealthPeriod, InterveneBody, Issuer, LeasesBody, Limits, LoginLink, MarkKind, MoveBody,
-        NamesBody, NamesWanted, NewToken, OidcSettings, PartiesBody, Period, Problem, ProblemKind,
-        ROUTES, ReadConfig, ReadModel, ReasonBody, ReceiverTest, Recorded, Records, RegisterBody,
-        RejoinBody, RenewBody, ReplaceBody, ReturnBody, Route, RouteChange, ServiceInGroup,
-        ShiftBegun, ShiftBody, SingleSignOn, StartedBody, SwitchBody, TokenShown, Visit, Whoami,
-        roles_page, serve,
+        HealthPeriod, InterveneBody, Issuer, LeasesBody, Limits, LoginLink, MaintenanceBody,
+        MarkKind, MoveBody, NamesBody, NamesWanted, NewToken, OidcSettings, PartiesBody, Period,
+        Problem, ProblemKind, ROUTES, ReadConfig, ReadModel, ReasonBody, ReceiverTest, Recorded,
+        Records, RegisterBody, RejoinBody, RenewBody, ReplaceBody, ReturnBody, Route, RouteChange,
+        ServiceInGroup, ShiftBegun, ShiftBody, SingleSignOn, StandbyBody, StartedBody, SwitchBody,
+        TokenShown, Visit, Whoami, roles_page, serve,
     };
     pub use biplane_kernel::rotation::{Party, PartyKind};
 

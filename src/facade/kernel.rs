@@ -81,9 +81,9 @@ pub mod controller {
         ImpactRecord, Input, LagStatus, Learned, LeaseStatus, Level, Login, Measure, MeasuredBy,
         Measurement, MemberChanges, MemberHealth, MemberStatus, MirrorReport, MirrorSummary,
         NameTable, NextDrill, Observer, ObserverBoot, ObserverExplained, ObserverInput,
-        ObserverOutput, Offer, OpenAsk, Output, OutputDigest, OutputKind, Overview, PathCheck,
-        PathCopies, PathReports, PathResult, Plan, PlaneChecked, PlaneHealth, PlaneStatus,
-        ProposalStatus, QuestionStatus, Raise, ReadDetails, Readiness, ReadinessCheck,
+        ObserverOutput, Offer, OpenAsk, OrderSummary, Output, OutputDigest, OutputKind, Overview,
+        PathCheck, PathCopies, PathReports, PathResult, Plan, PlaneChecked, PlaneHealth,
+        PlaneStatus, ProposalStatus, QuestionStatus, Raise, ReadDetails, Readiness, ReadinessCheck,
         ReadinessResult, ReadinessSummary, ReadinessTopic, Receipt, ReceiptOutcome, ReceiverCheck,
         ReceiverStatus, Refusal, RefusalKind, RelayedReportPart, ReplacementStatus, RequestId,
         RequiredTarget, Response, RoundTrips, RoutePaths, RouteTable, SecondaryChecked,
@@ -539,15 +539,17 @@ pub mod insight {
 
 pub mod lease {
     pub use biplane_kernel::lease::{
-        Agent, AgentInput, AgentOutput, CheckRule, Database, DatabaseEntry, DatabaseReport,
-        DatabaseSetup, DeviceRequestId, Enforcement, Exclusive, Fence, FenceEntry, FenceTimes,
-        FencedBy, GroupLease, HeldLease, Holder, HolderAction, HookKind, LeaseEntry, LeaseRecord,
-        ParseRunError, PeerReply, PeerRequest, Phase, Proof, Refusal, RegisteredHolder,
-        Registration, RegistrationState, Rejoin, Renewal, RenewalReply, RenewalTimeouts,
-        ReplicationReport, RestoredFence, Run, RunPermit, TenureError, Terms, TermsError, Unwell,
-        answer,
+        Agent, AgentInput, AgentOutput, CheckRule, Database, DatabaseEntry, DatabaseOrder,
+        DatabaseReport, DatabaseSetup, DeviceRequestId, Enforcement, Exclusive, Fence, FenceEntry,
+        FenceTimes, FencedBy, GroupLease, HeldLease, Holder, HolderAction, HookKind, LeaseEntry,
+        LeaseRecord, OrderKind, ParseRunError, PeerReply, PeerRequest, Phase, Proof, Refusal,
+        RegisteredHolder, Registration, RegistrationState, Rejoin, Renewal, RenewalReply,
+        RenewalTimeouts, ReplicationReport, RestoredFence, Run, RunPermit, TenureError, Terms,
+        TermsError, Unwell, answer,
     };
-    pub use biplane_model::{DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss};
+    pub use biplane_model::{
+        Concern, ConcernKind, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss,
+    };
 
     #[doc(hidden)]
     pub use biplane_kernel::lease::RenewalReply as Answer;

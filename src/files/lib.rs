@@ -1,9 +1,13 @@
 //! Replaces a file so that a crash leaves either its old or its complete new content.
 
+mod reserve;
+
 use std::fs::{self, File, Metadata, OpenOptions};
-use std::io::{self, Write as _};
+use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
+
+pub use reserve::refill_reserve;
 
 /// The mode of a file that only its owner can read.
 pub const PRIVATE: u32 = 0o600;
@@ -11,12 +15,18 @@ pub const PRIVATE: u32 = 0o600;
 pub const SHARED: u32 = 0o666;
 
 /// Writes and syncs the temporary file `next`, and renames it to `path`. Only the owner can read
-/// the file. Two processes must not use the same `next` at once.
+/// the file. Two processes must not use the same `next` at once. On a full disk, a small file
+/// takes its room from the [reserve](refill_reserve), if there is one.
 ///
 /// # Errors
 /// Fails if the file cannot be written, synced or renamed.
 pub fn write_through(path: &Path, next: &Path, bytes: &[u8]) -> io::Result<()> {
-    Draft::create(next, PRIVATE)?.replace(path, bytes)
+    match Draft::create(next, PRIVATE).and_then(|draft| draft.replace(path, bytes)) {
+        Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+            reserve::take(next).ok_or(error)?.replace_in_place(path, bytes)
+        }
+        result => result,
+    }
 }
 
 /// A temporary file with the next content of another file in the same directory. It is removed if it
@@ -37,7 +47,7 @@ impl Draft {
         // A killed process may have left a file here. It may also be a symbolic link, which
         // `create_new` does not follow.
         match fs::remove_file(path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
             _ => {}
         }
         let file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
@@ -89,6 +99,12 @@ impl Draft {
         self.write(bytes)?;
         self.rename_to(path)?;
         sync_parent(path)
+    }
+
+    /// Like `replace`, for a draft that already has content. Its blocks are used again.
+    fn replace_in_place(self, path: &Path, bytes: &[u8]) -> io::Result<()> {
+        self.file.set_len(bytes.len() as u64)?;
+        self.replace(path, bytes)
     }
 }
 

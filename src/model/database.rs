@@ -11,6 +11,9 @@ use crate::{lag_in_words, millis, named};
 /// Maximum length of each text in a database's state, in bytes.
 pub const DATABASE_TEXT: usize = 512;
 
+/// Maximum number of concerns that an agent reports about one server. The worst are kept.
+const CONCERNS: usize = 12;
+
 named! {
     /// The software that an agent uses to control a database.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,6 +102,46 @@ pub struct Fork {
     pub saved: Option<String>,
 }
 
+named! {
+    /// The effect of a concern. A worse one compares as less.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+    pub enum ConcernKind {
+        /// Acknowledged writes may not reach the standby, so there is no guarantee.
+        Loss = "loss",
+        /// The server could not take over in time, or could not rejoin. No planned move goes to it.
+        Error = "error",
+        /// A restore from the archive would lack writes.
+        Backup = "backup",
+        /// Moves work, but have a cost or a risk.
+        Warning = "warning",
+    }
+}
+
+/// A problem that an agent has found in its server's settings or state.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Concern {
+    pub kind: ConcernKind,
+    pub text: String,
+    /// The remedy.
+    #[serde(default)]
+    pub advice: String,
+}
+
+impl Concern {
+    pub fn new(kind: ConcernKind, text: impl Into<String>, advice: impl Into<String>) -> Self {
+        Self { kind, text: text.into(), advice: advice.into() }
+    }
+}
+
+impl fmt::Display for Concern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let separator = if self.advice.is_empty() { "" } else { "; " };
+        write!(f, "{}{separator}{}", self.text, self.advice)
+    }
+}
+
 /// The state of one database server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -125,6 +168,12 @@ pub struct DatabaseState {
     /// A problem or the progress of a long step, for operators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
+    /// The problems that the agent has found, the worst first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub concerns: Vec<Concern>,
+    /// The `index` of the last operator's order that the agent has carried out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub obeyed: Option<u64>,
 }
 
 impl DatabaseState {
@@ -138,6 +187,11 @@ impl DatabaseState {
         !history.is_empty() && self.history == history && self.position >= Some(position)
     }
 
+    /// Returns the first concern of a kind.
+    pub fn concern(&self, kind: ConcernKind) -> Option<&Concern> {
+        self.concerns.iter().find(|it| it.kind == kind)
+    }
+
     /// Shortens the texts to `DATABASE_TEXT` bytes. A history that is too long is dropped, because
     /// two shortened ones could be equal.
     #[must_use]
@@ -146,7 +200,10 @@ impl DatabaseState {
             self.history.clear();
         }
         let fork = self.fork.iter_mut().flat_map(|it| it.saved.iter_mut().chain([&mut it.id]));
-        for text in self.note.iter_mut().chain(fork) {
+        self.concerns.sort_by_key(|it| it.kind);
+        self.concerns.truncate(CONCERNS);
+        let concerns = self.concerns.iter_mut().flat_map(|it| [&mut it.text, &mut it.advice]);
+        for text in self.note.iter_mut().chain(fork).chain(concerns) {
             text.truncate(text.floor_char_boundary(DATABASE_TEXT));
         }
         self

@@ -51,7 +51,9 @@ pub use base64::base64;
 pub use certificate::{
     CERTIFICATE_DAYS, CERTIFICATES_REPORTED, Expiry, Fingerprint, WatchedCertificate,
 };
-pub use database::{DATABASE_TEXT, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss};
+pub use database::{
+    Concern, ConcernKind, DATABASE_TEXT, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss,
+};
 pub use decimal::Decimal;
 pub use epoch::Epoch;
 pub use ids::{

@@ -6,6 +6,7 @@
 
 mod access;
 mod database;
+mod disk;
 mod guard;
 mod hooks;
 mod listen;
@@ -28,6 +29,7 @@ use biplane_net::identity::IdentityError;
 use crate::config::AgentSettings;
 use database::{Databases, LeaseRecords, PeerAsker};
 pub use database::{PreflightError, preflight};
+use disk::DiskWatch;
 use guard::GuardKeeper;
 pub use guard::{GuardCommand, run_guard};
 use hooks::{HookOrder, HookRunner};
@@ -128,6 +130,7 @@ struct RunningAgent {
     earlier: Arc<PreviousRuns>,
     hooks: Arc<HookRunner>,
     databases: Databases,
+    disk: DiskWatch,
     records: LeaseRecords,
     peers: BTreeMap<GroupName, Arc<PeerAsker>>,
     watchdog: Arc<AgentWatchdog>,
@@ -214,7 +217,9 @@ impl RunningAgent {
         let unheld = Arc::new(UnholdableGroups::default());
         let last_error = LastRequestError::default();
         let occupied = OccupiedGroups::default();
+        let disk = DiskWatch::default();
         let responder = AgentResponder {
+            disk: disk.clone(),
             machine: Arc::clone(&machine),
             name: settings.name.clone(),
             plane: settings.plane.clone(),
@@ -243,12 +248,18 @@ impl RunningAgent {
         tasks.spawn(end.clone().run_until_cancelled_owned(addresses));
         let reloaded = access::keep_current(Arc::clone(&settings), [follows, Arc::clone(&speaks)]);
         tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
+        let tests = disk.clone().keep_testing(settings.data_dir.clone());
+        tasks.spawn(end.clone().run_until_cancelled_owned(tests));
         let mut peers = BTreeMap::new();
         for ((group, database), key) in databases.iter().zip(key.iter().cycle()) {
             let entries = Arc::clone(database).store_entries();
             tasks.spawn(end.clone().run_until_cancelled_owned(entries));
             let marks = Arc::clone(database).mark_drills(Arc::clone(&machine), into.clone());
             tasks.spawn(end.clone().run_until_cancelled_owned(marks));
+            tasks.spawn(
+                end.clone().run_until_cancelled_owned(Arc::clone(database).keep_reviewing()),
+            );
+            tasks.spawn(end.clone().run_until_cancelled_owned(Arc::clone(database).keep_tending()));
             let asker = PeerAsker::new(Arc::clone(database), Arc::clone(key), gate.clone());
             peers.insert(group.clone(), Arc::new(asker));
         }
@@ -277,6 +288,7 @@ impl RunningAgent {
             earlier,
             hooks,
             databases,
+            disk,
             records: LeaseRecords::default(),
             peers,
             watchdog,
@@ -421,8 +433,10 @@ impl RunningAgent {
     fn read_state(&self, group: GroupName) {
         let Some(database) = self.databases.get(&group).cloned() else { return };
         let into = self.input_sender.clone();
+        let disk = self.disk.concern();
         self.spawn(async move {
-            let state = database.noted_state().await;
+            let mut state = database.noted_state().await;
+            state.concerns.extend(disk);
             let _ = into.send(AgentInput::StateRead { group, state }).await;
         });
     }

@@ -202,6 +202,14 @@ pub const LEASE_ANSWER: Duration = Duration::from_secs(2);
 /// Maximum time that a stop hook waits for its start to be recorded on disk. The same limit applies
 /// to recording the end of any hook.
 pub const HOOK_NOTED: Duration = Duration::from_millis(100);
+/// Interval at which an agent repeats the checks of `biplane database check`. It is longer if they are slow.
+pub const REVIEW_EVERY: Duration = Duration::from_secs(10);
+/// Interval at which an agent repeats those checks while one fails. An error counts when it was found twice.
+pub const REVIEW_AGAIN: Duration = Duration::from_secs(2);
+/// Interval at which an agent looks after a database's slots and archive.
+pub const TEND_EVERY: Duration = Duration::from_secs(5);
+/// Interval at which an agent tests that it can write in its `data_dir`.
+pub const DISK_TEST_EVERY: Duration = Duration::from_secs(2);
 /// Maximum interval between two checks of an agent's clock.
 pub const AGENT_POLL_EVERY: Duration = Duration::from_millis(100);
 /// Timeout for a database's `state` hook. The server then counts as unresponsive.

@@ -108,7 +108,7 @@ impl Server {
             streaming: self.streaming,
             synchronous: self.synchronous,
             fork: self.fork.clone(),
-            note: None,
+            ..DatabaseState::default()
         }
     }
 

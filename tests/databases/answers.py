@@ -37,6 +37,10 @@ class Status:
     def streams(self, plane):
         return self.role(plane) == "standby" and self.server(plane).get("streaming", False)
 
+    def concerns(self, plane):
+        """The kinds of the problems that a plane's agent has found."""
+        return [concern["kind"] for concern in self.server(plane).get("concerns", [])]
+
     def saved_fork(self, plane):
         """The path at which a forked server has saved its transactions."""
         return (self.server(plane).get("fork") or {}).get("saved")

@@ -5,7 +5,7 @@ Run it as `tests/campaign databases`. docs/development/testing.md describes it.
 - `postgresql`, `mysql`, `patroni`: the servers of each engine, and a connection to them.
 - `clients`: the writers.
 - `lab`: the course of a round. `managed` adds Biplane, and `patroni_alone` adds Patroni's own failover.
-- `scenarios`: the events.
+- `scenarios`: the events. `administrator` has those that a person causes.
 - `answers`: Biplane's JSON.
 - `judge`: the rules. `table` prints the results.
 """
@@ -121,15 +121,20 @@ def plans(options):
     if options.mode == "scenarios":
         names = (options.names or list(SCENARIOS)) * options.repeat
         cases = itertools.product(options.engines or ENGINES, names)
+        cases = [(engine, name) for engine, name in cases if SCENARIOS[name].suits(engine)]
         return [plan(engine, named([name])) for engine, name in cases if SCENARIOS[name].max_loss or engine not in ASYNCHRONOUS]
     if options.mode == "quick":
         return [plan(engine, named(QUICK)) for engine in options.engines or ENGINES]
     if options.mode == "compare":
         rounds = named(["planned"] * options.rounds + ["power-loss"] * options.rounds)
         return [plan(engine, rounds) for engine in options.engines or ["postgresql", *RIVALS]]
-    names = chance.choices(list(RANDOM), list(RANDOM.values()), k=options.rounds)
-    rounds = [(name, chance.choice([RANDOM_LOSS, 0])) for name in names]
-    return [plan(engine, rounds) for engine in options.engines or ["postgresql", "mysql"]]
+
+    def drawn(engine):
+        weights = {name: weight for name, weight in RANDOM.items() if SCENARIOS[name].suits(engine)}
+        names = chance.choices(list(weights), list(weights.values()), k=options.rounds)
+        return [(name, SCENARIOS[name].max_loss and chance.choice([RANDOM_LOSS, 0])) for name in names]
+
+    return [plan(engine, drawn(engine)) for engine in options.engines or ["postgresql", "mysql"]]
 
 
 def parse_options():
@@ -170,7 +175,7 @@ def main():
     options = parse_options()
     engines = {plan.engine for plan in plans(options)}
     if not engines:
-        sys.exit("nothing to run: these engines have no synchronous mode")
+        sys.exit("nothing to run: these scenarios are for other engines")
     modules = {module for engine in engines for module in NEEDS[engine][0]}
     exit_unless_installed({*TOOLS, *(program for engine in engines for program in NEEDS[engine][1])}, modules, root=True)
     if not unittest.TextTestRunner(verbosity=0).run(unittest.defaultTestLoader.loadTestsFromName("test_judge")).wasSuccessful():

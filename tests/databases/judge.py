@@ -44,6 +44,10 @@ class Round:
     # Whether every write through the gateway and by DNS must succeed, and the errors of those that did not.
     seamless: bool = False
     failures: list[str] = field(default_factory=list)
+    # The longest pause in writes that is allowed.
+    max_pause: float | None = None
+    # The rows of a restore from the archive, unless there is none or Biplane has said what it lacks.
+    restored: set[int] | None = None
 
     def lost(self):
         return [write for write in self.writes if write.row not in self.rows]
@@ -123,6 +127,11 @@ def violations(round):
     moved = len({write.server for write in writes}) > 1
     if round.moves not in (None, moved):
         yield "the primary moved" if moved else "the primary did not move"
+    pause = interruption(round.writes, round.began, round.ended)
+    if round.max_pause is not None and pause > round.max_pause:
+        yield f"writes paused for {pause:.1f} s; allowed: {round.max_pause:g} s"
+    if round.restored is not None and (missing := {it.row for it in round.writes} & (round.rows - round.restored)):
+        yield f"a restore from the archive lacks {len(missing)} rows, and Biplane does not say so"
     if round.seamless and round.failures:
         yield f"{len(round.failures)} writes failed, the first with: {round.failures[0]}"
 

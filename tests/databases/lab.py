@@ -75,6 +75,9 @@ class Lab:
         self.primary = until("a primary with a streaming standby", settled, 240, every=0.5)
         self.note(f"{self.primary} is the primary, and the standby streams")
 
+    def restored_rows(self):
+        """Returns the rows of a restore from the archive, if the lab has one."""
+
     def begin(self, max_loss):
         """Prepares a round. `max_loss` is in seconds."""
         self.settle()
@@ -93,6 +96,7 @@ class Lab:
         limit = 0 if scenario.lossless else self.max_loss
         round = Round(began, ended, writes, self.engine.rows(self.primary), limit)
         round.moves, round.seamless, round.failures = scenario.moves, scenario.seamless, failures
+        round.max_pause, round.restored = scenario.max_pause, self.restored_rows()
         lost = round.lost()
         round.reports = self.reports(expect_count=bool(lost))
         self.written_off.update(write.row for write in lost)

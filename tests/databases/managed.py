@@ -125,7 +125,21 @@ class ManagedLab(Lab):
         roles = status.plane == primary and status.role(primary) == "primary" and status.streams(OTHER[primary])
         guaranteed = status.adopted and status.guarantee == status.max_loss == self.configured_loss
         require(roles and guaranteed, f"the route is on {status.plane}, and the database is {status.database}")
+        require(not any("error" in status.concerns(plane) for plane in PLANES), f"an agent has found an error: {status.database}")
         require(set(status.health_reports) == {"up"}, f"the observers report {status.health_reports}")
+
+    def await_concern(self, plane, kind):
+        until(f"a concern `{kind}` on {plane}", lambda: kind in self.status().concerns(plane), 60)
+
+    def restored_rows(self):
+        if not hasattr(self.engine, "restore"):
+            return None
+        rows = self.engine.restore(self.primary)
+        is_told = any("backup" in self.status().concerns(plane) for plane in PLANES)
+        self.note(f"the restore has {len(rows)} rows{'; Biplane names a gap' * is_told}")
+        if is_told:
+            self.engine.back_up(self.primary)
+        return None if is_told else rows
 
     def all_reports(self):
         return until("the switchovers", lambda: [answers.reports(self.get("/v1/switchovers?limit=50"))])[0]

@@ -97,6 +97,8 @@ class Engine:
     """The lab itself uses Unix sockets, which no fault or fence affects."""
 
     name, port, program, connect = "mysql", PORT, "mysqld", Connection
+    # A setting with which the standby cannot take over in time, and its repair.
+    delay = "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 3600", "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0"
 
     def __init__(self, sites):
         self.sites = sites
@@ -137,6 +139,24 @@ class Engine:
         self.query("east", *SCHEMA)
         self.query("west", *REPLICA)
         until("the schema on west", lambda: self.query("west", "SELECT count(*) FROM shop.ballast"))
+
+    def stop(self, plane):
+        self.query(plane, "SHUTDOWN")
+        until("MySQL to end", lambda: not self.sites.processes(plane, self.program))
+
+    def start_by_hand(self, plane):
+        self.boot(plane)
+        until(f"MySQL on {plane}", lambda: self.query(plane, "SELECT 1"), 240)
+
+    @contextlib.contextmanager
+    def replay_blocked(self, primary, standby):
+        """A dump of the replica holds a read lock."""
+        with contextlib.suppress(pymysql.Error), self.session(standby) as dump:
+            execute(dump, "FLUSH TABLES WITH READ LOCK")
+            yield
+
+    def change(self, plane, statement):
+        self.query(plane, "STOP REPLICA SQL_THREAD", statement, "START REPLICA SQL_THREAD")
 
     def boot(self, plane):
         run(*inside(plane), self.starters[plane])

@@ -3,6 +3,7 @@
 import contextlib
 import select
 import shutil
+import signal
 import time
 from pathlib import Path
 
@@ -11,15 +12,14 @@ import psycopg2.errors
 from psycopg2.extensions import POLL_OK, POLL_READ
 
 from clients import CONNECT_LIMIT, QUERY_LIMIT, ReadOnly
-from pyharness.processes import inside
+from pyharness.processes import inside, send
 from pyharness.sites import ADDRESS, PLANES
-from pyharness.steps import Failed, require, run
+from pyharness.steps import Failed, require, run, until
 
 PORT = 5432
 PASSWORD = "only-for-this-lab"
 AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"]
 PARAMETERS = {
-    "shared_buffers": "32MB",
     "wal_keep_size": "1GB",
     "wal_log_hints": "on",
     "wal_retrieve_retry_interval": "1s",
@@ -38,7 +38,9 @@ GRANT INSERT ON orders TO app;
 
 
 def programs():
-    """The directory of Debian's newest PostgreSQL."""
+    """The directory of the PostgreSQL in PATH, or else of Debian's newest."""
+    if found := shutil.which("pg_rewind"):
+        return Path(found).parent
     return max(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: float(path.parent.name))
 
 
@@ -131,7 +133,12 @@ class Servers:
 
 
 class Engine(Servers):
+    """Both servers archive to one directory, and an upload takes a second."""
+
     name = "postgresql"
+    # Settings that delay the standby and that break `max_loss = "none"`, each with its repair.
+    delay = "ALTER SYSTEM SET recovery_min_apply_delay = '1h'", "ALTER SYSTEM RESET recovery_min_apply_delay"
+    weaken = "ALTER SYSTEM SET synchronous_commit = local", "ALTER SYSTEM RESET synchronous_commit"
 
     def tool(self, plane, name, *arguments):
         run(*inside(plane), *AS_POSTGRES, programs() / name, "-D", self.home(plane) / "data", *arguments, cwd="/")
@@ -146,6 +153,10 @@ class Engine(Servers):
     def create(self):
         self.tool("east", "initdb", "--no-sync", "--auth=trust")
         (self.home("east") / "data/pg_hba.conf").write_text("\n".join(ACCESS) + "\n")
+        self.home("backup").mkdir()
+        shutil.chown(self.home("backup"), "postgres", "postgres")
+        upload = "sleep 1 && gzip -1 < %p > {0}/%f.part && mv {0}/%f.part {0}/%f.gz".format(self.home("backup"))
+        self.configure("east", {"archive_mode": "on", "archive_command": upload})
         self.configure("east", PARAMETERS | {"listen_addresses": "*", "unix_socket_directories": self.home("east")})
         self.start("east")
         self.query("east", f"CREATE ROLE biplane SUPERUSER REPLICATION LOGIN PASSWORD '{PASSWORD}'; {SCHEMA}")
@@ -153,6 +164,58 @@ class Engine(Servers):
         self.tool("west", "pg_basebackup", "--dbname", source, "--write-recovery-conf", "--checkpoint=fast", "--no-sync")
         self.configure("west", {"unix_socket_directories": self.home("west")})
         self.start("west")
+        self.back_up("east")
+
+    def back_up(self, primary):
+        base = self.home("backup") / "base"
+        shutil.rmtree(base, ignore_errors=True)
+        run(*AS_POSTGRES, programs() / "pg_basebackup", "-h", self.home(primary), "-D", base, "--checkpoint=fast", "--no-sync", cwd="/")
+
+    def restore(self, primary):
+        """Returns the rows of the base backup and the archive, once that has all that the primary has written."""
+        (last,) = self.query(primary, "SELECT pg_walfile_name(pg_switch_wal())")
+        until("the archive", (self.home("backup") / f"{last}.gz").exists)
+        data = self.home("backup") / "data"
+        run("cp", "-a", self.home("backup") / "base", data)
+        (data / "postgresql.auto.conf").write_text("")
+        (data / "recovery.signal").touch()
+        download = f"test -e {self.home('backup')}/%f.gz && gunzip < {self.home('backup')}/%f.gz > %p"
+        private = {"listen_addresses": "", "unix_socket_directories": self.home("backup"), "archive_mode": "off", "wal_keep_size": 0}
+        self.configure("backup", private | {"restore_command": download})
+        control = [*AS_POSTGRES, programs() / "pg_ctl", "-D", data]
+        run(*control, "start", "--log", self.home("backup") / "server.log", cwd="/")
+        try:
+            until("the restore", lambda: self.query("backup", "SELECT pg_is_in_recovery()") == [False], 120)
+            return self.rows("backup")
+        finally:
+            run(*control, "stop", "--mode=immediate", cwd="/")
+            shutil.rmtree(data)
+
+    def stop(self, plane):
+        self.tool(plane, "pg_ctl", "stop", "--timeout=200")
+
+    def start_by_hand(self, plane):
+        self.start(plane)
+
+    @contextlib.contextmanager
+    def replay_blocked(self, primary, standby):
+        """A report on the standby holds up a change of its table."""
+        self.change(standby, "ALTER SYSTEM SET max_standby_streaming_delay = -1")
+        with contextlib.closing(psycopg2.connect(host=self.home(standby), user="postgres")) as report:
+            report.cursor().execute("SELECT count(*) FROM ballast")
+            self.query(primary, "TRUNCATE ballast")
+            yield
+
+    @contextlib.contextmanager
+    def replay_hung(self, plane):
+        """The agent's fence kills the process."""
+        startup = [it for it in self.sites.processes(plane, self.program) if b"startup" in Path(f"/proc/{it}/cmdline").read_bytes()]
+        send(startup, signal.SIGSTOP)
+        yield
+
+    def change(self, plane, statement):
+        self.query(plane, statement)
+        self.query(plane, "SELECT pg_reload_conf()")
 
     def boot(self, plane):
         """Only the agent starts PostgreSQL."""
@@ -160,4 +223,5 @@ class Engine(Servers):
     def agent_keys(self, plane):
         return f"""login = {{ user = "biplane", password = {{ file = "{self.password_file}" }} }}
 data_dir = "{self.home(plane)}/data"
+bin_dir = "{programs()}"
 """

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+import administrator
 from answers import GROUP
 from pyharness.processes import send
 from pyharness.sites import ADDRESS
@@ -18,6 +19,8 @@ from pyharness.steps import Failed, require, until
 # Longer than a lease and the wait for it, in seconds: what has not happened by then will not happen.
 LONG_ENOUGH = 15
 WITHOUT_CONTROLLERS = 60
+# The manual's bound on the pause of a planned move: twice `within`, and ten seconds to stop and start the servers.
+PLANNED_PAUSE = 30
 
 
 @dataclass(frozen=True)
@@ -42,6 +45,12 @@ class Scenario:
     # In seconds, with 0 for "none". Random rounds draw their own.
     max_loss: int = 10
     setup: Setup = Setup()
+    max_pause: float | None = None
+    # The engines that it applies to, if not all.
+    engines: tuple = ()
+
+    def suits(self, engine):
+        return engine in (self.engines or [engine])
 
 
 def planned(lab, old, new):
@@ -256,13 +265,16 @@ def packet_filter(lab, old, new):
 
 STOP, KEEP = (Setup(group=f'lease = {{ on_loss = "{value}" }}') for value in ("stop", "keep"))
 UNNOTICED = {"moves": False, "lossless": True, "seamless": True}
+PLANNED = {"lossless": True, "max_pause": PLANNED_PAUSE}
+OWN_SERVERS = {"engines": ("postgresql", "mysql")}
+POSTGRESQL = {"engines": ("postgresql",)}
 SCENARIOS = {
     scenario.name: scenario
     for scenario in [
-        Scenario("planned", planned, moves=True, lossless=True),
-        Scenario("planned-and-back", planned_and_back, moves=True, lossless=True),
+        Scenario("planned", planned, moves=True, **PLANNED),
+        Scenario("planned-and-back", planned_and_back, moves=True, **PLANNED),
         Scenario("planned-while-lagging", planned_while_lagging, moves=None, lossless=True),
-        Scenario("drill", drill, moves=True, lossless=True),
+        Scenario("drill", drill, moves=True, **PLANNED),
         Scenario("power-loss", power_loss, moves=True),
         Scenario("agent-boots-late", agent_boots_late, moves=True),
         Scenario("returns-stale", returns_stale, moves=True, setup=Setup(rejoin="ask")),
@@ -287,6 +299,17 @@ SCENARIOS = {
         Scenario("packet-filter", packet_filter, moves=True, setup=Setup(packet_filter=True)),
         Scenario("sync-replication-cut", replication_cut, moves=False, lossless=True, max_loss=0),
         Scenario("sync-power-loss", power_loss, moves=True, max_loss=0),
+        Scenario("replay-blocked", administrator.replay_blocked, **UNNOTICED, **OWN_SERVERS),
+        Scenario("replay-just-blocked", administrator.replay_just_blocked, moves=True, **PLANNED, **OWN_SERVERS),
+        Scenario("replay-delayed", administrator.replay_delayed, **UNNOTICED, **OWN_SERVERS),
+        Scenario("replay-hangs", administrator.replay_hangs, moves=False, **PLANNED, **POSTGRESQL),
+        Scenario("sync-commits-weakened", administrator.commits_weakened, **UNNOTICED, max_loss=0, **POSTGRESQL),
+        Scenario("standby-maintained", administrator.standby_maintained, **UNNOTICED, **OWN_SERVERS),
+        Scenario("primary-maintained", administrator.primary_maintained, moves=False, lossless=True, **OWN_SERVERS),
+        Scenario("standby-restarted", administrator.standby_restarted, moves=False, lossless=True, **OWN_SERVERS),
+        Scenario("standby-rebuilt", administrator.standby_rebuilt, moves=False, lossless=True, **OWN_SERVERS),
+        Scenario("old-primary-started", administrator.old_primary_started, moves=True, **OWN_SERVERS),
+        Scenario("pgbouncer", administrator.pgbouncer, moves=True, **PLANNED, **POSTGRESQL),
     ]
 }
 # The events of random rounds, with their weights. All of them have the default setup.
@@ -302,4 +325,14 @@ RANDOM = {
     "agent-restarted": 1,
     "agent-killed": 1,
     "link-cut": 1,
+    "replay-blocked": 1,
+    "replay-just-blocked": 1,
+    "replay-delayed": 1,
+    "replay-hangs": 1,
+    "sync-commits-weakened": 1,
+    "standby-maintained": 1,
+    "primary-maintained": 1,
+    "standby-restarted": 1,
+    "standby-rebuilt": 1,
+    "old-primary-started": 1,
 }

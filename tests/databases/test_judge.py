@@ -37,6 +37,10 @@ class Judge(unittest.TestCase):
         self.assert_only(verdict(self.failover, self.lost, max_loss=2), "allowed: 2 s")
         self.assertEqual(verdict(self.failover, self.lost, max_loss=None).violations, [])
 
+    def test_long_pause_and_incomplete_restore_fail(self):
+        self.assert_only(verdict(self.failover, max_pause=10), "paused for 10.1 s")
+        self.assert_only(verdict(self.failover, restored={it.row for it in self.failover[2:]}), "lacks 2 rows")
+
     def test_one_row_is_too_many_if_no_loss_is_allowed(self):
         self.assert_only(verdict(self.failover, self.lost[:1], max_loss=0), "allowed: no loss")
 

@@ -37,6 +37,7 @@ class Hosts(Sites):
         self.binary = binary
         # With its defaults, Alertmanager starts only on a host that has a private address.
         run("ip", "-n", "third", "address", "add", "10.0.0.10/32", "dev", "eth0")
+        run("install", "-d", "-o", "postgres", directory / "backups")
         # Two systemds in one cgroup would take each other's processes for their own.
         (directory / "cgroups").mkdir()
         run("mount", "-t", "cgroup2", "none", directory / "cgroups")

@@ -18,7 +18,7 @@ use crate::command::{
     self, AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody,
 };
 use crate::comparison;
-use crate::database::{self, RejoinBody};
+use crate::database::{self, MaintenanceBody, RejoinBody, StandbyBody};
 use crate::drill::{self, DrillBegun, DrillBody};
 use crate::evacuation::{self, EvacuateBody, EvacuationBegun, EvacuationPlan};
 use crate::holder::{
@@ -71,6 +71,21 @@ pub(super) fn groups() -> Vec<Route> {
         post("/v1/groups/{name}/rejoin", OPERATE, database::rejoin)
             .about("Let the forked server of the group's database discard the transactions that the primary lacks, and become its standby")
             .takes::<RejoinBody>()
+            .done()
+            .problems(COMMAND),
+        post("/v1/groups/{name}/maintenance", OPERATE, database::maintain)
+            .about("Tell the agents of the group's database to leave a server alone for a time, or end that. The database does not move meanwhile")
+            .takes::<MaintenanceBody>()
+            .done()
+            .problems(COMMAND),
+        post("/v1/groups/{name}/restart-standby", OPERATE, database::restart)
+            .about("Order a restart of the standby of the group's database")
+            .takes::<StandbyBody>()
+            .done()
+            .problems(COMMAND),
+        post("/v1/groups/{name}/rebuild-standby", OPERATE, database::rebuild)
+            .about("Order the standby of the group's database to replace its data by a fresh copy")
+            .takes::<StandbyBody>()
             .done()
             .problems(COMMAND),
         post("/v1/groups/{name}/freeze", OPERATE, command::freeze_group)

@@ -305,6 +305,22 @@ async fn rejoin_reaches_the_kernel_only_with_a_fork() {
 }
 
 #[tokio::test]
+async fn maintenance_reaches_the_kernel_only_with_an_end() {
+    let node = Node::with_table(4, "east");
+    let server = start(&node, Limits::default()).await;
+    let path = "/v1/groups/shop/maintenance";
+    for body in
+        [r#"{"on":true}"#, r#"{"on":true,"for_ms":604800001}"#, r#"{"on":false,"plane":"west"}"#]
+    {
+        post(server.address, path, body).await.problem(422);
+    }
+    assert_eq!(post(server.address, path, r#"{"on":true,"for_ms":5}"#).await.status, 204);
+    let asked: Vec<_> = node.asked.lock().unwrap().drain(..).map(|(_, action)| action).collect();
+    let wish = biplane_kernel::lease::OrderWish::Maintain { plane: None, for_ms: 5 };
+    assert_eq!(asked, [Action::Order { group: shop(), wish, reason: String::new() }]);
+}
+
+#[tokio::test]
 async fn gateway_report_is_queued_only_if_valid_and_names_match() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;

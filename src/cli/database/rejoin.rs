@@ -1,7 +1,5 @@
 //! `biplane database rejoin`: shows what a forked server would discard, and allows it.
 
-use std::io::{IsTerminal as _, stderr, stdin};
-
 use biplane_api::RejoinBody;
 use biplane_kernel::controller::{DatabaseSummary, GroupStatus};
 use biplane_model::{Fork, GroupName, PlaneName, ServiceName};
@@ -43,8 +41,10 @@ pub(super) fn run(args: RejoinArgs, context: &Context) -> Result<Exit, Failure> 
         let groups: Vec<GroupStatus> = reach.client.get_json("/v1/groups").await?;
         let forked = find(&groups, &name)?;
         eprint_line(consequences(&forked).trim_end());
-        if !yes {
-            confirm(&name).await?;
+        if !yes && !super::is_confirmed("Discard them?").await {
+            let next =
+                format!("to discard them without a question: biplane database rejoin {name} --yes");
+            return Err(Failure::failed("the rejoin was not confirmed: nothing has changed", next));
         }
         let Forked { database, group, plane, fork } = forked;
         let path = format!("/v1/groups/{group}/rejoin");
@@ -60,15 +60,7 @@ pub(super) fn run(args: RejoinArgs, context: &Context) -> Result<Exit, Failure> 
 
 /// Finds the forked server of the database `name`, or else of the group `name`.
 fn find<'a>(groups: &'a [GroupStatus], name: &ServiceName) -> Result<Forked<'a>, Failure> {
-    let all = || groups.iter().filter_map(|group| Some((&group.name, group.database.as_ref()?)));
-    let by_group = || all().find(|(group, _)| group.as_str() == name.as_str());
-    let (group, database) =
-        all().find(|(_, it)| it.name == *name).or_else(by_group).ok_or_else(|| {
-            Failure::failed(
-                format!("there is no database `{name}`"),
-                "`biplane status` lists the databases",
-            )
-        })?;
+    let (group, database) = super::named(groups, name)?;
     let (plane, _, fork) = database.forked().ok_or_else(|| not_forked(group, database))?;
     Ok(Forked { database: &database.name, group, plane, fork })
 }
@@ -93,25 +85,6 @@ fn consequences(Forked { database, plane, fork, .. }: &Forked<'_>) -> String {
         None => "They are NOT saved. If you need them, back up that server first.".to_owned(),
     };
     wrapped(&what, "") + &wrapped(&copy, "")
-}
-
-/// Asks at the terminal, and fails unless the answer is yes.
-async fn confirm(name: &ServiceName) -> Result<(), Failure> {
-    let refused = || {
-        let next =
-            format!("to discard them without a question: biplane database rejoin {name} --yes");
-        Failure::failed("the rejoin was not confirmed: nothing has changed", next)
-    };
-    if !(stdin().is_terminal() && stderr().is_terminal()) {
-        return Err(refused());
-    }
-    eprint_line("Discard them? Type yes to go on:");
-    // Read on another thread, so that the runtime keeps serving the connection to the controller.
-    let typed = tokio::task::spawn_blocking(|| stdin().lines().next()?.ok()).await;
-    match typed.ok().flatten().map(|line| line.trim().to_lowercase()).as_deref() {
-        Some("yes" | "y") => Ok(()),
-        _ => Err(refused()),
-    }
 }
 
 #[cfg(test)]

@@ -223,6 +223,9 @@ fn plan_words(plan: &DrillPlan) -> String {
 async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failure> {
     let StartArgs { what, goal, stay, reason, no_wait } = args;
     let body = DrillBody { goal_ms: in_ms(goal), dry_run: false, reason, ..what.dry_run(stay) };
+    if let Ok(group) = reach.client.get_json(&format!("/v1/groups/{}", body.group)).await {
+        super::switch::warn(json, &show::database::warnings(&group));
+    }
     let sent = reach.client.post_json::<_, DrillBegun>("/v1/drills", &body, None).await;
     let DrillBegun { drill, url } =
         sent.map_err(|error| Failure::unsettled(error, &check_with("list")))?.body;

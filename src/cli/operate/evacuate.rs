@@ -81,7 +81,8 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
     output(json, &last, || words(&last))?;
     let broken = print_unverified(reach, evacuation, json).await;
     if stay == 0 && broken > 0 {
-        let what = format!("{broken} groups have left {plane}, but not all of their users are served");
+        let what =
+            format!("{broken} groups have left {plane}, but not all of their users are served");
         return Err(Failure::failed(what, "`biplane ready` says what to repair"));
     }
     if stay == 0 {

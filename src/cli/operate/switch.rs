@@ -251,6 +251,7 @@ async fn expected_epoch(
         return Ok(args.epoch);
     }
     warn(json, &silent_agent_warnings(&before));
+    warn(json, &show::database::warnings(&before));
     Ok(args.epoch.or(Some(before.epoch)))
 }
 
@@ -369,9 +370,9 @@ fn stale_route_warnings(record: &SwitchoverRecord) -> Vec<String> {
     late.collect()
 }
 
-fn warn(json: bool, warnings: &[String]) {
+pub(super) fn warn(json: bool, warnings: &[String]) {
     for warning in warnings.iter().filter(|_| !json) {
-        crate::eprint_line(&format!("warning: {}\n", render::printable(warning)));
+        crate::eprint_line(&show::comparison::labelled("warning", warning));
     }
 }
 

@@ -25,15 +25,22 @@ export function databaseRole({ database }, plane) {
 }
 
 /** Says what a failover would lose now, or why that has no limit. */
-export const guaranteeWords = ({ guarantee, no_guarantee: why }) => (
-  guarantee ? `A failover loses ${limit(guarantee)}.` : stop(`A failover could lose more than allowed: ${why}`));
+export function guaranteeWords({ guarantee, no_guarantee: why, order }) {
+  if (guarantee) return `A failover loses ${limit(guarantee)}.`;
+  return stop(order?.kind === "maintenance" ? `It does not fail over: ${why}` : `A failover could lose more than allowed: ${why}`);
+}
+
+/** Renders the note of a server, and the problems that its agent has found. */
+export const serverNotes = ({ note, concerns = [] }) => [
+  note && h("p", note),
+  concerns.map(({ kind, text, advice }) => h("p", { class: kind !== "warning" && "wrong" }, stop(advice ? `${text}; ${advice}` : text))),
+];
 
 /** Describes the writes that a switchover has lost, as far as that is known. */
 export function lossWords({ data, accepted_loss: accepted, accepted_by: by }) {
-  const { bound, estimate_ms: estimate, transactions: exact, saved } = data ?? {};
-  const estimated = estimate == null ? "" : `, estimated at ${span(estimate)}`;
+  const { bound, transactions: exact, saved } = data ?? {};
   return [
-    data && `Data lost: ${bound ? limit(bound) : "an amount without a known bound"}${estimated}.`,
+    data && `Data lost: ${bound ? limit(bound) : "an amount without a known bound"}.`,
     exact != null && `Only the old primary had ${transactions(exact)}${saved ? `, saved on its host in ${saved}` : ""}.`,
     accepted && `${by ?? "An operator"} accepted ${accepted === "any" ? "any loss" : `a loss of up to ${accepted}`}.`,
   ].filter(Boolean).join(" ");

@@ -5,7 +5,7 @@ import { query } from "./api.js";
 import { groupCharts } from "./chart.js";
 import { comparisonSection, unusual } from "./compare.js";
 import { buttons } from "./confirm.js";
-import { databaseRole, guaranteeWords } from "./database.js";
+import { databaseRole, guaranteeWords, serverNotes } from "./database.js";
 import { h } from "./dom.js";
 import { span, stop } from "./format.js";
 import { switchoverTable } from "./history.js";
@@ -70,7 +70,7 @@ function databaseSection(group) {
   return section(`Database ${name}`,
     h("p", { class: !guarantee && "notice" }, prose(guaranteeWords(group.database))),
     table(["Plane", "Role", "Note"], Object.entries(servers), ([plane]) => plane,
-      ([plane, { note }]) => [plane, databaseRole(group, plane), note ?? ""]));
+      ([plane, server]) => [plane, databaseRole(group, plane), serverNotes(server)]));
 }
 
 function addresses({ names, routes, gateways, checks, more }) {

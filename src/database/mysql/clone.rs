@@ -13,20 +13,21 @@ use crate::engine::EngineError;
 const NOT_RESTARTED: Cause = Cause::Server(3707);
 
 impl Mysql {
+    /// Records that the server's data is given up. Returns what identifies its last copy.
     pub(super) async fn begin_clone(
         &self,
-        mut session: Session,
+        session: &mut Session,
         donor: &Address,
-    ) -> Result<(), EngineError> {
+    ) -> Result<String, EngineError> {
         let mut remote = Session::remote(&self.settings.login, donor).await?;
-        if !has_plugin(&mut session).await? || !has_plugin(&mut remote).await? {
+        if !has_plugin(session).await? || !has_plugin(&mut remote).await? {
             let text = "the server needs a fresh copy of the primary: \
                  run INSTALL PLUGIN clone SONAME 'mysql_clone.so' on both servers";
             return Err(EngineError(text.to_owned()));
         }
-        let previous = last_copy(&mut session).await?.unwrap_or_default();
+        let previous = last_copy(session).await?.unwrap_or_default();
         self.record.update(|it| it.phase = Phase::Cloning { previous: previous.clone() })?;
-        self.finish_clone(session, donor, &previous).await
+        Ok(previous)
     }
 
     /// Copies the primary unless that is done, and replicates from it.
@@ -51,6 +52,7 @@ impl Mysql {
             }
         }
         session.run("SET GLOBAL super_read_only = ON").await?;
+        self.note_emptied_tables()?;
         self.remember_source(&primary)?;
         self.attach(&mut session, donor).await?;
         self.record.update(|record| record.phase = Phase::Settled)?;

@@ -106,7 +106,7 @@ async fn clear_the_way(
 }
 
 /// Ends the sessions of applications and of running events. Replicas keep theirs.
-async fn end_clients(session: &mut Session) -> Result<(), Failure> {
+pub(super) async fn end_clients(session: &mut Session) -> Result<(), Failure> {
     let query = format!(
         "SELECT ID AS id FROM information_schema.PROCESSLIST \
          WHERE USER NOT IN ('system user', 'event_scheduler', 'unauthenticated user') \

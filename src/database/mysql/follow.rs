@@ -60,7 +60,15 @@ impl Mysql {
         let has = if channel.is_some() { own.held() } else { own.executed.clone() };
         let must_discard = self.compare(&mut session, &own, &primary, discard).await?;
         if must_discard || has.is_empty() && channel.is_none() || !has.contains(&primary.purged) {
-            return self.begin_clone(session, other).await;
+            if let Some(tables) = self.uncloned_tables()? {
+                return Err(EngineError(format!(
+                    "the server needs a clone, which would empty tables of MyISAM or another \
+                     engine than InnoDB: {tables}. Convert them on the primary, and then run \
+                     `biplane database rebuild`"
+                )));
+            }
+            let previous = self.begin_clone(&mut session, other).await?;
+            return self.finish_clone(session, other, &previous).await;
         }
         self.record.update(|record| record.phase = Phase::Settled)?;
         self.remember_source(&primary)?;
@@ -69,6 +77,25 @@ impl Mysql {
             None => self.attach(&mut session, other).await?,
         }
         self.wait_for_stream(&mut session).await
+    }
+
+    /// Makes the next `follow` clone the primary.
+    pub(super) async fn give_up(
+        &self,
+        other: &Address,
+        discard: Option<&str>,
+    ) -> Result<(), EngineError> {
+        if matches!(self.record.read()?.phase, Phase::Cloning { .. }) {
+            return Ok(());
+        }
+        let session = &mut self.start_step().await?;
+        let own = Snapshot::read(session).await?;
+        let primary = require_primary(self.read_other(other).await?, other)?;
+        if own.is_writable {
+            return Err(EngineError("the server accepts writes".to_owned()));
+        }
+        self.compare(session, &own, &primary, discard).await?;
+        self.begin_clone(session, other).await.map(drop)
     }
 
     pub(super) async fn read_other(&self, other: &Address) -> Result<Snapshot, EngineError> {

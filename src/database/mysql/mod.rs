@@ -4,12 +4,14 @@
 //! it. A history is the UUID of the server that writes, and a position is a number of transactions.
 //!
 //! - `state`, `fence`, `promote`, `follow`, `semisync`, `mark`, `preflight`: the steps.
+//! - `concerns`, `tables`: writes that replication or a clone would not carry.
 //! - `fork` and `clone`: saving and discarding the transactions that the primary lacks.
 //! - `session`, `snapshot`, `gtid`: talking to a server.
 //! - `process`, `record`, `binlog`: the server's process, and what outlives it.
 
 mod binlog;
 mod clone;
+mod concerns;
 mod fence;
 mod follow;
 mod fork;
@@ -24,6 +26,7 @@ mod session;
 mod settings;
 mod snapshot;
 mod state;
+mod tables;
 #[cfg(test)]
 mod tests;
 
@@ -39,7 +42,7 @@ use self::fence::Haste;
 use self::record::RecordFile;
 use self::session::{Failure, Purpose, Session};
 pub use self::settings::{LocalServer, MysqlSettings, Start};
-use crate::engine::{Engine, EngineContext, EngineError, Finding, Topology};
+use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
 
 /// The pause between two looks at something that a step waits for.
 const POLL: Duration = Duration::from_millis(20);
@@ -108,7 +111,25 @@ impl Engine for Mysql {
     }
 
     async fn preflight(&self, topology: &Topology) -> Vec<Finding> {
-        preflight::run(self, topology).await
+        preflight::run(self, topology, Scope::Both).await
+    }
+
+    async fn review(&self, topology: &Topology) -> Vec<Finding> {
+        preflight::run(self, topology, Scope::Own).await
+    }
+
+    async fn stop_standby(&self) -> Result<(), EngineError> {
+        let Some(process) = self.process()? else { return Ok(()) };
+        process.shut_down().await
+    }
+
+    async fn give_up_data(
+        &self,
+        topology: &Topology,
+        discard: Option<&str>,
+    ) -> Result<(), EngineError> {
+        let _clear = ClearOnDrop(&self.progress);
+        self.give_up(&topology.other, discard).await
     }
 }
 

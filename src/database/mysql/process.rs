@@ -83,6 +83,19 @@ impl Process {
         Ok(())
     }
 
+    /// Asks the server to shut down, and waits for as long as that takes.
+    pub(super) async fn shut_down(self) -> Result<(), EngineError> {
+        if let Err(error) = pidfd_send_signal(&self.handle, Signal::TERM)
+            && error != Errno::SRCH
+        {
+            return Err(EngineError(format!("cannot stop mysqld: {error}")));
+        }
+        while !self.has_ended() {
+            tokio::time::sleep(POLL).await;
+        }
+        Ok(())
+    }
+
     fn has_ended(&self) -> bool {
         poll(&mut [PollFd::new(&self.handle, PollFlags::IN)], Some(&Timespec::default())) == Ok(1)
     }

@@ -1,12 +1,24 @@
 //! Makes the server the primary.
 
-use tokio::time::sleep;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
 
 use super::record::Phase;
 use super::session::Session;
 use super::snapshot::Snapshot;
-use super::{Mysql, POLL, semisync};
+use super::{Mysql, POLL, fence, semisync};
 use crate::engine::EngineError;
+
+/// Time for which the locks of a MySQL replica's clients may hold up its promotion.
+const LOCK_TIME: Duration = Duration::from_secs(1);
+
+/// Returns whether a thread that applies the relay log waits for a lock, such as that of a dump.
+async fn waits_for_lock(session: &mut Session) -> Result<bool, EngineError> {
+    let query = "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_STATE LIKE \
+         'Waiting for%lock' AND (NAME LIKE 'thread/sql/replica%' OR NAME LIKE 'thread/sql/slave%')";
+    Ok(!session.rows(query).await?.is_empty())
+}
 
 impl Mysql {
     pub(super) async fn promote(&self) -> Result<(), EngineError> {
@@ -42,6 +54,7 @@ impl Mysql {
     async fn apply_relay_log(&self, session: &mut Session) -> Result<(), EngineError> {
         session.run("STOP REPLICA IO_THREAD").await?;
         let mut has_started = false;
+        let (mut last_left, mut stalled_since) = (0, Instant::now());
         loop {
             let snapshot = Snapshot::read(session).await?;
             let Some(channel) = &snapshot.channel else { return Ok(()) };
@@ -49,7 +62,17 @@ impl Mysql {
             if left == 0 {
                 return Ok(());
             }
-            self.progress.set(format!("applying the relay log; transactions left: {left}"));
+            let delay = match channel.status.number("SQL_Delay") {
+                0 => String::new(),
+                seconds => format!(", with a SOURCE_DELAY of {seconds} s"),
+            };
+            self.progress.set(format!("applying the relay log{delay}; transactions left: {left}"));
+            if std::mem::replace(&mut last_left, left) != left {
+                stalled_since = Instant::now();
+            } else if stalled_since.elapsed() >= LOCK_TIME && waits_for_lock(session).await? {
+                fence::end_clients(session).await?;
+                stalled_since = Instant::now();
+            }
             if channel.is_applying() {
                 sleep(POLL).await;
             } else if has_started {

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self};
 use std::path::{Path, PathBuf};
 
-use biplane_files::{Draft, SHARED};
+use biplane_files::write_through;
 use biplane_model::Fork;
 use serde::{Deserialize, Serialize};
 
@@ -96,7 +96,6 @@ impl RecordFile {
     }
 
     fn replace(&self, record: &Record) -> io::Result<()> {
-        let draft = Draft::create(&self.0.with_extension("new"), SHARED)?;
-        draft.replace(&self.0, &serde_json::to_vec(record)?)
+        write_through(&self.0, &self.0.with_extension("new"), &serde_json::to_vec(record)?)
     }
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use biplane_model::{DatabaseRole, DatabaseState};
+use biplane_model::{ConcernKind, DatabaseRole, DatabaseState};
 use tokio::time::timeout;
 
 use super::binlog::Binlog;
@@ -11,9 +11,10 @@ use super::process::Process;
 use super::record::{Phase, Record, Source};
 use super::session::{Cause, Failure, Purpose, Session};
 use super::snapshot::{Channel, Snapshot};
-use super::{Mysql, clone, semisync};
+use super::{Mysql, clone, concerns, semisync};
 use crate::engine::EngineError;
 use crate::login::LoginRenewal;
+use crate::replay::ReplayWatch;
 
 /// The time in which the state must be known.
 const STATE_TIMEOUT: Duration = Duration::from_millis(1_800);
@@ -30,6 +31,7 @@ pub(super) struct Watch {
     session: Option<Session>,
     login: LoginRenewal,
     asked_source: Option<Instant>,
+    replay: ReplayWatch,
 }
 
 impl Mysql {
@@ -174,6 +176,10 @@ impl Mysql {
             let errant = unconfirmed.minus(&inherited);
             state.note = Some(format!("the source is not known to have the transactions {errant}"));
         }
+        let (received, applied) = (snapshot.held().count(), snapshot.executed.count());
+        state.concerns = concerns::of_channel("this server", channel);
+        state.concerns.extend(watch.replay.judge(received, applied, concerns::SLOW_APPLIER));
+        state.concerns.extend(self.emptied_tables());
         Ok(DatabaseState { history: uuid, ..state })
     }
 
@@ -198,6 +204,8 @@ async fn writer_state(session: &mut Session, snapshot: Snapshot) -> Result<Datab
         state.role = DatabaseRole::Primary;
         let waiting = semisync::Waiting::read(session).await?;
         state.synchronous = waiting.is_some();
+        let filter = concerns::binlog_filter(session, "this server", ConcernKind::Loss).await?;
+        state.concerns.extend(filter);
         // A standby that receives but does not acknowledge must not look as if it kept up.
         position += u64::from(waiting.is_some_and(|it| it.sessions > 0 && it.replicas == 0));
     }

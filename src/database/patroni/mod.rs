@@ -24,6 +24,7 @@ mod state;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -35,7 +36,8 @@ use self::record::{LastPrimary, Record, Rejoin};
 use self::server::Server;
 pub use self::settings::{ApiUrlError, PatroniSettings, parse_api_url};
 use self::state::Member;
-use crate::engine::{Engine, EngineContext, EngineError, Finding, Topology};
+use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
+use crate::replay::ReplayWatch;
 
 /// The time between two looks at a site that is changing.
 const POLL: Duration = Duration::from_millis(100);
@@ -55,6 +57,7 @@ pub(crate) struct Patroni {
     /// Set from the site's promotion until it is a standby again.
     last_primary: Record<LastPrimary>,
     rejoin: Record<Rejoin>,
+    replay: Mutex<ReplayWatch>,
 }
 
 impl Patroni {
@@ -68,6 +71,7 @@ impl Patroni {
             members: settings.api.iter().map(member).collect(),
             last_primary: Record::new(context.directory.join("last-primary.json")),
             rejoin: Record::new(context.directory.join("rejoin.json")),
+            replay: Mutex::default(),
             names,
             settings,
             context,
@@ -117,6 +121,10 @@ impl Engine for Patroni {
     }
 
     async fn preflight(&self, topology: &Topology) -> Vec<Finding> {
-        self.check(topology).await
+        self.check(topology, Scope::Both).await
+    }
+
+    async fn review(&self, topology: &Topology) -> Vec<Finding> {
+        self.check(topology, Scope::Own).await
     }
 }

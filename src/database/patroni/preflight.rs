@@ -10,7 +10,8 @@ use super::server::{Server, missed};
 use super::state::{Look, furthest};
 use super::{NO_SYNCHRONOUS, Patroni, host_and_port};
 use crate::engine::Severity::{self, Error, Warning};
-use crate::engine::{Finding, Topology};
+use crate::engine::{Finding, Scope, Topology};
+use crate::postgresql::survey::survey;
 use crate::tool;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,6 +36,8 @@ struct Parameters {
     can_rewind: bool,
     retry_ms: i32,
     keep_mb: i32,
+    archives_only_as_primary: bool,
+    findings: Vec<Finding>,
 }
 
 async fn parameters(server: &Server) -> Result<Parameters, Miss> {
@@ -42,11 +45,22 @@ async fn parameters(server: &Server) -> Result<Parameters, Miss> {
         current_setting('is_superuser')::bool,
         current_setting('wal_log_hints')::bool OR current_setting('data_checksums')::bool,
         (SELECT setting::int FROM pg_settings WHERE name = 'wal_retrieve_retry_interval'),
-        coalesce((SELECT setting::int FROM pg_settings WHERE name = 'wal_keep_size'), 0)";
-    let row = server.connect().await?.query_one(query, &[]).await.map_err(missed)?;
+        coalesce((SELECT setting::int FROM pg_settings WHERE name = 'wal_keep_size'), 0),
+        current_setting('archive_mode') = 'on'";
+    let client = server.connect().await?;
+    let row = client.query_one(query, &[]).await.map_err(missed)?;
+    let (major, superuser): (i32, _) =
+        (row.try_get(0).map_err(missed)?, row.try_get(1).map_err(missed)?);
+    let mut findings = Vec::new();
+    if superuser {
+        let surveyed = survey(&client, &server.to_string(), major.cast_unsigned()).await;
+        findings = surveyed.map_err(Miss::failed)?;
+    }
     Ok(Parameters {
-        major: row.try_get(0).map_err(missed)?,
-        superuser: row.try_get(1).map_err(missed)?,
+        major,
+        superuser,
+        findings,
+        archives_only_as_primary: row.try_get(5).map_err(missed)?,
         can_rewind: row.try_get(2).map_err(missed)?,
         retry_ms: row.try_get(3).map_err(missed)?,
         keep_mb: row.try_get(4).map_err(missed)?,
@@ -54,7 +68,7 @@ async fn parameters(server: &Server) -> Result<Parameters, Miss> {
 }
 
 impl Patroni {
-    pub(super) async fn check(&self, topology: &Topology) -> Vec<Finding> {
+    pub(super) async fn check(&self, topology: &Topology, scope: Scope) -> Vec<Finding> {
         let mut found = Findings::default();
         if topology.max_loss == MaxLoss::None {
             found.fail(Error, NO_SYNCHRONOUS, "set `max_loss` to a time");
@@ -68,12 +82,17 @@ impl Patroni {
                     found.pass(format!("{api} accepts changes"));
                     config = Some(read);
                 }
+                // A site can take over without one of its replicas.
+                Err(miss) if scope == Scope::Own && !look.leads() => {
+                    found.fail(Warning, format!("{api} {miss}"), "start that member");
+                    continue;
+                }
                 Err(miss) => found.fail(Error, format!("{api} {miss}"), "check `api`"),
             }
             self.check_server(&look.member.server, &mut found).await;
         }
         if let Some(config) = &config {
-            self.check_config(config, &looks, &mut found).await;
+            self.check_config(config, &looks, scope, &mut found).await;
         }
         self.check_endpoints(topology, &looks, &mut found).await;
         found.0
@@ -88,6 +107,7 @@ impl Patroni {
             }
         };
         let before = found.0.len();
+        found.0.extend(it.findings);
         let mut unless = |holds: bool, severity, text: &str, advice| {
             if !holds {
                 found.fail(severity, format!("{server} {text}"), advice);
@@ -101,6 +121,13 @@ impl Patroni {
         unless(it.retry_ms <= 1_000, Warning, "is slow to reconnect", advice);
         let advice = "raise wal_keep_size to the WAL of the longest outage, and to at least 1GB";
         unless(it.keep_mb >= 1_024, Warning, "keeps little WAL for the other site", advice);
+        let advice = "set archive_mode to always, or take a new base backup after each move";
+        unless(
+            !it.archives_only_as_primary,
+            Warning,
+            "may not archive its last WAL in a move",
+            advice,
+        );
         let waldump = tool::output(tool::command(self.waldump(it.major)).arg("--version")).await;
         let advice = "install it on this host, or set `bin_dir`; else a fork cannot be counted";
         let matches = waldump.is_ok_and(|text| text.contains(&format!(") {}", it.major)));
@@ -110,7 +137,13 @@ impl Patroni {
         }
     }
 
-    async fn check_config(&self, config: &Dynamic, looks: &[Look<'_>], found: &mut Findings) {
+    async fn check_config(
+        &self,
+        config: &Dynamic,
+        looks: &[Look<'_>],
+        scope: Scope,
+        found: &mut Findings,
+    ) {
         if config.is_on("pause") {
             found.fail(Error, "Patroni is paused, and promotes nothing", "run `patronictl resume`");
         }
@@ -150,7 +183,8 @@ impl Patroni {
         if self.settings.config.is_none() {
             let text = "while no member's Patroni runs, the agent cannot confirm a fence";
             found.fail(Warning, text, "set `config` to Patroni's configuration file");
-        } else {
+        } else if scope == Scope::Both {
+            // Starting Python costs too much to do it every few seconds.
             match self.config_by_ctl().await {
                 Ok(read) if read.mode() == config.mode() => found.pass("patronictl reads the DCS"),
                 Ok(_) => found.fail(Error, "patronictl reads another cluster", "check `config`"),

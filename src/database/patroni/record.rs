@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 use std::path::PathBuf;
 
-use biplane_files::{Draft, SHARED};
+use biplane_files::write_through;
 use biplane_model::Fork;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -61,8 +61,7 @@ impl<T: Serialize + DeserializeOwned + PartialEq> Record<T> {
         }
         // The guard is a second process that may write the same record.
         let new = self.path.with_extension(std::process::id().to_string());
-        let write =
-            || Draft::create(&new, SHARED)?.replace(&self.path, &serde_json::to_vec(&value)?);
+        let write = || write_through(&self.path, &new, &serde_json::to_vec(&value)?);
         write()
             .map_err(|error| EngineError(format!("cannot write {}: {error}", self.path.display())))
     }

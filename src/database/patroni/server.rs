@@ -18,6 +18,7 @@ use super::dynamic::FENCE_COMMAND;
 use super::miss::{self, Miss, within};
 use super::progress::Progress;
 use crate::login::{Login, LoginRenewal};
+use crate::postgresql::cleartext::NoCleartext;
 use crate::postgresql::mark;
 use crate::postgresql::process::ServerRun;
 
@@ -37,13 +38,15 @@ const READING: &str = "SELECT pg_is_in_recovery(),
     current_setting('restore_command'),
     coalesce(pg_read_file('pg_wal/' || $1 || '.history', 0, 1048576, true), ''),
     (pg_last_wal_replay_lsn() - '0/0')::bigint,
-    coalesce(pg_read_file('postmaster.pid', 0, 8192, true), '')";
+    coalesce(pg_read_file('postmaster.pid', 0, 8192, true), ''),
+    CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END";
 
 /// The state of a running server.
 #[derive(Clone, Debug)]
 pub(super) struct Reading {
     pub(super) is_primary: bool,
     pub(super) streaming: bool,
+    pub(super) is_paused: bool,
     /// Whether Patroni has applied a fence to this server.
     pub(super) fenced: bool,
     /// Absent while the timeline changes.
@@ -92,6 +95,7 @@ impl Server {
         let stream = miss::connect(&self.names, &self.host, self.port).await?;
         // A connection's task ends when its client is dropped.
         let Some(tls) = &self.login.tls else {
+            let stream = NoCleartext::new(stream, config.get_password());
             let (client, connection) = config.connect_raw(stream, NoTls).await.map_err(missed)?;
             tokio::spawn(connection);
             return Ok(client);
@@ -185,6 +189,7 @@ async fn read(client: &Client) -> Result<Reading, tokio_postgres::Error> {
     Ok(Reading {
         is_primary,
         streaming: row.try_get(3)?,
+        is_paused: row.try_get(8)?,
         fenced: row.try_get::<_, &str>(4)? == FENCE_COMMAND,
         progress: at(row.try_get(2)?),
         replayed: at(row.try_get(if is_primary { 2 } else { 6 })?),

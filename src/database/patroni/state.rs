@@ -1,5 +1,6 @@
 //! Derives the state of the site from those of its members.
 
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use biplane_model::{DatabaseRole, DatabaseState};
@@ -14,6 +15,7 @@ use super::miss::{Miss, within};
 use super::progress::Progress;
 use super::record::{LastPrimary, Stage};
 use super::server::{Reading, Server};
+use crate::postgresql::concerns;
 
 /// The time for which a member's Patroni and PostgreSQL are each waited for.
 pub(super) const LOOK_TIMEOUT: Duration = Duration::from_millis(900);
@@ -137,6 +139,17 @@ impl Patroni {
         DatabaseState { fork: Some(rejoin.fork), ..state }
     }
 
+    fn standby_state(&self, leader: &Look<'_>) -> DatabaseState {
+        let positions = leader.progress().zip(leader.replayed()).filter(|_| leader.streams());
+        let (received, applied) =
+            positions.map_or((0, 0), |(all, some)| (all.position, some.position));
+        let mut watch = self.replay.lock().unwrap_or_else(PoisonError::into_inner);
+        let slow = watch.judge(received, applied, concerns::SLOW_REPLAY);
+        let is_paused = leader.postgres.as_ref().is_ok_and(|it| it.is_paused);
+        let concern = is_paused.then(concerns::paused_replay).or(slow);
+        DatabaseState { concerns: Vec::from_iter(concern), ..leader.state(DatabaseRole::Standby) }
+    }
+
     async fn members_state(&self) -> DatabaseState {
         let mut pending: FuturesUnordered<_> = self.members.iter().map(Member::look).collect();
         let mut looks = Vec::new();
@@ -147,7 +160,7 @@ impl Patroni {
                 return look.state(DatabaseRole::Primary);
             }
             if look.is_standby_leader() && self.last_primary.get().is_none() {
-                return look.state(DatabaseRole::Standby);
+                return self.standby_state(&look);
             }
             looks.push(look);
         }
@@ -160,7 +173,7 @@ impl Patroni {
         let role = if let Some(leader) = looks.iter().find(|look| look.is_standby_leader())
             && mode == Some(Mode::Standby)
         {
-            return leader.state(DatabaseRole::Standby);
+            return self.standby_state(leader);
         } else if looks.iter().all(failed) {
             DatabaseRole::Unknown
         } else if looks.iter().all(refused) {

@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 use super::record::Record;
 use super::{Result, Server, files};
 use crate::engine::EngineError;
+use crate::tool;
 
-const AUTO_CONF: &str = "postgresql.auto.conf";
+pub(super) const AUTO_CONF: &str = "postgresql.auto.conf";
 
 /// Maximum size of a file in PostgreSQL's data directory that counts as configuration, in bytes.
 const CONFIGURATION_FILE_BYTES: u64 = 1 << 20;
@@ -22,7 +23,7 @@ const CONFIGURATION_FILE_BYTES: u64 = 1 << 20;
 const CONFIGURATION_FILES: usize = 256;
 
 /// Returns the name that a line of a configuration file sets, and the rest of the line.
-fn split(line: &str) -> (&str, &str) {
+pub(super) fn split(line: &str) -> (&str, &str) {
     let line = line.trim_start();
     let (name, rest) = line.split_at(line.find([' ', '\t', '=']).unwrap_or(line.len()));
     (name, rest.trim_start_matches([' ', '\t', '=']))
@@ -142,6 +143,21 @@ impl Server {
             files::write_with_mode(&path, &new, Some(self.owner()?), self.file_mode())?;
         }
         Ok(new != old)
+    }
+
+    /// Returns a setting's value in `postgresql.auto.conf`, unless it is missing or empty.
+    pub(super) fn configured(&self, name: &str) -> Result<Option<String>> {
+        let text = files::read_text(&self.file(AUTO_CONF))?.unwrap_or_default();
+        Ok(value(&text, name).filter(|it| !it.is_empty()))
+    }
+
+    /// Returns the value that a setting would have after a start.
+    pub(super) async fn setting_at_start(&self, name: &str) -> Result<String> {
+        let mut postgres = self.programs()?.command("postgres");
+        // PostgreSQL takes `-C` as a mere question only if it comes first.
+        let printed =
+            tool::output(postgres.args(["-C", name]).args(self.server_arguments())).await?;
+        Ok(printed.trim_end_matches('\n').to_owned())
     }
 
     /// Returns the mode of the server's files, which its group may be allowed to read for backups.

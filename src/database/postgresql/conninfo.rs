@@ -1,14 +1,18 @@
 //! Connection strings for the standby and for PostgreSQL's tools. They name a password file, and
 //! never hold the password.
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::chown;
 use std::path::Path;
 
 use biplane_model::Address;
+use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 use super::files::{self, Owner};
 use super::layout::Programs;
+use super::primary::Primary;
+use super::record::Record;
 use super::session::host_of;
 use super::{Result, Server};
 use crate::tool;
@@ -20,6 +24,83 @@ pub(super) struct ToolLogin {
     _files: TempDir,
 }
 
+/// The keys of a connection string that name the server or the user. The agent sets them.
+const IDENTITY: [&str; 15] = [
+    "application_name",
+    "dbname",
+    "fallback_application_name",
+    "host",
+    "hostaddr",
+    "passfile",
+    "password",
+    "port",
+    "replication",
+    "require_auth",
+    "service",
+    "sslcert",
+    "sslkey",
+    "sslpassword",
+    "user",
+];
+
+/// The timers of a connection, unless the administrator has set them.
+const TIMERS: [(&str, &str); 4] = [
+    ("connect_timeout", "5"),
+    ("keepalives_idle", "5"),
+    ("keepalives_interval", "2"),
+    ("keepalives_count", "5"),
+];
+
+/// The first major version whose libpq can refuse to send a password in clear text.
+const REQUIRE_AUTH_SINCE: u32 = 16;
+
+/// The administrator's other settings in `primary_conninfo`, such as `sslmode`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct KeptSettings(BTreeMap<String, String>);
+
+impl Record for KeptSettings {
+    const FILE: &str = "connection.json";
+}
+
+impl KeptSettings {
+    fn of(conninfo: &str) -> Self {
+        let mut kept = parse(conninfo);
+        // These came from the agent's key `tls`, and must go with it.
+        if kept.get("sslrootcert").is_some_and(|it| it.ends_with("biplane.sslrootcert")) {
+            kept.retain(|key, _| key != "sslrootcert" && key != "sslmode");
+        }
+        kept.retain(|key, _| !IDENTITY.contains(&key.as_str()));
+        Self(kept)
+    }
+}
+
+/// Returns the settings of a connection string, or the parameters of a URI.
+fn parse(conninfo: &str) -> BTreeMap<String, String> {
+    if conninfo.starts_with("postgresql://") || conninfo.starts_with("postgres://") {
+        let query = conninfo.split_once('?').map_or("", |(_, query)| query);
+        let pairs =
+            query.split('&').filter(|it| !it.contains('%')).filter_map(|it| it.split_once('='));
+        return pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    }
+    let (mut settings, mut rest) = (BTreeMap::new(), conninfo);
+    while let Some((key, after)) = rest.split_once('=') {
+        let quoted = after.trim_start().strip_prefix('\'');
+        let (mut characters, mut value) =
+            (quoted.unwrap_or(after.trim_start()).chars(), String::new());
+        while let Some(character) = characters.next() {
+            match character {
+                '\\' => value.extend(characters.next()),
+                '\'' if quoted.is_some() => break,
+                space if space.is_whitespace() && quoted.is_none() => break,
+                other => value.push(other),
+            }
+        }
+        settings.insert(key.trim().to_owned(), value);
+        rest = characters.as_str();
+    }
+    settings
+}
+
 fn pair(key: &str, value: &str) -> String {
     format!("{key}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
 }
@@ -29,6 +110,23 @@ fn passfile(password: &str) -> String {
 }
 
 impl Server {
+    /// Remembers the administrator's settings in this standby's `primary_conninfo`.
+    pub(super) fn keep_connection_settings(&self, conninfo: &str) -> Result<()> {
+        if conninfo.is_empty() { Ok(()) } else { self.records.store(&KeptSettings::of(conninfo)) }
+    }
+
+    /// Gives a server that has never been a standby the settings that the primary had as one.
+    pub(super) async fn inherit_connection_settings(&self, primary: &Primary) -> Result<()> {
+        if self.records.load::<KeptSettings>()?.is_some() {
+            return Ok(());
+        }
+        let conninfo = match self.configured("primary_conninfo")? {
+            Some(own) => own,
+            None => primary.session.setting("primary_conninfo").await?,
+        };
+        self.keep_connection_settings(&conninfo)
+    }
+
     /// Returns a connection string for `address`. The agent's own credentials may be readable only
     /// by root, so `owner` gets copies in `directory`.
     pub(super) fn conninfo(
@@ -39,17 +137,23 @@ impl Server {
         owner: Owner,
     ) -> Result<String> {
         let login = &self.settings.login;
-        let mut pairs = vec![
-            pair("host", &host_of(address)),
-            pair("port", &address.port().to_string()),
-            pair("user", &login.user),
-            pair("application_name", application),
-            "connect_timeout=5 keepalives_idle=5 keepalives_interval=2 keepalives_count=5".into(),
-        ];
+        let mut pairs =
+            BTreeMap::from(TIMERS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        pairs.extend(self.records.load::<KeptSettings>()?.unwrap_or_default().0);
+        let mut set = |key: &str, value: &str| pairs.insert(key.to_owned(), value.to_owned());
+        set("host", &host_of(address));
+        set("port", &address.port().to_string());
+        set("user", &login.user);
+        set("application_name", application);
+        // The synchronization of slots needs a database too.
+        set("dbname", &self.settings.database);
+        if login.tls.is_none() && self.major_version().is_ok_and(|it| it >= REQUIRE_AUTH_SINCE) {
+            set("require_auth", "!password");
+        }
         let mut copies = Vec::new();
         copies.extend(login.read_password()?.map(|it| ("passfile", passfile(&it).into_bytes())));
         if let Some(tls) = &login.tls {
-            pairs.push(pair("sslmode", "verify-full"));
+            set("sslmode", "verify-full");
             let client = tls.client.iter().flat_map(|it| [("sslcert", &it.0), ("sslkey", &it.1)]);
             for (key, path) in client.chain([("sslrootcert", &tls.ca)]) {
                 copies.push((key, std::fs::read(path).map_err(files::cannot("read", path))?));
@@ -60,9 +164,9 @@ impl Server {
             if files::read(&path)?.as_ref() != Some(&bytes) {
                 files::write(&path, &bytes, Some(owner))?;
             }
-            pairs.push(pair(key, &path.to_string_lossy()));
+            set(key, &path.to_string_lossy());
         }
-        Ok(pairs.join(" "))
+        Ok(pairs.iter().map(|(key, value)| pair(key, value)).collect::<Vec<_>>().join(" "))
     }
 
     /// Prepares a tool's login in a temporary directory, because the tool may replace the data
@@ -73,7 +177,6 @@ impl Server {
         let path = directory.path();
         let conninfo = self.conninfo(address, "biplane", path, owner)?;
         chown(path, Some(owner.uid), None).map_err(files::cannot("change the owner of", path))?;
-        let conninfo = format!("{conninfo} {}", pair("dbname", &self.settings.database));
         Ok(ToolLogin { conninfo, _files: directory })
     }
 
@@ -87,5 +190,26 @@ impl Server {
         let mut psql = programs.command("psql");
         psql.args(["--no-psqlrc", "--no-password", "--command=IDENTIFY_SYSTEM", "--dbname"]);
         tool::output(psql.arg(format!("{} replication=true", login.conninfo))).await.map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_are_kept_without_the_login() {
+        let conninfo = r"user=a password='x y\'z' sslmode = require options='-c a=b' host=h";
+        let kept = KeptSettings::of(conninfo).0;
+        assert_eq!(Vec::from_iter(kept.values()), ["-c a=b", "require"]);
+        assert_eq!(KeptSettings::of("postgres://a:b@h/db?sslmode=require&password=c").0.len(), 1);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn any_value_is_read_back_and_any_text_is_parsed(value in "[ -~é]*") {
+            assert_eq!(parse(&format!("{} b=1", pair("a", &value)))["a"], value);
+            parse(&value);
+        }
     }
 }

@@ -7,6 +7,21 @@ use super::{Result, Server, files};
 use crate::engine::EngineError;
 use crate::tool;
 
+/// A setting of which a standby needs at least as much as its primary has.
+pub(super) struct Capacity {
+    pub(super) setting: &'static str,
+    /// Its name in the output of `pg_controldata`.
+    label: &'static str,
+}
+
+pub(super) const CAPACITIES: [Capacity; 5] = [
+    Capacity { setting: "max_connections", label: "max_connections" },
+    Capacity { setting: "max_wal_senders", label: "max_wal_senders" },
+    Capacity { setting: "max_worker_processes", label: "max_worker_processes" },
+    Capacity { setting: "max_prepared_transactions", label: "max_prepared_xacts" },
+    Capacity { setting: "max_locks_per_transaction", label: "max_locks_per_xact" },
+];
+
 /// The bytes of the file. They change whenever the server starts or stops.
 ///
 /// Only the first fields have the same place in every version. `pg_controldata` reads the others.
@@ -101,6 +116,21 @@ impl Server {
         lineages.find(|lineage| lineage.current.begin <= position).ok_or_else(|| {
             EngineError("the standby's timeline is unknown: pg_wal lacks its history file".into())
         })
+    }
+
+    /// Raises the settings of a stopped standby to those that its primary had. It would not start
+    /// with less.
+    pub(super) async fn raise_capacities(&self) -> Result<()> {
+        let mut controldata = self.programs()?.command("pg_controldata");
+        let text = tool::output(controldata.arg(self.data_dir())).await?;
+        for Capacity { setting, label } in CAPACITIES {
+            let needed: u64 = field(&text, &format!("{label} setting"))?;
+            if self.setting_at_start(setting).await?.parse().is_ok_and(|own: u64| own < needed) {
+                tracing::warn!("raising {setting} to the former primary's {needed}");
+                self.configure(&[(setting, &needed.to_string())])?;
+            }
+        }
+        Ok(())
     }
 
     pub(super) async fn inspect_stopped(&self) -> Result<Stopped> {

@@ -6,10 +6,10 @@
 use std::fs::{File, OpenOptions, Permissions};
 use std::io::{self, ErrorKind, Read as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _, fchown};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use biplane_files::{Draft, PRIVATE, sync_parent};
+use biplane_files::{Draft, PRIVATE, sync_parent, write_through};
 use rustix::fs::OFlags;
 
 use super::Result;
@@ -59,6 +59,19 @@ pub(super) fn names(directory: &Path) -> Result<Vec<String>> {
     names.collect::<io::Result<_>>().map_err(cannot("list", directory))
 }
 
+/// Returns a new name beside `path`. PostgreSQL's backup tools skip files with its prefix. The guard
+/// and other steps of the agent may write at the same time.
+fn draft_path(path: &Path) -> PathBuf {
+    static DRAFTS: AtomicU64 = AtomicU64::new(0);
+    let number = DRAFTS.fetch_add(1, Ordering::Relaxed);
+    parent(path).join(format!("pgsql_tmp.biplane-{}-{number}", std::process::id()))
+}
+
+/// Replaces a file in the agent's own directory, also on a full disk.
+pub(super) fn write_own(path: &Path, bytes: &[u8]) -> Result<()> {
+    write_through(path, &draft_path(path), bytes).map_err(cannot("write", path))
+}
+
 /// Replaces a file with one that only `owner`, or else the agent, can read.
 pub(super) fn write(path: &Path, bytes: &[u8], owner: Option<Owner>) -> Result<()> {
     write_with_mode(path, bytes, owner, 0o600)
@@ -70,13 +83,8 @@ pub(super) fn write_with_mode(
     owner: Option<Owner>,
     mode: u32,
 ) -> Result<()> {
-    static DRAFTS: AtomicU64 = AtomicU64::new(0);
     let replace = || {
-        // PostgreSQL's backup tools skip files with this prefix. The guard and other steps of the
-        // agent may write at the same time.
-        let number = DRAFTS.fetch_add(1, Ordering::Relaxed);
-        let name = format!("pgsql_tmp.biplane-{}-{number}", std::process::id());
-        let draft = Draft::create(&parent(path).join(name), PRIVATE)?;
+        let draft = Draft::create(&draft_path(path), PRIVATE)?;
         draft.file().set_permissions(Permissions::from_mode(mode))?;
         if let Some(owner) = owner.filter(|_| rustix::process::geteuid().is_root()) {
             fchown(draft.file(), Some(owner.uid), Some(owner.gid))?;

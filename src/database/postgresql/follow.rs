@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use super::primary::Primary;
 use super::process::Phase;
 use super::record::{Comparison, Flag, Rejoin, Remedy};
-use super::session::{Session, failure};
+use super::session::Session;
 use super::synchronous::STANDBY_NAME;
 use super::timeline::{Relation, history_file_name};
 use super::{POLL, Result, Server, files};
@@ -23,6 +23,16 @@ const STANDBY_SHUTDOWN_TIME: Duration = Duration::from_secs(60);
 /// Time between two connections to a standby that does not stream yet.
 const WAKE_INTERVAL: Duration = Duration::from_millis(500);
 
+/// A restore to a point in time leaves one of these behind. A standby would stop there, or promote
+/// itself.
+const RECOVERY_TARGETS: [&str; 5] = [
+    "recovery_target",
+    "recovery_target_lsn",
+    "recovery_target_name",
+    "recovery_target_time",
+    "recovery_target_xid",
+];
+
 impl Server {
     pub(super) async fn follow(&self, topology: &Topology, discard: Option<&str>) -> Result<()> {
         if self.records.is_set(Flag::Promoting)? {
@@ -33,11 +43,16 @@ impl Server {
         let rejoin = self.records.load::<Rejoin>()?;
         let whole = rejoin.is_none() && !self.is_empty()?;
         let standby = whole && self.has_standby_data()?;
+        let was_primary = whole && !standby;
+        if was_primary && self.postmaster()?.is_none() {
+            self.close_for_good(true)?;
+        }
         let primary = match self.primary_at(&topology.other).await {
             Ok(primary) => primary,
-            Err(why) if standby => return self.stand_by_alone(&topology.other, why).await,
+            Err(why) if standby => return self.stand_by_alone(why).await,
             Err(why) => return Err(why),
         };
+        self.inherit_connection_settings(&primary).await?;
         if !whole {
             self.resume_rejoin(topology, &primary, rejoin).await?;
         } else if !(standby && self.runs_behind(&primary).await?) {
@@ -45,6 +60,10 @@ impl Server {
                 self.shut_down(STANDBY_SHUTDOWN_TIME).await?;
             } else {
                 self.halt().await?;
+                self.close_for_good(true)?;
+                if let Err(error) = self.archive_last_segments(&primary).await {
+                    tracing::warn!(%error, "the former primary's last WAL is not archived");
+                }
             }
             self.reconcile(topology, &primary, standby, discard).await?;
         }
@@ -60,8 +79,16 @@ impl Server {
         self.stream_from(&primary).await
     }
 
-    /// Keeps a standby running while no primary can be reached.
-    async fn stand_by_alone(&self, other: &Address, why: EngineError) -> Result<()> {
+    pub(super) async fn stop_standby(&self) -> Result<()> {
+        if self.records.load::<Rejoin>()?.is_some() || !self.has_standby_data()? {
+            return Err(EngineError("the server is no standby yet".into()));
+        }
+        self.shut_down(STANDBY_SHUTDOWN_TIME).await
+    }
+
+    /// Keeps a standby running while no primary can be reached. Its connection stays as it is,
+    /// because PostgreSQL would give its password to any server at a new address.
+    async fn stand_by_alone(&self, why: EngineError) -> Result<()> {
         if self.records.load::<Comparison>()?.is_some_and(|comparison| comparison.waits) {
             return Err(why);
         }
@@ -69,7 +96,7 @@ impl Server {
             // Our login may not work, and the primary may wait for the standby's present name.
             return Err(why);
         }
-        self.start_standby(other).await.map(drop)
+        Ok(())
     }
 
     /// Starts a standby without changing its `primary_conninfo`, and returns whether an
@@ -139,6 +166,11 @@ impl Server {
     /// Starts or reloads a server that has `standby.signal`.
     async fn start_recovery(&self) -> Result<Session> {
         self.configure(&[("recovery_target_timeline", "latest"), ("hot_standby", "on")])?;
+        for target in RECOVERY_TARGETS {
+            if self.configured(target)?.is_some() {
+                self.configure(&[(target, "")])?;
+            }
+        }
         self.stop_waiting_for_standby()?;
         self.start().await?;
         self.wait_until_ready().await
@@ -147,13 +179,14 @@ impl Server {
     async fn stream_from(&self, primary: &Primary) -> Result<()> {
         if self.postmaster()?.is_some() {
             let conninfo = self.wait_until_ready().await?.setting("primary_conninfo").await?;
+            self.keep_connection_settings(&conninfo)?;
             if !conninfo.contains(STANDBY_NAME) {
                 // Do not replace a login that works with one that does not.
                 self.try_replication(&self.programs()?, &primary.address).await?;
             }
         }
         let mut session = self.start_standby(&primary.address).await?;
-        self.tidy_slots(&session, primary).await?;
+        self.arrange_slots(&session, primary).await?;
         self.save_own_files()?;
         let (mut deadline, mut last) = (Instant::now() + STREAM_TIME, None);
         let mut connected = Instant::now();
@@ -180,11 +213,11 @@ impl Server {
             if Instant::now() < deadline {
                 sleep(POLL * 5).await;
             } else if own.position < primary.oldest {
-                return Err(EngineError(format!(
-                    "the primary no longer has the WAL that this standby needs: raise \
-                     wal_keep_size, stop the standby, and empty {} to get a fresh copy",
-                    self.data_dir().display()
-                )));
+                return Err(EngineError(
+                    "the primary no longer has the WAL that this standby needs: run `biplane \
+                     database rebuild`"
+                        .into(),
+                ));
             } else {
                 self.try_replication(&self.programs()?, &primary.address).await?;
                 return Err(EngineError(
@@ -192,18 +225,5 @@ impl Server {
                 ));
             }
         }
-    }
-
-    /// Handles slots from before a switchover, which stay on the server that had them. A standby
-    /// cannot stream through a missing slot, and an unused one keeps WAL until the disk is full.
-    async fn tidy_slots(&self, session: &Session, primary: &Primary) -> Result<()> {
-        let slot = session.setting("primary_slot_name").await?;
-        if !slot.is_empty() && !primary.has_slot(&slot).await? {
-            self.configure(&[("primary_slot_name", "")])?;
-            self.reload()?;
-        }
-        let sql = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
-                    WHERE slot_name::text = $1 AND slot_type = 'physical' AND NOT active";
-        session.client.execute(sql, &[&primary.former_slot]).await.map(drop).map_err(failure)
     }
 }

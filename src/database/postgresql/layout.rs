@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use tokio::process::Command;
 
 use super::files::{self, Owner};
-use super::{Result, Server, configuration};
+use super::{Result, Server, closed, configuration};
 use crate::engine::EngineError;
 use crate::tool;
 
@@ -34,18 +34,19 @@ impl Programs {
         command
     }
 
-    /// Like `command`, but with the owner's other groups, which the standard library cannot set.
-    /// On Debian, the server reads its TLS key as a member of `ssl-cert`.
-    pub(super) fn command_with_groups(&self, name: &str) -> Command {
+    /// Like `as_owner`, but with the owner's home and other groups, which the standard library
+    /// cannot set. On Debian, the server reads its TLS key as a member of `ssl-cert`.
+    pub(super) fn as_login(&self, program: impl AsRef<Path>) -> Command {
         let (setpriv, Owner { uid, gid }) = (Path::new("/usr/bin/setpriv"), self.owner);
         let users = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
-        let listed = users.lines().any(|line| line.split(':').nth(2) == Some(&uid.to_string()));
-        if !(rustix::process::geteuid().is_root() && listed && setpriv.exists()) {
-            return self.command(name);
+        let user = users.lines().find(|line| line.split(':').nth(2) == Some(&uid.to_string()));
+        let mut command = self.as_owner(&program);
+        if rustix::process::geteuid().is_root() && user.is_some() && setpriv.exists() {
+            command = tool::command(setpriv);
+            command.args([format!("--reuid={uid}"), format!("--regid={gid}")]);
+            command.args(["--init-groups", "--"]).arg(program.as_ref());
         }
-        let mut command = tool::command(setpriv);
-        command.args([format!("--reuid={uid}"), format!("--regid={gid}")]);
-        command.args(["--init-groups", "--"]).arg(self.directory.join(name));
+        command.envs(user.and_then(|line| line.split(':').nth(5)).map(|home| ("HOME", home)));
         command
     }
 }
@@ -120,6 +121,21 @@ impl Server {
     pub(super) fn outside_config_file(&self) -> Option<PathBuf> {
         let debian = || debian_config_file(Path::new(DEBIAN_CONFIGURATION), self.data_dir());
         self.settings.config_file.clone().or_else(debian)
+    }
+
+    /// Builds the command for one of the administrator's programs, with the server's user, working
+    /// directory and variables. Backup tools take their credentials from those.
+    pub(super) fn as_server(&self, programs: &Programs, program: &str) -> Result<Command> {
+        let mut command = programs.as_login(program);
+        let text = self.debian_environment().map(|it| files::read_text(&it)).transpose()?;
+        let text = text.flatten().unwrap_or_default();
+        for line in text.lines().filter(|line| *line != closed::FOR_PACKAGES) {
+            let (name, _) = configuration::split(line);
+            let is_name = name.starts_with(|it: char| it.is_ascii_alphabetic());
+            command.envs(configuration::value(line, name).filter(|_| is_name).map(|it| (name, it)));
+        }
+        command.env("PGDATA", self.data_dir()).current_dir(self.data_dir());
+        Ok(command)
     }
 
     /// Returns the arguments that tell `postgres` where its data and configuration are.

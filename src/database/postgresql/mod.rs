@@ -4,14 +4,20 @@
 //! The steps:
 //! - `state`, `stop`, `promote`, `follow`, `synchronous`, `mark`, `preflight`: one step each.
 //! - `fork`, `rejoin`: the parts of `follow` that count lost transactions, and discard them.
+//! - `archive`, `slots`, `closed`: the WAL archive, replication slots, and starts by other programs.
+//! - `concerns`, `survey`: the checks that are made with each state, and those shared with Patroni.
 //!
 //! Their parts:
 //! - `layout`, `files`, `configuration`: the server's programs and files.
 //! - `process`, `start`: its processes.
 //! - `control`, `timeline`, `wal`: what its data directory says about its history.
-//! - `session`, `primary`, `conninfo`: connections, of the agent and of PostgreSQL's own tools.
+//! - `session`, `primary`, `conninfo`, `cleartext`: connections, of the agent and of PostgreSQL's own tools.
 //! - `record`: what the engine must remember when the agent is killed.
 
+mod archive;
+pub(crate) mod cleartext;
+mod closed;
+pub(crate) mod concerns;
 mod configuration;
 mod conninfo;
 mod control;
@@ -27,9 +33,11 @@ mod promote;
 mod record;
 mod rejoin;
 mod session;
+mod slots;
 mod start;
 mod state;
 mod stop;
+pub(crate) mod survey;
 mod synchronous;
 #[cfg(test)]
 mod tests;
@@ -47,7 +55,7 @@ use tokio::sync::Mutex;
 
 use self::record::Records;
 use self::state::Observer;
-use crate::engine::{Engine, EngineContext, EngineError, Finding, Topology};
+use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
 use crate::login::Login;
 
 type Result<T, E = EngineError> = std::result::Result<T, E>;
@@ -69,6 +77,9 @@ pub struct PostgresqlSettings {
     pub config_file: Option<PathBuf>,
     /// The database to which the agent connects, and in which drills write their rows.
     pub database: String,
+    /// A program and its arguments, which fill the empty data directory from a backup. Without one,
+    /// a fresh copy comes from the primary.
+    pub restore: Vec<String>,
 }
 
 impl PostgresqlSettings {
@@ -84,6 +95,8 @@ struct Server {
     observer: Mutex<Observer>,
     /// Held while `synchronous_standby_names` changes.
     changing_synchronous: Mutex<()>,
+    /// Held while the agent runs `archive_command`.
+    archiving: Mutex<()>,
 }
 
 impl Server {
@@ -114,6 +127,7 @@ impl Postgresql {
             records: Records::new(context.directory),
             observer: Mutex::default(),
             changing_synchronous: Mutex::default(),
+            archiving: Mutex::default(),
         }))
     }
 }
@@ -149,6 +163,34 @@ impl Engine for Postgresql {
     }
 
     async fn preflight(&self, topology: &Topology) -> Vec<Finding> {
-        self.0.preflight(topology).await
+        self.0.preflight(topology, Scope::Both).await
+    }
+
+    async fn review(&self, topology: &Topology) -> Vec<Finding> {
+        self.0.preflight(topology, Scope::Own).await
+    }
+
+    async fn tend(&self, topology: &Topology) -> Result<()> {
+        let server = &self.0;
+        if server.postmaster()?.is_none_or(|it| it.phase != process::Phase::Ready) {
+            return Ok(());
+        }
+        let session = server.connect_local().await?;
+        let is_standby = session.is_in_recovery().await?;
+        let closed = server.close_to_packages(!is_standby);
+        server.bound_slots(&session).await?;
+        server.tend_archive(&session, is_standby, topology).await.and(closed)
+    }
+
+    fn hand_over(&self) -> Result<()> {
+        self.0.close_to_packages(false)
+    }
+
+    async fn stop_standby(&self) -> Result<()> {
+        self.0.stop_standby().await
+    }
+
+    async fn give_up_data(&self, topology: &Topology, _: Option<&str>) -> Result<()> {
+        self.0.give_up_data(topology).await
     }
 }

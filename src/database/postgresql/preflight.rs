@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use biplane_model::MaxLoss;
+use biplane_model::{ConcernKind, MaxLoss};
 use tokio::time::timeout;
 
-use super::session::{Row, Session};
+use super::control::CAPACITIES;
+use super::session::{Row, Session, failure};
+use super::survey::survey;
 use super::synchronous::{is_foreign, weak_commit_levels};
-use super::{Result, Server, files};
-use crate::engine::{EngineError, Finding, Severity, Topology};
+use super::{Result, Server, concerns, files};
+use crate::engine::{EngineError, Finding, Scope, Severity, Topology};
 use crate::tool;
 
 /// The oldest major version of PostgreSQL that can change its primary without a restart.
@@ -21,15 +23,6 @@ const ADVISED_WAL_KEEP_MB: u64 = 1_024;
 const PREFLIGHT_TIME: Duration = Duration::from_secs(40);
 
 const PROGRAMS: [&str; 5] = ["pg_controldata", "pg_waldump", "pg_rewind", "pg_basebackup", "psql"];
-
-/// A standby does not start with a lower value of these than its primary has.
-const CAPACITIES: [&str; 5] = [
-    "max_connections",
-    "max_wal_senders",
-    "max_worker_processes",
-    "max_prepared_transactions",
-    "max_locks_per_transaction",
-];
 
 const FACTS: &str = "
     SELECT pg_is_in_recovery() AS standby,
@@ -49,8 +42,24 @@ const FACTS: &str = "
            EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') AS receives,
            EXISTS (SELECT FROM pg_stat_replication WHERE state IN ('streaming', 'catchup'))
                AS has_standby,
-           (SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE NOT active
-               AND current_setting('max_slot_wal_keep_size', true) = '-1') AS idle_slots,
+           (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replication_slots AS slot
+             WHERE NOT active AND slot_name <> 'biplane_standby'
+               AND NOT coalesce((to_jsonb(slot) ->> 'synced')::bool, false)
+               AND (pg_is_in_recovery() OR current_setting('max_slot_wal_keep_size', true) = '-1'))
+               AS idle_slots,
+           (SELECT string_agg(concat(application_name, ' (slot ' || slot_name || ')'), ', '
+                              ORDER BY application_name)
+                   FILTER (WHERE application_name <> 'biplane_standby')
+              FROM pg_stat_replication LEFT JOIN pg_replication_slots ON active_pid = pid
+             WHERE slot_type IS DISTINCT FROM 'logical' AND NOT pg_is_in_recovery()
+               AND application_name NOT IN ('biplane', 'pg_basebackup')
+            HAVING count(*) > 1) AS receivers,
+           (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replication_slots AS slot
+             WHERE (to_jsonb(slot) ->> 'failover')::bool AND NOT temporary) AS failover_slots,
+           current_setting('archive_mode') AS archive_mode,
+           current_setting('archive_library', true) <> '' AS archives_by_library,
+           current_setting('wal_level') AS wal_level,
+           current_setting('shared_preload_libraries') AS shared_preload_libraries,
            (SELECT string_agg(name, ', ') FROM pg_settings WHERE source = 'command line'
                AND name NOT IN ('config_file', 'data_directory')) AS options";
 
@@ -73,19 +82,25 @@ impl Findings {
 }
 
 impl Server {
-    pub(super) async fn preflight(&self, topology: &Topology) -> Vec<Finding> {
+    pub(super) async fn preflight(&self, topology: &Topology, scope: Scope) -> Vec<Finding> {
         let mut findings = Findings::default();
-        let ended = timeout(PREFLIGHT_TIME, self.check(topology, &mut findings)).await;
+        let ended = timeout(PREFLIGHT_TIME, self.check(topology, scope, &mut findings)).await;
         let ended = ended.unwrap_or_else(|_| Err(EngineError("a server did not answer".into())));
         findings.require(ended, "correct this, and repeat the check");
         findings.0
     }
 
-    async fn check(&self, topology: &Topology, findings: &mut Findings) -> Result<()> {
+    async fn check(
+        &self,
+        topology: &Topology,
+        scope: Scope,
+        findings: &mut Findings,
+    ) -> Result<()> {
         let user = &self.settings.login.user;
         let access = format!(
             "check the password, and let pg_hba.conf on both servers admit {user} from both hosts \
-             and from 127.0.0.1, for the database {} and for replication",
+             and from 127.0.0.1, for the database {} and for replication. \
+             If it demands TLS, set `tls` in agent.toml",
             self.settings.database
         );
         self.check_start(findings).await;
@@ -126,7 +141,7 @@ impl Server {
             None
         };
         for (address, session) in [(&topology.other, &other), (&topology.own, &own)] {
-            if session.is_none() {
+            if session.is_none() || (scope == Scope::Own && address == &topology.own) {
                 continue;
             }
             match self.try_replication(&programs, address).await {
@@ -151,13 +166,17 @@ impl Server {
                 continue;
             }
             let facts = session.row(FACTS).await?;
-            check_settings(name, &session, &facts, topology.max_loss, findings).await?;
+            if is_own || scope == Scope::Both {
+                check_settings(name, &session, &facts, topology.max_loss, findings).await?;
+            }
             if is_own {
                 self.check_own_start(&facts, findings);
             }
             servers.push((session, facts));
         }
-        if let [own, other] = servers.as_slice() {
+        if let [own, other] = servers.as_slice()
+            && (scope == Scope::Both || own.1.is("standby"))
+        {
             check_pair(own, other, findings).await?;
         }
         Ok(())
@@ -182,6 +201,9 @@ impl Server {
             }
             return;
         };
+        if self.debian_environment().is_none() {
+            Self::check_unit_tests_flag(unit, findings).await;
+        }
         let mut show = tool::command("systemctl");
         show.args(["show", "--property=LoadState,UnitFileState", "--", unit]);
         let advice = "correct `unit` in agent.toml, or remove it";
@@ -196,6 +218,21 @@ impl Server {
             findings.add(Severity::Error, format!("{unit} starts when the host boots"), &advice);
         } else {
             findings.pass(format!("{unit} is not enabled"));
+        }
+    }
+
+    /// Checks that a unit tests for the flag `closed`. Debian's are barred in another way.
+    async fn check_unit_tests_flag(unit: &str, findings: &mut Findings) {
+        let text = tool::output(tool::command("systemctl").args(["cat", "--", unit])).await;
+        let is_it =
+            |line: &str| line.starts_with("AssertPathExists=!") && line.ends_with("/closed");
+        if text.is_ok_and(|text| !text.lines().any(|line| is_it(line.trim()))) {
+            let text = format!("{unit} would start a former primary that has lost its power");
+            let advice = format!(
+                "with `systemctl edit {unit}`, add to [Unit], for the agent's data_dir and the group: \
+                 AssertPathExists=!DATA_DIR/databases/GROUP/engine/closed"
+            );
+            findings.add(Severity::Warning, text, &advice);
         }
     }
 
@@ -246,18 +283,33 @@ async fn check_settings(
     let advice = "remove recovery_min_apply_delay";
     flag(facts.is("delayed"), Warning, "delays its replay, which slows a promotion", advice);
     let slots = facts.text("idle_slots");
-    let what = format!("keeps WAL without limit for unused slots: {slots}");
-    flag(!slots.is_empty(), Warning, &what, "drop them, or set max_slot_wal_keep_size");
+    let what = format!("keeps WAL for unused slots: {slots}");
+    let advice = if facts.is("standby") {
+        "drop them there. The agent does so before they fill the disk"
+    } else {
+        "drop them, or set max_slot_wal_keep_size"
+    };
+    flag(!slots.is_empty(), Warning, &what, advice);
+    let receivers = facts.text("receivers");
+    let what = format!("sends WAL to receivers that the agents do not move: {receivers}");
+    let advice = "let them connect through a gateway, and create their slots again after a move. A \
+         replica can also stay where it is, and follow through the standby";
+    flag(!receivers.is_empty(), Warning, &what, advice);
+    let by_library = facts.is("archives_by_library") && facts.text("archive_mode") == "on";
+    let what = "uses archive_library, so the agent cannot archive its last WAL after a move";
+    flag(by_library, Warning, what, "set archive_mode = always on both servers");
     let what = "has its own synchronous_standby_names, which a switchover would not keep";
     let advice = "remove it, and set max_loss = \"none\" in the cluster file";
     flag(is_foreign(facts.text("waits_for")), Error, what, advice);
     for level in weak_commit_levels(session).await? {
-        let what = format!("has synchronous_commit = {level} for itself, a user or a database");
         let unflushed = ["off", "false", "no", "0"].contains(&level.to_lowercase().as_str());
-        let severity = if max_loss == MaxLoss::None { Error } else { Warning };
-        let advice = "set it to on: otherwise a failover can lose commits that are not counted";
-        flag(max_loss == MaxLoss::None || unflushed, severity, &what, advice);
+        let kind =
+            if max_loss == MaxLoss::None { ConcernKind::Error } else { ConcernKind::Warning };
+        if max_loss == MaxLoss::None || unflushed {
+            findings.0.push(concerns::weak_commits(kind, name, &level).into());
+        }
     }
+    findings.0.extend(survey(&session.client, name, facts.get("major")?).await?);
     if findings.0.len() == before {
         findings.pass(format!("the settings of {name} allow a switchover and a rewind"));
     }
@@ -274,13 +326,12 @@ async fn check_pair(
         findings.add(Severity::Error, "the servers are not copies of one database", advice);
         return Ok(());
     }
-    for name in CAPACITIES {
-        let (here, there) = (own_session.setting(name).await?, other_session.setting(name).await?);
-        if here != there {
-            let text = format!("{name} is {here} here and {there} on the other server");
-            let advice = "use one value: a standby does not run with less than its primary has";
-            findings.add(Severity::Error, text, advice);
-        }
+    if own.is("standby") != other.is("standby") {
+        let mut pair = [(own_session, own), (other_session, other)];
+        pair.sort_by_key(|(_, facts)| facts.is("standby"));
+        let [(primary_session, primary), (standby_session, standby)] = pair;
+        check_capacities(primary_session, standby_session, findings).await?;
+        check_likeness(primary, standby, findings);
     }
     let (primary, standby, role) =
         if own.is("standby") { (other, own, "standby") } else { (own, other, "primary") };
@@ -293,4 +344,60 @@ async fn check_pair(
         findings.add(Severity::Warning, "the standby does not stream", "see the standby's log");
     }
     Ok(())
+}
+
+/// Checks that each server can replay the other's WAL. A move restarts the primary, which then has
+/// the values in its files.
+async fn check_capacities(
+    primary: &Session,
+    standby: &Session,
+    findings: &mut Findings,
+) -> Result<()> {
+    let at_start = "SELECT coalesce((SELECT setting FROM pg_file_settings WHERE name = $1
+        ORDER BY seqno DESC LIMIT 1), current_setting($1))";
+    for name in CAPACITIES.iter().map(|it| it.setting) {
+        let next = primary.client.query_one(at_start, &[&name]).await.and_then(|it| it.try_get(0));
+        let values =
+            [primary.setting(name).await?, next.map_err(failure)?, standby.setting(name).await?];
+        let [Ok(now), Ok(next), Ok(on_standby)] = values.map(|it| it.parse::<u64>()) else {
+            continue;
+        };
+        if on_standby < now {
+            let text = format!("{name} is {on_standby} on the standby, and {now} on the primary");
+            let advice = "raise it on the standby, and restart that: it cannot replay with less";
+            findings.add(Severity::Error, text, advice);
+        } else if next < on_standby {
+            let text = format!(
+                "{name} is {on_standby} on the standby, so after a move the old primary could not \
+                 replay with its {next}"
+            );
+            findings.add(Severity::Error, text, "write the same value in the settings of both");
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the standby would do as the primary does.
+fn check_likeness(primary: &Row, standby: &Row, findings: &mut Findings) {
+    if primary.text("archive_mode") != "off" && standby.text("archive_mode") == "off" {
+        let text = "the primary archives its WAL, but the standby would not after a move";
+        let advice = "give the standby the same archive_mode and archive_command, and restart it";
+        findings.add(Severity::Error, text, advice);
+    }
+    for name in ["wal_level", "shared_preload_libraries"] {
+        let (here, there) = (primary.text(name), standby.text(name));
+        if here != there {
+            let text = format!("{name} is '{here}' on the primary, and '{there}' on the standby");
+            findings.add(Severity::Warning, text, "use one value");
+        }
+    }
+    let copied: Vec<_> = standby.text("failover_slots").split(", ").collect();
+    let slots = primary.text("failover_slots").split(", ");
+    let missing: Vec<_> = slots.filter(|it| !it.is_empty() && !copied.contains(it)).collect();
+    if !missing.is_empty() {
+        let text = format!("the standby has no copy of the failover slots {}", missing.join(", "));
+        let advice = "set sync_replication_slots and hot_standby_feedback to on, on both servers. \
+             The copy appears once the consumer has caught up";
+        findings.add(Severity::Warning, text, advice);
+    }
 }

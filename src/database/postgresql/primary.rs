@@ -37,19 +37,13 @@ pub(super) struct Primary {
     /// The history file of its timeline. Empty for the first timeline.
     pub(super) history: String,
     pub(super) position: Lsn,
+    pub(super) segment_size: NonZeroU64,
     /// The start of the oldest WAL that it can still send.
     pub(super) oldest: Lsn,
     /// The replication slot that it used as a standby, or empty.
     pub(super) former_slot: String,
     /// Whether an administrator has set its `synchronous_standby_names`.
     pub(super) waits_for_another_name: bool,
-}
-
-impl Primary {
-    pub(super) async fn has_slot(&self, name: &str) -> Result<bool> {
-        let sql = "SELECT 1 FROM pg_replication_slots WHERE slot_name::text = $1";
-        Ok(self.session.client.query_opt(sql, &[&name]).await.map_err(failure)?.is_some())
-    }
 }
 
 impl Server {
@@ -61,7 +55,7 @@ impl Server {
 
     async fn describe(&self, address: &Address) -> Result<Primary> {
         let session = self.connect_to(address).await?;
-        if session.row("SELECT pg_is_in_recovery() AS standby").await?.is("standby") {
+        if session.is_in_recovery().await? {
             return Err(EngineError(format!("the server at {address} is not a primary yet")));
         }
         let row = session.row(DESCRIBE).await?;
@@ -82,6 +76,7 @@ impl Server {
             lineage: Lineage::parse(row.get::<i64>("system")?.cast_unsigned(), timeline, &history)?,
             history,
             position: row.get("position")?,
+            segment_size: size,
             oldest: Lsn(segment("oldest")?.number * size.get()),
             former_slot: row.text("former_slot").to_owned(),
             waits_for_another_name: is_foreign(row.text("waits_for")),

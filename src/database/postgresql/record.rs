@@ -16,6 +16,8 @@ pub(super) enum Flag {
     Promoting,
     /// Every process of the server has applied our `synchronous_standby_names`.
     Synchronous,
+    /// The server is a primary, or was one when it stopped. A systemd unit can test for this file.
+    Closed,
 }
 
 /// A value that is stored as JSON.
@@ -55,6 +57,9 @@ pub(super) struct Rejoin {
     pub(super) stage: Stage,
     /// Where the old data directory is kept.
     pub(super) aside: Option<PathBuf>,
+    /// The command with which a restored backup gets its WAL, if the program `restore` has set one.
+    #[serde(default)]
+    pub(super) restore_command: Option<String>,
     /// The target of `pg_wal`, if that is a symbolic link.
     pub(super) wal_dir: Option<PathBuf>,
     /// The directories of the tablespaces.
@@ -95,6 +100,7 @@ impl Records {
         self.path(match flag {
             Flag::Promoting => "promoting",
             Flag::Synchronous => "synchronous",
+            Flag::Closed => "closed",
         })
     }
 
@@ -103,7 +109,7 @@ impl Records {
     }
 
     pub(super) fn set(&self, flag: Flag) -> Result<()> {
-        files::write(&self.flag_path(flag), b"", None)
+        files::write_own(&self.flag_path(flag), b"")
     }
 
     pub(super) fn clear(&self, flag: Flag) -> Result<()> {
@@ -129,7 +135,7 @@ impl Records {
         if files::read(&path)?.as_ref() == Some(&bytes) {
             return Ok(());
         }
-        files::write(&path, &bytes, None)
+        files::write_own(&path, &bytes)
     }
 
     pub(super) fn forget<T: Record>(&self) -> Result<()> {

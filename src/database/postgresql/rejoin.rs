@@ -1,4 +1,5 @@
-//! Replaces the server's data with the primary's, by `pg_rewind` or else by `pg_basebackup`.
+//! Replaces the server's data with the primary's, by `pg_rewind`, or else from a backup or by
+//! `pg_basebackup`.
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, chown};
@@ -10,7 +11,7 @@ use super::primary::Primary;
 use super::process::COPIERS;
 use super::record::{Comparison, Rejoin, Remedy, Stage};
 use super::session::host_of;
-use super::{Result, Server, files};
+use super::{Result, Server, files, slots};
 use crate::engine::{EngineError, Topology};
 use crate::tool;
 
@@ -44,6 +45,25 @@ impl Server {
         self.resume_rejoin(topology, primary, Some(rejoin)).await
     }
 
+    /// Makes the next `follow` replace a standby's data.
+    pub(super) async fn give_up_data(&self, topology: &Topology) -> Result<()> {
+        let primary = self.primary_at(&topology.other).await?;
+        let rejoin = match self.records.load::<Rejoin>()? {
+            Some(rejoin) => rejoin,
+            None if self.is_empty()? => return Ok(()),
+            None => {
+                let is_forked = self.records.load::<Comparison>()?.is_some_and(|it| it.waits);
+                if is_forked || !self.has_standby_data()? {
+                    return Err(EngineError("the former primary has to rejoin first".into()));
+                }
+                self.save_own_files()?;
+                self.plan()?
+            }
+        };
+        self.try_replication(&self.programs_of(primary.major)?, &primary.address).await?;
+        self.records.store(&Rejoin { stage: Stage::Copying, ..rejoin })
+    }
+
     /// Continues until the server runs as a consistent standby. Without a record, the data
     /// directory is empty. An interrupted rewind cannot be repeated, so it ends in a copy.
     pub(super) async fn resume_rejoin(
@@ -54,7 +74,7 @@ impl Server {
     ) -> Result<()> {
         let mut rejoin = rejoin.map_or_else(|| self.plan(), Ok)?;
         if rejoin.stage == Stage::Rewound && !self.is_empty()? {
-            match self.reach_consistency(topology).await {
+            match self.reach_consistency(topology, primary).await {
                 // If the server runs, its data is not the problem.
                 Err(error) if self.postmaster()?.is_none() => {
                     tracing::warn!(%error, "the rewound server did not start; making a fresh copy");
@@ -65,7 +85,7 @@ impl Server {
         if rejoin.stage != Stage::Copied || self.is_empty()? {
             self.copy(primary, &mut rejoin).await?;
         }
-        self.reach_consistency(topology).await
+        self.reach_consistency(topology, primary).await
     }
 
     fn plan(&self) -> Result<Rejoin> {
@@ -75,6 +95,7 @@ impl Server {
         Ok(Rejoin {
             stage: Stage::Copying,
             aside: None,
+            restore_command: None,
             wal_dir: target(self.file("pg_wal")),
             tablespaces: names.iter().filter_map(|name| target(links.join(name))).collect(),
         })
@@ -166,11 +187,29 @@ impl Server {
             std::fs::set_permissions(&directory, std::fs::Permissions::from_mode(mode))
         });
         restrict.map_err(files::cannot("change the mode of", &directory))?;
-        for path in rejoin.wal_dir.iter().chain([&directory]) {
-            remove_entries(&programs, path, "").await?;
-        }
-        for path in &rejoin.tablespaces {
-            remove_entries(&programs, path, &format!("PG_{}_", primary.major)).await?;
+        let empty = async || {
+            for path in rejoin.wal_dir.iter().chain([&directory]) {
+                remove_entries(&programs, path, "").await?;
+            }
+            for path in &rejoin.tablespaces {
+                remove_entries(&programs, path, &format!("PG_{}_", primary.major)).await?;
+            }
+            Ok::<_, EngineError>(())
+        };
+        empty().await?;
+        if let Some((program, arguments)) = self.settings.restore.split_first() {
+            let restored = tool::output(self.as_server(&programs, program)?.args(arguments)).await;
+            match restored.and_then(|_| self.control_file()) {
+                Ok(file) if file.system() == primary.lineage.system => {
+                    // With this file, the server would promote itself at the end of the archive.
+                    files::remove(&self.file("recovery.signal"))?;
+                    rejoin.restore_command = self.configured("restore_command")?;
+                    return self.advance(rejoin, Stage::Copied);
+                }
+                Ok(_) => tracing::warn!("`restore` gave another database; copying the primary"),
+                Err(error) => tracing::warn!(%error, "`restore` failed; copying the primary"),
+            }
+            empty().await?;
         }
         let login = self.tool_login(&primary.address, programs.owner)?;
         let mut backup = programs.command("pg_basebackup");
@@ -184,15 +223,24 @@ impl Server {
     }
 
     /// Starts the server on the new data. It accepts connections once that is consistent.
-    async fn reach_consistency(&self, topology: &Topology) -> Result<()> {
+    async fn reach_consistency(&self, topology: &Topology, primary: &Primary) -> Result<()> {
         if self.postmaster()?.is_none() {
-            if !self.restore_own_files()? && self.outside_config_file().is_none() {
+            let has_own_files = self.restore_own_files()?;
+            if !has_own_files && self.outside_config_file().is_none() {
                 // The only configuration is the primary's, which names the primary's address.
                 let listen = format!("localhost, {}", host_of(&topology.own));
                 let port = topology.own.port().to_string();
                 self.configure(&[("listen_addresses", &listen), ("port", &port)])?;
             }
-            self.configure(&[("primary_slot_name", "")])?;
+            if let Some(command) = self.records.load::<Rejoin>()?.and_then(|it| it.restore_command)
+            {
+                self.configure(&[("restore_command", &command)])?;
+            }
+            let slot = self.configured("primary_slot_name")?.filter(|_| has_own_files);
+            let slot = slot.unwrap_or_default();
+            if slot.is_empty() || slots::provide(&primary.session, &slot).await.is_err() {
+                self.configure(&[("primary_slot_name", "")])?;
+            }
         }
         self.start_standby(&topology.other).await?;
         self.records.forget::<Rejoin>()

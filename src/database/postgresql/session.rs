@@ -5,12 +5,15 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use biplane_model::Address;
+use rustix::net::sockopt;
+use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_postgres::config::SslMode;
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage, SimpleQueryRow};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
+use super::cleartext::NoCleartext;
 use super::{Result, Server};
 use crate::engine::EngineError;
 use crate::login::Tls;
@@ -67,18 +70,50 @@ pub(super) fn failure(error: tokio_postgres::Error) -> EngineError {
     })
 }
 
+pub(super) async fn rows(client: &Client, sql: &str) -> Result<Vec<Row>> {
+    let messages = client.simple_query(sql).await.map_err(failure)?;
+    let rows = messages.into_iter().filter_map(|message| match message {
+        SimpleQueryMessage::Row(row) => Some(Row(row)),
+        _ => None,
+    });
+    Ok(rows.collect())
+}
+
+/// The protection of a connection's password.
+#[derive(Clone, Copy)]
+enum Transport<'a> {
+    /// It does not leave this host.
+    Local,
+    /// It is never sent as it is.
+    Plain,
+    Tls(&'a Tls),
+}
+
+/// Opens a connection with the timers that the client library gives its own.
+async fn open_socket(host: &str, port: u16) -> std::io::Result<TcpStream> {
+    let stream = TcpStream::connect((host, port)).await?;
+    stream.set_nodelay(true)?;
+    sockopt::set_socket_keepalive(&stream, true)?;
+    sockopt::set_tcp_keepidle(&stream, SILENCE_TIME / 2)?;
+    sockopt::set_tcp_keepintvl(&stream, SILENCE_TIME / 10)?;
+    sockopt::set_tcp_user_timeout(
+        &stream,
+        SILENCE_TIME.as_millis().try_into().unwrap_or(u32::MAX),
+    )?;
+    Ok(stream)
+}
+
 impl Session {
     pub(super) async fn run(&self, sql: &str) -> Result<()> {
         self.client.batch_execute(sql).await.map_err(failure)
     }
 
     pub(super) async fn rows(&self, sql: &str) -> Result<Vec<Row>> {
-        let messages = self.client.simple_query(sql).await.map_err(failure)?;
-        let rows = messages.into_iter().filter_map(|message| match message {
-            SimpleQueryMessage::Row(row) => Some(Row(row)),
-            _ => None,
-        });
-        Ok(rows.collect())
+        rows(&self.client, sql).await
+    }
+
+    pub(super) async fn is_in_recovery(&self) -> Result<bool> {
+        Ok(self.row("SELECT pg_is_in_recovery() AS standby").await?.is("standby"))
     }
 
     pub(super) async fn row(&self, sql: &str) -> Result<Row> {
@@ -107,11 +142,12 @@ impl Server {
             "::" => "::1",
             host => host,
         };
-        let mut ways = vec![(host, None), (postmaster.socket_dir.as_str(), None)];
-        ways.extend(self.settings.login.tls.as_ref().map(|tls| (host, Some(tls))));
+        let mut ways =
+            vec![(host, Transport::Local), (postmaster.socket_dir.as_str(), Transport::Local)];
+        ways.extend(self.settings.login.tls.as_ref().map(|tls| (host, Transport::Tls(tls))));
         let mut first = None;
-        for (host, tls) in ways.into_iter().filter(|(host, _)| !host.is_empty()) {
-            match self.connect(host, postmaster.port, tls).await {
+        for (host, transport) in ways.into_iter().filter(|(host, _)| !host.is_empty()) {
+            match self.connect(host, postmaster.port, transport).await {
                 Ok(session) => return Ok(session),
                 Err(error) => first = first.or(Some(error)),
             }
@@ -120,10 +156,11 @@ impl Server {
     }
 
     pub(super) async fn connect_to(&self, address: &Address) -> Result<Session> {
-        self.connect(&host_of(address), address.port(), self.settings.login.tls.as_ref()).await
+        let transport = self.settings.login.tls.as_ref().map_or(Transport::Plain, Transport::Tls);
+        self.connect(&host_of(address), address.port(), transport).await
     }
 
-    async fn connect(&self, host: &str, port: u16, tls: Option<&Tls>) -> Result<Session> {
+    async fn connect(&self, host: &str, port: u16, transport: Transport<'_>) -> Result<Session> {
         let login = &self.settings.login;
         let mut config = Config::new();
         config.host(host).port(port).user(&login.user).dbname(&self.settings.database);
@@ -133,20 +170,31 @@ impl Server {
         if let Some(password) = login.read_password()? {
             config.password(password);
         }
-        let tls = tls.map(Tls::client_config).transpose()?;
         let connect = async {
-            Ok(if let Some(tls) = tls {
-                let config = config.ssl_mode(SslMode::Require);
-                let (client, connection) = config.connect(MakeRustlsConnect::new(tls)).await?;
-                Session { client, connection: tokio::spawn(connection) }
-            } else {
-                let (client, connection) = config.connect(NoTls).await?;
-                Session { client, connection: tokio::spawn(connection) }
+            Ok::<_, EngineError>(match transport {
+                Transport::Tls(tls) => {
+                    let tls = MakeRustlsConnect::new(tls.client_config()?);
+                    let connecting = config.ssl_mode(SslMode::Require).connect(tls);
+                    let (client, connection) = connecting.await.map_err(failure)?;
+                    Session { client, connection: tokio::spawn(connection) }
+                }
+                Transport::Plain => {
+                    let stream = open_socket(host, port).await;
+                    let stream = stream.map_err(|error| EngineError(error.to_string()))?;
+                    let stream = NoCleartext::new(stream, config.get_password());
+                    let (client, connection) =
+                        config.connect_raw(stream, NoTls).await.map_err(failure)?;
+                    Session { client, connection: tokio::spawn(connection) }
+                }
+                Transport::Local => {
+                    let (client, connection) = config.connect(NoTls).await.map_err(failure)?;
+                    Session { client, connection: tokio::spawn(connection) }
+                }
             })
         };
         let why = match timeout(CONNECT_TIME, connect).await {
             Ok(Ok(session)) => return Ok(session),
-            Ok(Err(error)) => failure(error).0,
+            Ok(Err(error)) => error.0,
             Err(_) => "it did not answer in time".to_owned(),
         };
         Err(EngineError(format!("cannot connect to {host}, port {port}, as {}: {why}", login.user)))

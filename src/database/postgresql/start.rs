@@ -54,6 +54,10 @@ impl Server {
             return Ok(());
         }
         self.halt().await?;
+        self.close_for_good(false)?;
+        if let Err(error) = self.close_to_packages(false) {
+            tracing::warn!(%error, "the package may refuse to start PostgreSQL");
+        }
         match &self.settings.unit {
             Some(unit) => systemctl("start", unit).await.map(drop),
             None => self.spawn().await,
@@ -72,7 +76,7 @@ impl Server {
         let log = log.and_then(|log| Ok((log.try_clone()?, log)));
         let (stdout, stderr) = log.map_err(files::cannot("write", &path))?;
         let programs = self.programs()?;
-        let mut command = programs.command_with_groups("postgres");
+        let mut command = programs.as_login(programs.directory.join("postgres"));
         command.args(self.server_arguments()).current_dir(self.data_dir());
         let child = command.stdout(stdout).stderr(stderr).kill_on_drop(false).spawn();
         let child = child.map_err(files::cannot("run postgres in", &programs.directory))?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{DatabaseRole, DatabaseState};
+use biplane_model::{Concern, DatabaseRole, DatabaseState};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
@@ -14,9 +14,10 @@ use super::session::Session;
 use super::synchronous::STANDBY_NAME;
 use super::timeline::{Lineage, Lsn};
 use super::wal::Segment;
-use super::{Result, Server, start};
+use super::{Result, Server, concerns, start};
 use crate::engine::EngineError;
 use crate::login::LoginRenewal;
+use crate::replay::ReplayWatch;
 
 /// Time after which PostgreSQL counts as unresponsive.
 const STATE_TIME: Duration = Duration::from_millis(1_800);
@@ -55,6 +56,7 @@ pub(super) struct Observer {
     session: Option<Session>,
     login: LoginRenewal,
     scan: Option<Scan>,
+    replay: ReplayWatch,
 }
 
 /// The search for a stopped server's position. It may outlast many readings.
@@ -76,6 +78,20 @@ fn noted(role: DatabaseRole, note: impl Into<String>) -> DatabaseState {
     DatabaseState { note: Some(note.into()), ..DatabaseState::of_role(role) }
 }
 
+async fn replay_concern(
+    session: &Session,
+    progress: &Progress,
+    watch: &mut ReplayWatch,
+) -> Option<Concern> {
+    // Without a primary, the WAL may end in a part of a record, which is never replayed.
+    let backlog = if progress.streaming { progress.backlog } else { 0 };
+    let received = progress.position.0;
+    let slow = watch.judge(received, received - backlog, concerns::SLOW_REPLAY);
+    // The query fails if a promotion has just ended.
+    let paused = session.row("SELECT pg_is_wal_replay_paused() AS paused").await;
+    paused.is_ok_and(|row| row.is("paused")).then(concerns::paused_replay).or(slow)
+}
+
 impl Server {
     pub(super) async fn state(self: &Arc<Self>) -> DatabaseState {
         let mut state = match timeout(STATE_TIME, self.observe()).await {
@@ -93,6 +109,10 @@ impl Server {
             Ok(None) => {}
             Err(error) => state.note = Some(error.0),
         }
+        match self.archive_concerns() {
+            Ok(concerns) => state.concerns.extend(concerns),
+            Err(error) => state.note = Some(error.0),
+        }
         state.bounded()
     }
 
@@ -100,7 +120,7 @@ impl Server {
         if let Some(rejoin) = self.records.load::<Rejoin>()? {
             let note = match rejoin.stage {
                 Stage::Rewinding => "pg_rewind has not finished".to_owned(),
-                Stage::Copying => "pg_basebackup has not finished".to_owned(),
+                Stage::Copying => "the fresh copy has not finished".to_owned(),
                 Stage::Rewound | Stage::Copied => self.recovery_note(),
             };
             return Ok(noted(DatabaseRole::Rejoining, note));
@@ -143,10 +163,15 @@ impl Server {
             None => self.connect_local().await?,
         };
         let progress = self.progress(&session).await?;
+        let waits = progress.waits_for_standby && !progress.standby;
+        let concerns = if progress.standby {
+            Vec::from_iter(replay_concern(&session, &progress, &mut observer.replay).await)
+        } else {
+            concerns::of_primary(&session, waits).await?
+        };
         if !(progress.streaming && observer.login.is_due()) {
             observer.session = Some(session);
         }
-        let waits = progress.waits_for_standby && !progress.standby;
         if waits && !confirmed {
             self.resume_confirmation();
         }
@@ -158,9 +183,10 @@ impl Server {
             position: Some(progress.position.0),
             streaming: progress.streaming,
             synchronous: waits && confirmed,
-            fork: None,
+            concerns,
             note: promoting
                 .then(|| format!("promoting, with {megabytes} MB of WAL left to replay")),
+            ..DatabaseState::default()
         })
     }
 

@@ -14,6 +14,7 @@
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
+use biplane_files::write_through;
 use biplane_kernel::lease::{LeaseEntry, LeaseRecord};
 use biplane_model::GroupName;
 use serde::{Deserialize, Serialize};
@@ -147,7 +148,10 @@ impl DatabaseFiles {
             // reads the file again before it fences.
             Err(error) if error.kind() == ErrorKind::StorageFull => {
                 let file = std::fs::File::options().write(true).open(self.dir.join(LEASE));
-                file.map_err(|_| error)?.write_all(&bytes)
+                match file {
+                    Ok(mut file) => file.write_all(&bytes),
+                    Err(_) => write_through(&self.dir.join(LEASE), &new, &bytes),
+                }
             }
             written => written.and_then(|()| std::fs::rename(new, self.dir.join(LEASE))),
         }

@@ -17,7 +17,7 @@ use super::paths::report::{CarrierReport, ControllerReport};
 use super::upkeep_report::UpkeepReport;
 use crate::drill::{DrillKind, FaultRequest};
 use crate::experiment::Observation;
-use crate::lease::{DatabaseReport, Holder, Renewal, Run, Unwell};
+use crate::lease::{DatabaseReport, Holder, OrderWish, Renewal, Run, Unwell};
 use crate::ledger::{Cluster, MemberWish, ShiftControl, TokenChange};
 use crate::served::ServedReport;
 use crate::shift::Traffic;
@@ -291,6 +291,8 @@ pub enum Action {
     Database { holder: Holder, group: GroupName, report: Box<DatabaseReport> },
     /// An operator lets the database server with this fork discard its transactions.
     Rejoin { group: GroupName, fork: String, reason: String },
+    /// An operator gives the agents of a database an order, or ends it.
+    Order { group: GroupName, wish: OrderWish, reason: String },
     /// An operator certifies that the service has stopped on every host of a fenced plane. A second
     /// operator must approve.
     Certify {

@@ -99,7 +99,7 @@ pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
 pub use users::records::UserRates;
 pub use versions::{Raise, UpgradeShown};
-pub use view::database::{DatabaseSummary, ServerSummary};
+pub use view::database::{DatabaseSummary, OrderSummary, ServerSummary};
 pub use view::distance::{RoundTrips, SiteRoundTrip};
 pub use view::gauges::FurtherGroups;
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};

@@ -392,6 +392,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::Started { request, .. }
             | Command::Database { request, .. }
             | Command::Rejoin { request, .. }
+            | Command::Order { request, .. }
             | Command::Return { request, .. }
             | Command::RemoveHolder { request, .. }
             | Command::RemoveGateway { request, .. }

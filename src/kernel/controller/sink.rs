@@ -211,6 +211,7 @@ fn weight_of(command: &Command) -> usize {
         | Command::Raise { .. }
         | Command::Upgrade(_)
         | Command::Rejoin { .. }
+        | Command::Order { .. }
         | Command::RemoveHolder { .. }
         | Command::RemoveGateway { .. }
         | Command::Outrank { .. }

@@ -7,6 +7,7 @@ use biplane_model::{JsonError, LedgerTime, whole_ms};
 
 use super::alarm::failover::update_failover_alarms;
 use super::approval::apply::expire_asks;
+use super::database::order::expire_orders;
 use super::dispatch::apply_command;
 use super::drill::apply::follow_drills;
 use super::evacuation::apply::follow_evacuation;
@@ -111,6 +112,7 @@ fn fire_due_timers(ledger: &mut Ledger, entry: &mut Entry) {
     expire_wakings(ledger, entry);
     start_due_failbacks(ledger, entry);
     expire_drains(ledger, entry);
+    expire_orders(ledger, entry);
     ledger.set_timers();
 }
 

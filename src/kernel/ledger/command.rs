@@ -19,7 +19,7 @@ use super::member::command::MemberCommand;
 use super::outage::state::SharedFault;
 use super::switchover::command::{HookReceipt, InterveneCommand};
 use crate::experiment::Observation;
-use crate::lease::{DatabaseReport, Holder, RegisteredHolder, Run, Unwell};
+use crate::lease::{DatabaseReport, Holder, OrderWish, RegisteredHolder, Run, Unwell};
 use crate::ledger::alarm::state::Condition;
 use crate::ledger::evacuation::command::{AbortEvacuationCommand, EvacuateCommand};
 use crate::ledger::settings::cluster::Cluster;
@@ -306,6 +306,8 @@ pub enum Command {
         #[serde(default)]
         reason: String,
     },
+    /// An operator gives the agents of a database an order, or ends it. Since ruleset 13.
+    Order { request: RequestKey, by: String, group: GroupName, wish: OrderWish, reason: String },
     /// Stops granting leases to every process with this name. Since ruleset 4.
     RemoveHolder {
         request: RequestKey,

@@ -48,6 +48,7 @@ impl Command {
             | Self::Return { .. }
             | Self::Database { .. }
             | Self::Rejoin { .. }
+            | Self::Order { .. }
             | Self::RemoveHolder { .. }
             | Self::RemoveGateway { .. }
             | Self::Upgrade(_)

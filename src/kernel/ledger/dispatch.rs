@@ -9,6 +9,7 @@ use super::approval::answer::answer;
 use super::approval::apply::{close_obsolete_request, request_approval};
 use super::author::{OperatorChange, RequestKey};
 use super::database::apply as database;
+use super::database::order::give_order;
 use super::drill::apply::{abort_drill, cut_drill_short, start_drill};
 use super::drill::schedule::run_schedule;
 use super::evacuation::apply::{abort_evacuation, begin_evacuation};
@@ -126,6 +127,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
             once(l, e, request, |l, e| returned(l, e, &holder, &after, &resigns, fences)),
         Command::Database { request, holder, group, report } => once(l, e, request, |l, e| database::report(l, e, &holder, group, *report)),
         Command::Rejoin { request, by, group, fork, reason } => once(l, e, request, |l, e| database::rejoin(l, e, &by, &group, fork, reason)),
+        Command::Order { request, by, group, wish, reason } => once(l, e, request, |l, e| give_order(l, e, by, &group, wish, reason)),
         Command::RemoveHolder { request, by, name, reason } => once(l, e, request, |l, e| remove_holder(l, e, &by, &name, reason)),
         Command::ForgetSeats { group, seats } => forget_seats(l, e, &group, &seats),
         Command::Dissolve { group, proof } => dissolve(l, e, &group, proof),
@@ -171,6 +173,7 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::RewindTime { .. } => (super::MAJORITY_TIME_SINCE, "unknown variant `rewind-time`"),
         Command::Database { .. } => (DATABASES_SINCE, "unknown variant `database`"),
         Command::Rejoin { .. } => (DATABASES_SINCE, "unknown variant `rejoin`"),
+        Command::Order { .. } => (super::CONCERNS_SINCE, "unknown variant `order`"),
         Command::WakeEnded { .. } => (WAKE_SINCE, "unknown variant `wake-ended`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {

@@ -67,6 +67,7 @@ pub use approval::ask::{ApprovalRequest, ApprovalState, AskState, Certifies};
 pub use audit::{Audit, AuditHead, AuditLine, AuditLink, AuditPage, AuditRecord};
 pub use author::{Attribution, ClientKey, RequestKey};
 pub use command::{Command, ConfigCommand};
+pub use database::order::GivenOrder;
 pub use database::state::{DatabaseStatus, Logged};
 pub use drill::command::DrillCommand;
 pub(crate) use drill::data::awaited_row;
@@ -107,9 +108,9 @@ pub use shift::command::{ShiftCommand, ShiftControl, SteerCommand};
 pub use shift::relief::ReliefCommand;
 pub use shift::state::Shifts;
 pub use since::{
-    ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, GUARDS_SINCE, HEALTH_SINCE,
-    INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE, MEMBERS_SINCE,
-    MONTHS_SINCE, OPERATIONS_SINCE, PERSONS_SINCE, PROPOSER_SINCE, REASONS_SINCE,
+    ALARMS_SINCE, CONCERNS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, GUARDS_SINCE,
+    HEALTH_SINCE, INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE,
+    MEMBERS_SINCE, MONTHS_SINCE, OPERATIONS_SINCE, PERSONS_SINCE, PROPOSER_SINCE, REASONS_SINCE,
     RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE, SERVED_SINCE, SITES_SINCE, SPLITS_SINCE,
     TOKENS_SINCE, USERS_SINCE, WATCHED_SINCE,
 };

@@ -135,3 +135,7 @@ pub const SITES_SINCE: u32 = 13;
 /// First ruleset in which outages count what users got, and a move away from a living plane is a
 /// trial.
 pub const SERVED_SINCE: u32 = 13;
+
+/// First ruleset in which a database has concerns and orders, and a move returns from a standby that
+/// was never promoted.
+pub const CONCERNS_SINCE: u32 = 13;

@@ -13,7 +13,8 @@ impl Ledger {
             let errors = state.user_errors.as_ref().filter(|it| it.current).map(|it| it.until);
             let split = state.split.as_ref().and_then(|it| it.due);
             let waking = state.wakings.as_ref().and_then(|it| it.next_timer());
-            [ask, freeze, home, errors, split, waking].into_iter().flatten().min()
+            let order = state.database.as_ref().and_then(|it| Some(it.order.as_ref()?.until.at));
+            [ask, freeze, home, errors, split, waking, order].into_iter().flatten().min()
         };
         let groups = self.groups().values().filter_map(of_group);
         let drains = self.drains().values().filter_map(|placed| placed.until);

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::hooks::AcceptedLoss;
 
-/// What is known about the writes that a switchover loses: first an estimate and a bound, and the
+/// What is known about the writes that a switchover loses: first a bound, and the
 /// exact number once the old primary has returned.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -14,7 +14,7 @@ pub struct DataLoss {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bound: Option<MaxLoss>,
     /// The standby's last known lag, in milliseconds. More is lost if the old primary kept writing
-    /// after its last report.
+    /// after its last report, so it is absent from ruleset 13 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub estimate_ms: Option<u64>,
     /// The number of transactions that only the old primary had committed.

@@ -65,7 +65,7 @@ named! {
         /// Verification has ended. The record says whether every path leads to the new plane.
         Verified = "verified",
         /// Verification failed and the source is healthy, so the route is reverted. Also used if
-        /// the target fails before activation.
+        /// the target fails before activation, or a database's standby is not promoted.
         Undo = "undo",
         /// The switchover needs an operator, for example because verification failed and it cannot
         /// be undone, or because no gateway follows the new route.
@@ -74,7 +74,8 @@ named! {
         UndoRouted = "undo-routed",
         /// A newer switchover replaces this one.
         Overtake = "overtake",
-        /// An operator retries waiting for the target to start.
+        /// An operator retries waiting for the target to start, or a database cannot return to its
+        /// source.
         RetryActivating = "retry-activating",
         /// An operator retries the verification.
         RetryVerifying = "retry-verifying",
@@ -103,6 +104,7 @@ pub const TABLE: &[(State, Event, State)] = &[
     (State::Fencing, Event::Undo, State::Undoing),
     (State::Fencing, Event::Overtake, State::Overtaken),
     (State::Activating, Event::Route, State::Routing),
+    (State::Activating, Event::Undo, State::Undoing),
     (State::Activating, Event::Overtake, State::Overtaken),
     (State::Activating, Event::Strand, State::Stuck),
     (State::Routing, Event::Verify, State::Verifying),
@@ -112,6 +114,7 @@ pub const TABLE: &[(State, Event, State)] = &[
     (State::Verifying, Event::Accept, State::Done),
     (State::Verifying, Event::Overtake, State::Overtaken),
     (State::Undoing, Event::UndoRouted, State::Undone),
+    (State::Undoing, Event::RetryActivating, State::Activating),
     (State::Undoing, Event::Strand, State::Stuck),
     (State::Undoing, Event::Overtake, State::Overtaken),
     (State::Stuck, Event::RetryActivating, State::Activating),

@@ -7,11 +7,15 @@
 //! - `peer`: the exchange with the other plane's agent.
 //! - `problems`: where `agent.toml` and the cluster file disagree.
 //! - `preflight`: the checks of `biplane database check`.
+//! - `review`: the same checks, repeated while the agent runs.
+//! - `orders`: maintenance, restarts and rebuilds, and the engine's upkeep between them.
 
+mod orders;
 mod peer;
 mod preflight;
 mod problems;
 mod queries;
+mod review;
 mod steps;
 mod stored;
 
@@ -28,8 +32,9 @@ use crate::config::AgentSettings;
 pub(super) use peer::{PeerAsker, answer_peer};
 pub use preflight::{PreflightError, preflight};
 pub(super) use problems::mismatch;
+use review::Review;
 pub(super) use stored::LeaseRecords;
-use tokio::sync::watch;
+use tokio::sync::{RwLock, watch};
 
 use super::hooks::HookRunner;
 
@@ -53,6 +58,11 @@ pub(super) struct Database {
     lease_stored: AtomicBool,
     /// The last failure of a step that is retried, until such a step succeeds.
     failure: Mutex<Option<(HookKind, String)>>,
+    review: Mutex<Review>,
+    /// Held for reading by each step that changes the server.
+    steps: RwLock<()>,
+    /// The index of the last order that this process has carried out.
+    obeyed: Mutex<Option<u64>>,
 }
 
 /// Opens the databases in `settings`. This changes nothing on disk.
@@ -72,6 +82,9 @@ pub(super) fn open(settings: &AgentSettings, hooks: &Arc<HookRunner>) -> Databas
             adoption_stored: AtomicBool::new(false),
             lease_stored: AtomicBool::new(true),
             failure: Mutex::default(),
+            review: Mutex::default(),
+            steps: RwLock::default(),
+            obeyed: Mutex::default(),
         };
         databases.insert(group.clone(), Arc::new(database));
     }

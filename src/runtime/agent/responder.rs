@@ -13,6 +13,7 @@ use biplane_kernel::lease::{Agent, Phase};
 use biplane_model::{DatabaseRole, GroupName, HolderName, PlaneName, whole_ms};
 
 use super::database::{Databases, answer_peer};
+use super::disk::DiskWatch;
 use super::hooks::HookRunner;
 use super::unheld::UnholdableGroups;
 use super::watchdog::AgentWatchdog;
@@ -30,6 +31,7 @@ pub(super) struct AgentResponder {
     pub(super) hooks: Arc<HookRunner>,
     pub(super) data_dir: PathBuf,
     pub(super) databases: Databases,
+    pub(super) disk: DiskWatch,
     /// The key of an agent that has a database.
     pub(super) key: Option<Arc<PeerKey>>,
     pub(super) occupied: OccupiedGroups,
@@ -109,7 +111,8 @@ impl AgentStatusSource for AgentResponder {
         AgentStatus {
             name: self.name.clone(),
             plane: self.plane.clone(),
-            problem: locked(&self.last_error).clone(),
+            problem: (locked(&self.last_error).clone())
+                .or_else(|| self.disk.concern().map(|it| it.to_string())),
             kill_hooks_by: self.hooks.kill_by(),
             watchdog: self.watchdog.status(),
             guard,

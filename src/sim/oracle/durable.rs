@@ -84,6 +84,7 @@ impl Oracle for Durable {
                 | Command::RemoveHolder { reason, .. }
                 | Command::Certify { reason, .. }
                 | Command::Rejoin { reason, .. }
+                | Command::Order { reason, .. }
                 | Command::RemoveGateway { reason, .. }
                 | Command::Members(MemberCommand::Request { reason, .. })
                 | Command::Intervene(InterveneCommand { reason, .. })

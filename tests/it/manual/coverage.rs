@@ -24,6 +24,8 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("access-control", "NAME ROLE SHA256", NOTATION),
     ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("alerting", "site east is unreachable", "caused by src/kernel/controller/tests/sites.rs"),
+    ("database-maintenance", "server_login_retry", "run by tests/databases"),
+    ("databases", "ERROR on west", "sample output, not compared"),
     ("deployment", "ROUND TRIP", "sample output, not compared"),
     ("docs/index", "cargo install", BY_HAND),
     ("docs/concepts", "controllers a, b, c", NOTATION),

@@ -30,3 +30,8 @@ install_agent_files() {
             put $host /etc/biplane/agent.toml <<< "${settings//east/$host}" || return
     done
 }
+
+# Puts the programs where Debian's packages would. The hosts see this machine's files.
+install_postgresql_18() {
+    on_both <<< "mkdir /usr/lib/postgresql/18; ln -s $BIPLANE_POSTGRESQL_18/bin /usr/lib/postgresql/18/bin"
+}

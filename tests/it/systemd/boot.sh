@@ -4,6 +4,7 @@
 # Usage: boot.sh DIR BIPLANE [SYSTEM], in new mount, PID, cgroup, UTS and IPC namespaces.
 # The files in DIR/seed are laid over the system. BIPLANE, unless empty, is mounted at
 # /usr/bin/biplane. SYSTEM is the root directory of another system to use instead of this one.
+# A directory `backups` beside DIR is mounted at /mnt/backups, as a file server's would be.
 set -eu
 dir=$1
 biplane=$2
@@ -31,6 +32,10 @@ done
 if [ -n "$biplane" ]; then
     : >usr/bin/biplane
     mount --bind "$biplane" usr/bin/biplane
+fi
+if [ -d "$dir/../backups" ]; then
+    mkdir -p mnt/backups
+    mount --bind "$dir/../backups" mnt/backups
 fi
 mount -t proc none proc
 mount --bind proc/sys proc/sys

@@ -1,8 +1,9 @@
 //! Pure functions that render databases and their losses for an 80-column terminal.
 
-use biplane_kernel::controller::{DatabaseSummary, HandoverRecord, ServerSummary};
+use biplane_kernel::controller::{DatabaseSummary, GroupStatus, HandoverRecord, ServerSummary};
+use biplane_kernel::lease::OrderKind;
 use biplane_kernel::switchover::DataLoss;
-use biplane_model::{DatabaseRole, MaxLoss, PlaneName};
+use biplane_model::{Concern, ConcernKind, DatabaseRole, MaxLoss, PlaneName};
 
 use crate::output::render::{millis, printable, wrapped};
 
@@ -27,11 +28,39 @@ pub(super) fn summary(database: &DatabaseSummary) -> String {
     let head = format!("database {name} ({}), max_loss {max_loss}", engine.as_str());
     let mut text = wrapped(&head, "    ");
     text.extend(servers.iter().map(|(plane, it)| item(&server(database, plane, it))));
+    for (plane, concern) in concerns(database) {
+        // The lack of a guarantee names a loss.
+        let label = match concern.kind {
+            ConcernKind::Loss => continue,
+            ConcernKind::Error => "ERROR",
+            ConcernKind::Backup => "BACKUP",
+            ConcernKind::Warning => "warning",
+        };
+        text += &item(&format!("{label} on {plane}: {concern}"));
+    }
+    if let Some(order) = database.order.as_ref().filter(|it| it.kind != OrderKind::Maintenance) {
+        text +=
+            &item(&format!("{} has ordered a {} of the standby", order.by, order.kind.as_str()));
+    }
     text + &item(&match database.guarantee {
         Some(MaxLoss::None) => "a failover loses no acknowledged write".to_owned(),
         Some(limit) => format!("a failover loses at most the writes of the last {limit}"),
         None => format!("NO GUARANTEE: {}", database.no_guarantee.as_deref().unwrap_or_default()),
     })
+}
+
+fn concerns(database: &DatabaseSummary) -> impl Iterator<Item = (&PlaneName, &Concern)> {
+    let current = database.servers.iter().filter(|(_, server)| server.stale_since.is_none());
+    current.flat_map(|(plane, server)| server.concerns.iter().map(move |it| (plane, it)))
+}
+
+/// Returns what an operator should know before the group's database moves.
+pub(crate) fn warnings(group: &GroupStatus) -> Vec<String> {
+    let of_database = group.database.iter().flat_map(|database| {
+        let warnings = concerns(database).filter(|(_, it)| it.kind > ConcernKind::Error);
+        warnings.map(|(plane, it)| format!("{} on {plane}: {it}", database.name))
+    });
+    of_database.collect()
 }
 
 fn server(database: &DatabaseSummary, plane: &PlaneName, server: &ServerSummary) -> String {
@@ -55,13 +84,11 @@ fn server(database: &DatabaseSummary, plane: &PlaneName, server: &ServerSummary)
 
 /// Describes the writes that a switchover of a database has lost, as far as that is known.
 pub(crate) fn loss(data: &DataLoss) -> String {
-    let bound = match data.bound {
+    let before = match data.bound {
         Some(MaxLoss::None) => "no acknowledged write".to_owned(),
         Some(bound) => format!("at most the writes of the last {bound}"),
         None => "an amount without a known bound".to_owned(),
     };
-    let estimate = data.estimate_ms.map(|lag| format!(", estimated at {}", millis(lag)));
-    let before = bound + &estimate.unwrap_or_default();
     let saved = data.saved.as_ref().map(|path| format!(", saved on its host in {path}"));
     match data.transactions {
         None => before,
@@ -82,7 +109,6 @@ pub(crate) fn accepted(handover: &HandoverRecord) -> Option<String> {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use biplane_kernel::controller::GroupStatus;
     use serde_json::{Value, json};
 
     use super::*;
@@ -137,7 +163,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn loss_gives_bound_estimate_and_exact_count() {
+    fn loss_gives_bound_and_exact_count_but_not_the_lag() {
         let output = |data| loss(&serde_json::from_value(data).unwrap());
         assert_eq!(output(json!({ "bound": "none" })), "no acknowledged write");
         assert_eq!(output(json!({})), "an amount without a known bound");
@@ -145,7 +171,7 @@ pub(crate) mod tests {
             output(
                 json!({ "bound": { "at_most_ms": 10_000 }, "estimate_ms": 500, "transactions": 7, "saved": "/f" })
             ),
-            "at most the writes of the last 10s, estimated at 500 ms; exactly 7 transactions that only the old \
+            "at most the writes of the last 10s; exactly 7 transactions that only the old \
              primary had, saved on its host in /f"
         );
     }

@@ -9,13 +9,21 @@ use super::Findings;
 use super::server::Server;
 use crate::engine::EngineError;
 use crate::mysql::process::Process;
-use crate::mysql::{Mysql, Start};
+use crate::mysql::{Mysql, Start, tables};
 use crate::tool;
 
 pub(super) async fn check(engine: &Mysql, server: &mut Server, findings: &mut Findings) {
     check_start(&engine.settings.start, findings).await;
     let data_dir = engine.settings.data_dir.as_deref();
     let data_dir = data_dir.unwrap_or_else(|| Path::new(&server.snapshot.data_dir));
+    if let Some(tables) = tables::uncloned(data_dir) {
+        let text =
+            format!("a clone would empty tables of MyISAM or another engine than InnoDB: {tables}");
+        findings.warning(
+            text,
+            "run ALTER TABLE … ENGINE = InnoDB. Until then, no agent clones unasked",
+        );
+    }
     let process = match Process::find(Some(data_dir)) {
         Ok(Some(process)) if rustix::process::test_kill_process(process.pid).is_ok() => process,
         _ => {

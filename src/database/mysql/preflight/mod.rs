@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use self::server::Server;
 use super::Mysql;
 use super::session::{Failure, Purpose, Session};
-use crate::engine::{Finding, Severity, Topology};
+use crate::engine::{Finding, Scope, Severity, Topology};
 
 /// The time that all checks may take.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -48,15 +48,15 @@ impl Findings {
     }
 }
 
-pub(super) async fn run(engine: &Mysql, topology: &Topology) -> Vec<Finding> {
+pub(super) async fn run(engine: &Mysql, topology: &Topology, scope: Scope) -> Vec<Finding> {
     let mut findings = Findings::default();
-    if timeout(TIMEOUT, check(engine, topology, &mut findings)).await.is_err() {
+    if timeout(TIMEOUT, check(engine, topology, scope, &mut findings)).await.is_err() {
         findings.error("a server did not answer in time", "check that both servers work");
     }
     findings.0
 }
 
-async fn check(engine: &Mysql, topology: &Topology, findings: &mut Findings) {
+async fn check(engine: &Mysql, topology: &Topology, scope: Scope, findings: &mut Findings) {
     let login = &engine.settings.login;
     if login.read_password().is_ok_and(|it| it.is_some_and(|it| it.len() > PASSWORD_BYTES)) {
         let advice = format!("use a password of at most {PASSWORD_BYTES} bytes");
@@ -67,11 +67,17 @@ async fn check(engine: &Mysql, topology: &Topology, findings: &mut Findings) {
     let mut own = Server::check("this server", local, is_synchronous, findings).await;
     let remote = Session::remote(login, &topology.other).await;
     let name = format!("the server at {}", topology.other);
-    let mut other = Server::check(&name, remote, is_synchronous, findings).await;
+    // The other agent reports on its server, but not on whether this host can enter it.
+    let mut unreported = Findings::default();
+    let of_other =
+        if scope == Scope::Own && remote.is_ok() { &mut unreported } else { &mut *findings };
+    let mut other = Server::check(&name, remote, is_synchronous, of_other).await;
     if let Some(own) = &mut own {
         host::check(engine, own, findings).await;
     }
-    if let (Some(own), Some(other)) = (&mut own, &mut other) {
+    if let (Some(own), Some(other)) = (&mut own, &mut other)
+        && (scope == Scope::Both || !own.snapshot.is_writable)
+    {
         let checked = pair::check(own, other, topology, findings).await;
         findings.require(checked);
     }

@@ -4,21 +4,12 @@ use biplane_model::MaxLoss;
 
 use super::Findings;
 use super::server::Server;
-use crate::engine::Topology;
+use crate::engine::{Finding, Topology};
+use crate::mysql::concerns;
 use crate::mysql::follow::{QUICK_RECONNECT, SILENCE_SECONDS};
 use crate::mysql::semisync;
 use crate::mysql::session::Failure;
 use crate::mysql::snapshot::{Channel, Snapshot};
-
-/// The columns of `SHOW REPLICA STATUS` that list filters.
-const FILTERS: [&str; 6] = [
-    "Replicate_Do_DB",
-    "Replicate_Ignore_DB",
-    "Replicate_Do_Table",
-    "Replicate_Ignore_Table",
-    "Replicate_Wild_Do_Table",
-    "Replicate_Wild_Ignore_Table",
-];
 
 pub(super) async fn check(
     own: &mut Server,
@@ -31,6 +22,10 @@ pub(super) async fn check(
             let advice = "check the endpoints, and give each server its own";
             findings.error(format!("both servers have the same {variable}"), advice);
         }
+    }
+    let casing = "lower_case_table_names";
+    if own.variables.text(casing) != other.variables.text(casing) {
+        findings.error(format!("the servers differ in {casing}"), "initialise the replica again");
     }
     check_versions(own.session.version(), other.session.version(), findings);
     let (primary, standby) = match (own.snapshot.is_writable, other.snapshot.is_writable) {
@@ -54,11 +49,34 @@ pub(super) async fn check(
     if topology.max_loss == MaxLoss::None {
         check_acknowledgements(primary, standby, findings).await?;
     }
+    check_other_replicas(primary, standby, findings).await?;
     let query =
         "SELECT COUNT(*) AS events FROM information_schema.EVENTS WHERE STATUS <> 'DISABLED'";
     if primary.session.row(query).await?.number("events") > 0 {
         let advice = "after a switchover, run ALTER EVENT … ENABLE on the new primary";
         findings.warning("MySQL disables scheduled events on a replica", advice);
+    }
+    Ok(())
+}
+
+/// Names the further replicas of the primary, and the programs that read its binary log.
+async fn check_other_replicas(
+    primary: &mut Server,
+    standby: &Server,
+    findings: &mut Findings,
+) -> Result<(), Failure> {
+    let query = "SELECT DISTINCT CONCAT(USER, '@', SUBSTRING_INDEX(HOST, ':', 1)) AS reader \
+         FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%' ORDER BY reader";
+    let readers = primary.session.rows(query).await?;
+    if readers.len() > usize::from(standby.snapshot.channel.is_some()) {
+        let readers: Vec<_> = readers.iter().map(|it| it.text("reader")).collect();
+        let text = format!(
+            "the agents move only the standby, of those that read the primary's binary log: {}",
+            readers.join(", ")
+        );
+        let advice = "with SOURCE_AUTO_POSITION = 1, the others go on through the old primary. To \
+             outlive its loss, let them connect through a gateway";
+        findings.warning(text, advice);
     }
     Ok(())
 }
@@ -112,13 +130,7 @@ fn check_channel(standby: &Server, channel: &Channel, findings: &mut Findings) {
         let text = format!("{name} replicates by file and offset");
         findings.error(text, change("SOURCE_AUTO_POSITION = 1"));
     }
-    if status.number("SQL_Delay") > 0 {
-        let text = format!("{name} is a delayed replica, so a promotion would wait");
-        findings.error(text, change("SOURCE_DELAY = 0"));
-    }
-    if FILTERS.iter().any(|filter| !status.text(filter).is_empty()) {
-        findings.error(format!("{name} leaves out some tables"), "remove its replication filters");
-    }
+    findings.0.extend(concerns::of_channel(name, channel).into_iter().map(Finding::from));
     let silence = standby.variables.number("replica_net_timeout");
     if status.number("Connect_Retry").max(silence) > 2 * SILENCE_SECONDS {
         let advice = format!(

@@ -1,7 +1,10 @@
 //! Checks the privileges, settings and plugins of one server.
 
+use biplane_model::ConcernKind;
+
 use super::Findings;
 use crate::engine::Severity;
+use crate::mysql::concerns;
 use crate::mysql::fence::shows_purposes;
 use crate::mysql::session::{Failure, Row, Session};
 use crate::mysql::snapshot::Snapshot;
@@ -53,6 +56,9 @@ impl Server {
             let advice = "set performance_schema = ON in its option file";
             findings.error(format!("{name} does not show the variables of sessions"), advice);
         }
+        let filter = concerns::binlog_filter(&mut session, name, ConcernKind::Error).await;
+        let filter = findings.require(filter).flatten();
+        findings.0.extend(filter.map(Into::into));
         let snapshot = findings.require(Snapshot::read(&mut session).await)?;
         findings.passed(format!("{name} runs MySQL {} with GTIDs", variables.text("version")));
         Some(Self { name: name.to_owned(), session, variables, snapshot })
@@ -95,6 +101,10 @@ fn check_settings(name: &str, variables: &Row, is_synchronous: bool, findings: &
         (Error, "sync_binlog", "1", "a crash can remove transactions that the standby has"),
         (for_no_loss, "innodb_flush_log_at_trx_commit", "1", "a crash can lose commits"),
         (for_no_loss, "relay_log_recovery", "OFF", "a restart discards the relay log"),
+        (Error, "replica_skip_errors", "OFF", "it drops transactions that fail as a replica"),
+        (Error, "offline_mode", "OFF", "it refuses applications"),
+        (Warning, "replica_exec_mode", "STRICT", "the servers' rows can drift apart unnoticed"),
+        (Warning, "replica_preserve_commit_order", "ON", "a crashed replica can have gaps"),
         (Warning, "binlog_format", "ROW", "the servers' rows can drift apart"),
     ];
     if is_synchronous {

@@ -294,3 +294,46 @@ async fn fence_kills_a_primary_that_hangs_or_refuses_and_spares_a_standby() {
     let state = east.engine.state().await;
     assert_eq!((state.role, state.fork.unwrap().transactions), (Forked, None));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs mysqld and openssl"]
+async fn what_replication_or_a_clone_would_not_carry_is_found_and_a_dump_delays_no_promotion() {
+    use biplane_model::ConcernKind::{self, Error, Loss};
+    let has = async |site: &Site, kind: ConcernKind, words: &str| {
+        site.engine.state().await.concern(kind).is_some_and(|it| it.text.contains(words))
+    };
+    let (east, west) = pair(false).await;
+    east.sql("CREATE TABLE shop.old_1 (id INT) ENGINE = MyISAM; INSERT INTO shop.old_1 VALUES (1)")
+        .await;
+    west.wait_until_applied(&east).await;
+    assert!(complaints(&east).await.contains("than InnoDB: shop.old_1:"));
+
+    west.engine.stop_standby().await.unwrap();
+    east.insert([1]).await;
+    east.sql("FLUSH BINARY LOGS").await;
+    let purged = async || {
+        let mut session = east.root().await;
+        session.run("PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY").await.unwrap();
+        session.rows("SHOW BINARY LOGS").await.unwrap().len() == 1
+    };
+    eventually(purged).await;
+    let refusal = west.engine.follow(&west.topology, None).await.unwrap_err();
+    assert!(refusal.0.contains("shop.old_1"), "{refusal}");
+    west.engine.give_up_data(&west.topology, None).await.unwrap();
+    west.follow().await;
+    assert!(has(&west, Loss, "lacks the rows of shop.old_1").await);
+
+    let mut dump = west.root_for(Purpose::Client).await;
+    dump.run("FLUSH TABLES WITH READ LOCK").await.unwrap();
+    east.insert([2]).await;
+    eventually(async || has(&west, Error, "behind").await).await;
+    east.engine.deactivate().await.unwrap();
+    tokio::time::timeout(PATIENCE, west.activate()).await.unwrap();
+    assert_eq!(west.ids().await, [1, 2]);
+
+    west.engine.stop_standby().await.unwrap();
+    let options = west.directory.path().join("my.cnf");
+    fs::write(&options, fs::read_to_string(&options).unwrap() + "binlog_do_db=shop\n").unwrap();
+    west.activate().await;
+    assert!(has(&west, Loss, "binlog_do_db = shop").await);
+}

@@ -101,6 +101,7 @@ impl Site {
             bin_dir: Some(bin_dir()),
             config_file: separate.then(|| home.join("postgresql.conf")),
             database: PostgresqlSettings::DATABASE.into(),
+            restore: Vec::new(),
         };
         let context =
             EngineContext { plane: PlaneName::new(name).unwrap(), directory: home.join("agent") };

@@ -1,5 +1,6 @@
 //! Runs the engine against two real servers.
 
+mod administration;
 mod lab;
 
 use std::future::poll_fn;

@@ -1,7 +1,7 @@
-//! The conditions for alarms about databases: a fork, a server whose state cannot be read, and the
-//! lack of a guarantee for a failover.
+//! The conditions for alarms about databases: a fork, a server whose state cannot be read, an
+//! agent's concern, and the lack of a guarantee for a failover.
 
-use biplane_model::{DatabaseRole, GroupName, Reason, WallTime, reasons};
+use biplane_model::{ConcernKind, DatabaseRole, GroupName, Reason, WallTime, reasons};
 
 use super::conditions::Conditions;
 use crate::controller::view::database::DatabaseView;
@@ -36,9 +36,16 @@ fn conditions_of(group: &GroupName, database: &DatabaseView<'_>, all: &mut Condi
             add(format!("{FORK_OF}{name} on {plane}"), Some(plane), text);
         }
     }
-    // A group without a lease has the alarm `stuck`.
-    if !database.leased {
+    // A group without a lease has the alarm `stuck`. Maintenance has an end, and an operator.
+    if !database.leased || database.maintenance().is_some() {
         return;
+    }
+    let mut last = None;
+    for (plane, kind, text) in database.concerns() {
+        let alarms = matches!(kind, ConcernKind::Error | ConcernKind::Backup);
+        if alarms && last.replace((plane, kind)) != Some((plane, kind)) {
+            add(format!("{} of {name} on {plane}", kind.as_str()), Some(plane), text);
+        }
     }
     let adopted = database.status.adopted;
     let unread = database.fresh(primary).filter(|it| adopted && it.role == DatabaseRole::Unknown);

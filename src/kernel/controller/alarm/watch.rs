@@ -194,7 +194,9 @@ impl AlarmSources<'_> {
             reasons::follower_held(&group, leader, to)
         } else if holds.iter().all(own) {
             reasons::group_held_by_policy(&group, &why)
-        } else if let Some(to) = to.filter(|_| holds.iter().any(lacks_data) && target_up()) {
+        } else if let Some(to) = to.filter(|_| {
+            holds.iter().any(lacks_data) && ledger.maintenance(group).is_none() && target_up()
+        }) {
             reasons::data_group_held(&group, &why, &ledger.data_loss(group, to), &to)
         } else {
             reasons::group_held(&group, &why)

@@ -227,7 +227,8 @@ impl View {
         }
         let unreachable = self.unreachable(group, &to).filter(|_| to != home && !kind.injects());
         let waking = waking_warning(&self.ledger, group, &to);
-        let warnings = self.capacity_warning(group, &to).into_iter().chain(waking).collect();
+        let warnings = self.capacity_warning(group, &to).into_iter().chain(waking);
+        let warnings = warnings.chain(self.ledger.database_warnings(group)).collect();
         Some(DrillPlan {
             reasons: Reasons::of("obstacles", &obstacles),
             warnings,
@@ -316,7 +317,7 @@ impl View {
             State::Away if overdue && drill.data.is_some() => {
                 match awaited_row(&self.ledger, drill) {
                     Some(plane) => Some(format!("the test row on {plane}")),
-                    None => (self.ledger.against_fence(group, home, None)).map(|_| {
+                    None => self.ledger.against_handover(group, home).map(|_| {
                         format!("a standby on {home} that has the data: `biplane ready {group}`")
                     }),
                 }

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use biplane_model::{
-    Field, GroupName, HealthState, MaxLoss, MemberId, MemberName, PlaneName, ProbeKind, Reason,
-    Reasons, ServiceName, SiteName, WallTime, reasons, spoken_span, whole_ms,
+    ConcernKind, Field, GroupName, HealthState, MaxLoss, MemberId, MemberName, PlaneName,
+    ProbeKind, Reason, Reasons, ServiceName, SiteName, WallTime, reasons, spoken_span, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -480,15 +480,25 @@ impl<'a> Inspector<'a> {
             role(standby),
             lag.as_deref().unwrap_or("unknown")
         );
+        let concerns = database.concerns().filter_map(|(_, kind, text)| match kind {
+            // The lack of a guarantee names it.
+            ConcernKind::Loss => None,
+            ConcernKind::Error => Some(Finding::no(Database, text, "").quiet_if(true)),
+            ConcernKind::Backup | ConcernKind::Warning => Some(Finding::note(Database, text)),
+        });
         let limit = match database.guarantee() {
             Ok(MaxLoss::None) => "a failover loses no acknowledged write".to_owned(),
             Ok(limit) => format!("a failover loses at most the writes of the last {limit}"),
             Err(NoGuarantee { why, advice }) => {
                 let finding = Finding::no(Database, why, advice).quiet_if(true);
-                return vec![finding, Finding::note(Database, roles)];
+                return [finding, Finding::note(Database, roles)]
+                    .into_iter()
+                    .chain(concerns)
+                    .collect();
             }
         };
-        vec![Finding::ok(Database, roles), Finding::ok(Database, limit)]
+        let passed = [Finding::ok(Database, roles), Finding::ok(Database, limit)];
+        passed.into_iter().chain(concerns).collect()
     }
 
     /// Returns a finding if a gateway or driver would not learn of a new route or not follow it.

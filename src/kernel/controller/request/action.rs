@@ -2,9 +2,9 @@
 
 use crate::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
 use crate::ledger::{
-    ALARMS_SINCE, DATABASES_SINCE, DRILLS_SINCE, DrillCommand, EVIDENCE_SINCE, KINDS_SINCE,
-    LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE, RequestKey, ShiftCommand,
-    TOKENS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, CONCERNS_SINCE, DATABASES_SINCE, DRILLS_SINCE, DrillCommand, EVIDENCE_SINCE,
+    KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE, RequestKey,
+    ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
 };
 
 /// Returns the ruleset that every controller must support before this action can be logged.
@@ -35,6 +35,7 @@ pub(crate) fn required_ruleset(action: &Action) -> u32 {
         | Action::Certify { .. }
         | Action::RemoveHolder { .. } => LEASES_SINCE,
         Action::Database { .. } | Action::Rejoin { .. } => DATABASES_SINCE,
+        Action::Order { .. } => CONCERNS_SINCE,
         Action::RemoveGateway { .. } => WATCHED_SINCE,
         Action::Members { .. } => MEMBERS_SINCE,
         Action::Freeze { for_ms, abort, .. } if for_ms.is_some() || *abort => ALARMS_SINCE,
@@ -71,6 +72,7 @@ impl Action {
             | Self::Started { .. }
             | Self::Database { .. }
             | Self::Rejoin { .. }
+            | Self::Order { .. }
             | Self::Return { .. }
             | Self::RemoveHolder { .. }
             | Self::RemoveGateway { .. }

@@ -386,6 +386,9 @@ fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Co
         Action::Rejoin { group, fork, reason } => {
             Command::Rejoin { request, by, group, fork, reason }
         }
+        Action::Order { group, wish, reason } => {
+            Command::Order { request, by, group, wish, reason }
+        }
         Action::RemoveHolder { name, reason } => {
             Command::RemoveHolder { request, by, name, reason }
         }

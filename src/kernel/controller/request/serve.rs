@@ -168,6 +168,7 @@ impl Controller {
                 | Action::Started { .. }
                 | Action::Database { .. }
                 | Action::Rejoin { .. }
+                | Action::Order { .. }
                 | Action::Return { .. }
                 | Action::RemoveHolder { .. }
                 | Action::RemoveGateway { .. }

@@ -19,7 +19,7 @@ use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
 use crate::lease::Proof;
 use crate::ledger::{Evidence, FenceProof};
-use crate::switchover::{Event, Hook, Kind, State, Switchover};
+use crate::switchover::{Event, Hook, Kind, State, Step, Switchover};
 
 /// The health votes' verdict on the target of a switchover that is fencing.
 enum TargetHealth {
@@ -79,7 +79,7 @@ impl Driver<'_> {
                 self.steps.advance(self.out, id, Event::Resume, Reason::default());
             }
             State::Stuck if self.cx.ledger.is_starting_late(&switchover.group) => {
-                self.route_if_started(switchover);
+                let _ = self.route_if_started(switchover) || self.return_if_due(switchover);
             }
             State::Paused | State::Undone | State::Stuck | State::Overtaken => {}
         }
@@ -96,6 +96,10 @@ impl Driver<'_> {
         let Switchover { group, to, handover, .. } = switchover;
         if let Some(why) = self.cx.ledger.against_fence(group, to, handover.accepted_loss) {
             let why = reasons::hold_target_lacks_data(&why);
+            return self.steps.advance(self.out, id, Event::Abandon, why);
+        }
+        let unable = self.cx.ledger.against_takeover(group, to).filter(|_| switchover.graceful());
+        if let Some(why) = unable {
             return self.steps.advance(self.out, id, Event::Abandon, why);
         }
         let holds = self.cx.ledger.against_leaving(switchover);
@@ -273,12 +277,40 @@ impl Driver<'_> {
         runs
     }
 
+    /// Returns the time from which a planned move of a database stops waiting for the promotion. It
+    /// returns only once, so that it cannot interrupt a slow promotion again and again.
+    fn return_time(&mut self, switchover: &Switchover) -> Option<Moment> {
+        let (settings, _) = self.cx.ledger.database(&switchover.group)?;
+        let has_returned = switchover.steps.iter().any(|it| it.step == Step::Undoing);
+        if !switchover.graceful() || has_returned {
+            return None;
+        }
+        Some(match switchover.state {
+            State::Stuck => self.cx.now,
+            _ => self.fencing.opened_at(self.cx, switchover.id) + settings.within,
+        })
+    }
+
+    /// Takes the lease back from a standby that has not been promoted in time, if it does.
+    fn return_if_due(&mut self, switchover: &Switchover) -> bool {
+        let Switchover { id, group, to, .. } = switchover;
+        let is_due = self.return_time(switchover).is_some_and(|at| at <= self.cx.now)
+            && self.cx.ledger.may_return(switchover);
+        let Some((settings, status)) = self.cx.ledger.database(group).filter(|_| is_due) else {
+            return false;
+        };
+        let note = status.server(to).and_then(|server| server.note.as_ref());
+        let why = reasons::database_not_promoted(&settings.name, to, &settings.within, &note);
+        self.steps.advance(self.out, *id, Event::Undo, why);
+        true
+    }
+
     /// Waits for a holder on the target to start the service, then changes the route. If none
     /// starts in time, the switchover is stuck.
     fn drive_activating(&mut self, switchover: &Arc<Switchover>) {
         let Switchover { id, group, to, epoch, .. } = &**switchover;
         let (Some(lease), Some(epoch)) = (self.cx.ledger.tenure(group), *epoch) else { return };
-        if self.route_if_started(switchover) {
+        if self.route_if_started(switchover) || self.return_if_due(switchover) {
             return;
         }
         let (holders, _) = lease.acting(to, epoch);
@@ -286,16 +318,20 @@ impl Driver<'_> {
         let start = exclusive.map_or(limits::RECEIPT_LOST, |exclusive| exclusive.start);
         let due = self.fencing.opened_at(self.cx, *id) + start;
         if self.cx.now < due {
-            self.fencing.wait_until(*id, due);
+            let returns = self.return_time(switchover).filter(|at| *at > self.cx.now);
+            self.fencing.wait_until(*id, returns.map_or(due, |at| at.min(due)));
             return;
         }
         if mutants::active(Mutant::M142StartAwaitedForEver) {
             return;
         }
-        let who = if holders == 0 {
-            reasons::no_agent_registered()
-        } else {
-            reasons::no_holder_started(&holders)
+        let who = match self.cx.ledger.database(group) {
+            _ if holders == 0 => reasons::no_agent_registered(),
+            Some((settings, status)) => {
+                let note = status.server(to).and_then(|server| server.note.as_ref());
+                reasons::database_start_awaited(&settings.name, &note)
+            }
+            None => reasons::no_holder_started(&holders),
         };
         let note = reasons::activation_timed_out(&to, &epoch, &start, &who, &id);
         self.steps.advance(self.out, *id, Event::Strand, note);
@@ -305,6 +341,9 @@ impl Driver<'_> {
     /// proven stopped.
     fn drive_way_back(&mut self, switchover: &Arc<Switchover>, note: Reason) {
         match self.waits.fence_proof(self.cx, &switchover.group) {
+            Ok(proof) if self.cx.ledger.return_is_unproven(switchover) => {
+                self.await_proof_of_return(switchover, proof);
+            }
             Ok(proof) => {
                 self.steps.advance_with(
                     self.out,
@@ -319,6 +358,19 @@ impl Driver<'_> {
                 self.wait_for_holders(switchover, due);
             }
         }
+    }
+
+    /// Waits for the reports which show that the fenced target was never promoted. Without them, the
+    /// target gets the lease again, because it has every write in any case.
+    fn await_proof_of_return(&mut self, switchover: &Switchover, proof: FenceProof) {
+        let Switchover { id, group, from, to, .. } = switchover;
+        let Some((settings, _)) = self.cx.ledger.database(group) else { return };
+        let due = self.fencing.stopped_at(self.cx, *id) + settings.within;
+        if self.cx.now < due {
+            return self.fencing.wait_until(*id, due);
+        }
+        let note = reasons::database_return_given_up(to, from);
+        self.steps.advance_with(self.out, *id, Event::RetryActivating, None, Some(proof), note);
     }
 
     /// Waits for the holders until `due`. If leases never expire and a holder has not confirmed its

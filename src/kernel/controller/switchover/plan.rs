@@ -50,6 +50,7 @@ pub(crate) fn plan(
     let list = if *kind == Kind::Planned { &mut obstacles } else { &mut warnings };
     list.extend(unreachable.map(|why| why.to_string()));
     warnings.extend(cx.ledger.not_known_repaired(group, to).map(|it| it.to_string()));
+    warnings.extend(cx.ledger.database_warnings(group));
     let learned = soft.comparing.learned();
     warnings.extend(learned.capacity_warning(&cx.ledger, group, to).map(|it| it.to_string()));
     let advice = advice::now(&cx.ledger, learned, group).filter(|_| *to != route.plane);

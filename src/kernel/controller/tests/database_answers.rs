@@ -74,8 +74,15 @@ fn tell(f: &mut Fixture, at: &str, state: DatabaseState, replication: Option<Rep
 fn tell_primary(f: &mut Fixture, guarantee: Option<MaxLoss>, lag_ms: Option<u64>) {
     let (_, epoch) = f.cx.ledger.tenure(&shop()).unwrap().active().unwrap();
     let history = "first".to_owned();
-    let replication =
-        ReplicationReport { epoch, guarantee, history, position: 90, lag_ms, age_ms: lag_ms };
+    let replication = ReplicationReport {
+        epoch,
+        guarantee,
+        history,
+        position: 90,
+        lag_ms,
+        age_ms: lag_ms,
+        is_partial: false,
+    };
     tell(f, "east", state(DatabaseRole::Primary), Some(replication));
 }
 
@@ -112,6 +119,20 @@ fn guarantee_is_shown_only_while_a_failover_would_pass_the_data_check() {
     assert!(f.cx.ledger.against_fence(&shop(), &plane("west"), None).is_some());
     assert_eq!(summary(&f).guarantee, None);
     assert!(why(&f).contains("it is rejoining"), "{}", why(&f));
+}
+
+#[test]
+fn errors_and_holes_in_the_archive_raise_alarms_and_warnings_do_not() {
+    use biplane_model::{Concern, ConcernKind};
+    let mut f = replicating();
+    let concerns = ConcernKind::ALL[1..].iter().map(|it| Concern::new(*it, it.as_str(), "act"));
+    let state = DatabaseState { concerns: concerns.collect(), ..state(DatabaseRole::Standby) };
+    tell(&mut f, "west", state, None);
+    let mut all = Conditions::default();
+    conditions_of_databases(&f.cx.ledger, f.cx.wall_now(), &mut all);
+    let texts: Vec<_> = all.0.values().map(|it| it.text.to_string()).collect();
+    assert_eq!(texts, ["web on west: backup; act", "web on west: error; act"]);
+    assert_eq!(summary(&f).guarantee, Some(TEN_SECONDS), "a failover may still try");
 }
 
 #[test]

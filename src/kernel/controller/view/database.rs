@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_model::{
-    DatabaseRole, DatabaseState, EngineKind, Field, Fork, GroupName, MaxLoss, PlaneName, Reason,
-    ServiceName, WallTime, reasons,
+    Concern, ConcernKind, DatabaseRole, DatabaseState, EngineKind, Field, Fork, GroupName, MaxLoss,
+    PlaneName, Reason, ServiceName, WallTime, reasons,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::lease::{Database, DatabaseReport};
-use crate::ledger::{DatabaseStatus, Ledger, Logged};
+use crate::lease::{Database, DatabaseReport, OrderKind};
+use crate::ledger::{DatabaseStatus, GivenOrder, Ledger, Logged};
 use crate::switchover::DataLoss;
 
 /// The age from which a report is stale. Agents report at least every 10 s.
@@ -42,6 +42,27 @@ pub struct DatabaseSummary {
     /// The standby's lag in milliseconds. Absent if the primary's agent has not measured it lately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_ms: Option<u64>,
+    /// The maintenance in force, or a restart or rebuild that has not been carried out yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<OrderSummary>,
+}
+
+/// An operator's order to the agents of a database.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct OrderSummary {
+    pub kind: OrderKind,
+    /// The plane of the server. Absent for both servers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plane: Option<PlaneName>,
+    /// The operator.
+    pub by: String,
+    pub reason: String,
+    /// The time at which it ends by itself.
+    pub until: WallTime,
+    /// The planes whose agents have not confirmed it yet.
+    pub unconfirmed: Vec<PlaneName>,
 }
 
 /// One database server, as its agent last reported it.
@@ -68,6 +89,9 @@ pub struct ServerSummary {
     /// be out of date.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_since: Option<WallTime>,
+    /// The problems that its agent has found, the worst first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub concerns: Vec<Concern>,
 }
 
 impl DatabaseSummary {
@@ -143,6 +167,20 @@ impl<'a> DatabaseView<'a> {
         Some(&logged.report.state)
     }
 
+    /// Returns the concerns in both agents' recent reports, each with its plane and its description.
+    pub(crate) fn concerns(self) -> impl Iterator<Item = (&'a PlaneName, ConcernKind, Reason)> {
+        [self.primary, self.standby].into_iter().flat_map(move |plane| {
+            self.fresh(plane).into_iter().flat_map(|it| &it.concerns).map(move |it| {
+                let text = reasons::database_concern(&self.settings.name, plane, &it.to_string());
+                (plane, it.kind, text)
+            })
+        })
+    }
+
+    pub(crate) fn maintenance(&self) -> Option<Reason> {
+        self.ledger.maintenance(self.group)
+    }
+
     pub(crate) fn lag_ms(&self) -> Option<u64> {
         self.status.replication.as_ref().filter(|it| !self.is_stale(it))?.report.lag_ms
     }
@@ -152,6 +190,9 @@ impl<'a> DatabaseView<'a> {
         let given = self.status.replication.as_ref().and_then(|it| it.report.guarantee);
         let loss = self.ledger.data_loss(self.group, self.standby);
         let passes = loss.is_some_and(|it| it.is_within(self.settings.max_loss));
+        if let Some(why) = self.maintenance() {
+            return Err(NoGuarantee { why, advice: "" });
+        }
         given.filter(|_| self.leased && self.status.adopted && passes).ok_or_else(|| {
             let mut found = self.obstacle();
             let commits_alone = self
@@ -175,6 +216,9 @@ impl<'a> DatabaseView<'a> {
         if !self.status.adopted {
             let note = self.fresh(primary).and_then(|server| server.note.as_ref());
             return no(reasons::data_not_adopted(name, primary, &note), "");
+        }
+        if let Some((.., why)) = self.concerns().find(|(_, kind, _)| *kind == ConcernKind::Loss) {
+            return no(why, "");
         }
         let start = "start `biplane agent` there; if it runs, its log says what fails";
         let Some(server) = self.fresh(standby) else {
@@ -253,8 +297,21 @@ impl<'a> DatabaseView<'a> {
             synchronous: state.synchronous,
             note: state.note,
             fork: state.fork,
+            concerns: state.concerns,
             stale_since: logged.filter(|it| self.is_outdated(it)).map(|it| it.wall),
         }
+    }
+
+    fn order_summary(&self) -> Option<OrderSummary> {
+        let GivenOrder { order, by, reason, until } = self.status.order.clone()?;
+        let is_unconfirmed = |plane: &&PlaneName| {
+            order.is_for(plane)
+                && self.status.server(plane).is_none_or(|it| it.obeyed != Some(order.index))
+        };
+        let unconfirmed = [self.primary, self.standby].into_iter().filter(is_unconfirmed);
+        let unconfirmed = unconfirmed.cloned().collect();
+        let (kind, plane, until) = (order.kind, order.plane, until.wall);
+        Some(OrderSummary { kind, plane, by, reason, until, unconfirmed })
     }
 
     pub(crate) fn summary(&self) -> DatabaseSummary {
@@ -269,6 +326,7 @@ impl<'a> DatabaseView<'a> {
             guarantee: guarantee.as_ref().ok().copied(),
             no_guarantee: guarantee.err().map(|it| it.why.to_string()),
             lag_ms: self.lag_ms(),
+            order: self.order_summary(),
         }
     }
 }

@@ -136,6 +136,11 @@ impl AgentGroup {
         self.hook.map(|(hook, _)| hook)
     }
 
+    fn is_left_alone(&self) -> bool {
+        let database = self.entry.as_ref().and_then(|entry| entry.database.as_ref());
+        database.is_some_and(|it| it.leaves_alone(self.hold.plane()))
+    }
+
     /// Records the result of `AgentOutput::ReadState`.
     pub(super) fn on_state(&mut self, state: DatabaseState) {
         let running = self.running_hook();
@@ -157,7 +162,7 @@ impl AgentGroup {
     /// Draws the conclusions from the server's state. It must precede `act`, which then starts or
     /// stops the service.
     pub(super) fn review_database(&mut self, now: Moment) {
-        let running = self.running_hook();
+        let (running, is_left_alone) = (self.running_hook(), self.is_left_alone());
         let Some(server) = &mut self.server else { return };
         let role = server.role(running);
         let seq = server.reporter.seq();
@@ -167,6 +172,8 @@ impl AgentGroup {
                 server.restart_at = None;
                 let guarantor = server.guarantor.get_or_insert_with(|| Guarantor::new(epoch));
                 match (role, self.entry.as_ref().zip(database)) {
+                    // The lease goes on, so that the administrator can stop and start the server.
+                    _ if is_left_alone => guarantor.withdraw(seq),
                     // A synchronous primary acknowledges nothing without the standby, however slow
                     // it is.
                     (Some(DatabaseRole::Unresponsive), _)
@@ -180,10 +187,10 @@ impl AgentGroup {
                         ),
                         settings,
                     ) => match settings {
-                        Some((entry, database)) => {
+                        Some((entry, database)) if !database.is_in_maintenance() => {
                             guarantor.review(database.max_loss, entry.length, seq, now);
                         }
-                        None => guarantor.withdraw(seq),
+                        Some(_) | None => guarantor.withdraw(seq),
                     },
                     (Some(_), _) => {
                         let waits = guarantor.binding().is_some();
@@ -237,7 +244,7 @@ impl AgentGroup {
         let idle = self.cleared && self.hold.phase() == (Phase::Stopped {});
         let fence = self.entry.as_ref().and_then(|entry| entry.fence.as_ref());
         let fence = fence.filter(|_| idle).map(|fence| fence.index);
-        let stands_by = idle && self.stands_by();
+        let stands_by = idle && self.stands_by() && !self.is_left_alone();
         let Some(server) = &mut self.server else { return };
         if server.quiet.map(|(index, _)| index) != fence {
             server.quiet = fence.map(|index| (index, now));
@@ -299,7 +306,11 @@ impl AgentGroup {
             return;
         };
         let waits = server.commits_wait;
-        let wanted = guarantor.wants_synchronous(database.max_loss, entry.length, waits, now);
+        let wanted = if database.is_in_maintenance() {
+            waits && guarantor.binding().is_some()
+        } else {
+            guarantor.wants_synchronous(database.max_loss, entry.length, waits, now)
+        };
         let (hook, reason) = match (waits, wanted) {
             (false, true) if role == DatabaseRole::Primary => {
                 (HookKind::Synchronous, "the standby has caught up")
@@ -313,7 +324,7 @@ impl AgentGroup {
 
     /// Returns why the database makes this plane unhealthy, if it does.
     pub(super) fn database_problem(&self, now: Moment) -> Option<&'static str> {
-        let server = self.server.as_ref()?;
+        let server = self.server.as_ref().filter(|_| !self.is_left_alone())?;
         match (self.hold.phase(), server.state.role) {
             (Phase::Acting { .. }, DatabaseRole::Unresponsive) => {
                 Some("the database does not answer")

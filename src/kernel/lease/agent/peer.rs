@@ -1,7 +1,7 @@
 //! The exchange between the two agents of a database. The primary's agent learns the standby's
 //! position. With `on_loss = "peer"`, it also gets its lease renewed while no controller answers.
 
-use biplane_model::Moment;
+use biplane_model::{ConcernKind, Moment};
 
 use super::Agent;
 use super::database::POLL_INTERVAL;
@@ -19,7 +19,8 @@ impl Agent {
     /// `None` if this agent has no database in that group.
     pub fn answer_peer(&mut self, request: PeerRequest, now: Moment) -> Option<PeerReply> {
         let held = self.groups.get_mut(&request.group)?;
-        let state = held.server.as_ref()?.state.clone();
+        let mut state = held.server.as_ref()?.state.clone();
+        state.concerns.retain(|it| it.kind == ConcernKind::Loss);
         let promised = request.renewal.as_ref().is_some_and(|renewal| held.promise(renewal, now));
         Some(PeerReply { request, promised, state })
     }

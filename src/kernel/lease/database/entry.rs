@@ -6,6 +6,8 @@ use std::time::Duration;
 use biplane_model::{Address, EngineKind, MaxLoss, PlaneName, ServiceName, millis};
 use serde::{Deserialize, Serialize};
 
+use super::order::{DatabaseOrder, OrderKind};
+
 /// A group's database, as its agents see it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -39,4 +41,23 @@ pub struct DatabaseEntry {
     /// The id of the drill in progress, for which each primary writes a test row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<String>,
+    /// The operator's order in force.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<DatabaseOrder>,
+}
+
+impl DatabaseEntry {
+    fn maintenance(&self) -> Option<&DatabaseOrder> {
+        self.order.as_ref().filter(|order| order.kind == OrderKind::Maintenance)
+    }
+
+    /// Returns whether either server is in maintenance. The database then does not move.
+    pub fn is_in_maintenance(&self) -> bool {
+        self.maintenance().is_some()
+    }
+
+    /// Returns whether the server on `plane` is left to its administrator.
+    pub fn leaves_alone(&self, plane: &PlaneName) -> bool {
+        self.maintenance().is_some_and(|order| order.is_for(plane))
+    }
 }

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{DatabaseRole, DatabaseState, Epoch, MaxLoss, Moment, whole_ms};
+use biplane_model::{ConcernKind, DatabaseRole, DatabaseState, Epoch, MaxLoss, Moment, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::report::{DatabaseReport, ReplicationReport};
@@ -52,13 +52,24 @@ pub(crate) struct Guarantor {
     /// The newest covered sample.
     covered: Option<Sample>,
     guarantee: Guarantee,
+    /// Whether the primary, or the standby, last had a concern of the kind `loss`.
+    #[serde(default)]
+    primary_loses: bool,
+    #[serde(default)]
+    standby_loses: bool,
 }
 
 impl Guarantor {
     pub(crate) const fn new(epoch: Epoch) -> Self {
-        let history = String::new();
-        let pending = VecDeque::new();
-        Self { epoch, history, pending, covered: None, guarantee: Guarantee::None }
+        Self {
+            epoch,
+            history: String::new(),
+            pending: VecDeque::new(),
+            covered: None,
+            guarantee: Guarantee::None,
+            primary_loses: false,
+            standby_loses: false,
+        }
     }
 
     pub(crate) const fn epoch(&self) -> Epoch {
@@ -69,6 +80,7 @@ impl Guarantor {
     /// reached the log, so it starts with a withdrawal.
     pub(crate) fn for_successor(&self, max_loss: MaxLoss) -> Self {
         let mut next = Self { history: self.history.clone(), ..Self::new(self.epoch) };
+        (next.primary_loses, next.standby_loses) = (self.primary_loses, self.standby_loses);
         next.covered = self.covered.map(|sample| Sample { synchronous: false, ..sample });
         let synchronous = (max_loss == MaxLoss::None).then_some(MaxLoss::None);
         if let Some(limit) = self.binding().or(synchronous) {
@@ -103,6 +115,7 @@ impl Guarantor {
 
     /// Records the state of the primary, which was read after `at`.
     pub(crate) fn sample(&mut self, at: Moment, state: &DatabaseState) {
+        self.primary_loses = state.concern(ConcernKind::Loss).is_some();
         let Some(position) = state.position else { return };
         if self.history != state.history {
             self.history.clone_from(&state.history);
@@ -127,10 +140,15 @@ impl Guarantor {
         if standby.role != DatabaseRole::Standby {
             return;
         }
+        self.standby_loses = standby.concern(ConcernKind::Loss).is_some();
         let covers = |sample: &mut Sample| standby.covers(&self.history, sample.position);
         while let Some(sample) = self.pending.pop_front_if(covers) {
             self.covered = Some(sample);
         }
+    }
+
+    const fn is_partial(&self) -> bool {
+        self.primary_loses || self.standby_loses
     }
 
     fn age(&self, now: Moment) -> Duration {
@@ -152,7 +170,7 @@ impl Guarantor {
     /// Gives or withdraws the guarantee of a running primary. `seq` is that of the last report.
     pub(crate) fn review(&mut self, max_loss: MaxLoss, lease: Duration, seq: u64, now: Moment) {
         let waits = self.covered.is_some_and(|covered| covered.synchronous);
-        let possible = max_loss != MaxLoss::None || waits;
+        let possible = (max_loss != MaxLoss::None || waits) && !self.is_partial();
         if let Guarantee::Given(limit) = self.guarantee {
             if limit != max_loss || !possible || self.age(now) >= Self::patience(limit, lease) {
                 self.withdraw(seq);
@@ -215,6 +233,7 @@ impl Guarantor {
             position: self.covered.map_or(0, |covered| covered.position),
             lag_ms: lag.map(whole_ms),
             age_ms: self.covered.map(|covered| whole_ms(now.since(covered.at))),
+            is_partial: self.is_partial(),
         }
     }
 }

@@ -10,17 +10,20 @@
 //! - `state`: what an engine, or the `state` hook, says about one server.
 //! - `report`: what an agent tells the controllers.
 //! - `entry`: what the controllers tell the agents.
+//! - `order`: what operators tell the agents.
 //! - `peer`: what the two agents tell each other.
 //! - `guarantee`: when the primary's agent gives and withdraws its guarantee.
 
 mod entry;
 mod guarantee;
+mod order;
 mod peer;
 mod report;
 mod settings;
 
 pub use entry::DatabaseEntry;
 pub(super) use guarantee::Guarantor;
+pub use order::{DatabaseOrder, OrderKind, OrderWish};
 pub use peer::{PeerReply, PeerRequest};
 pub use report::{DatabaseReport, ReplicationReport};
 pub use settings::{Database, Rejoin};

@@ -53,4 +53,7 @@ pub struct ReplicationReport {
     /// The time from `position` to this report, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub age_ms: Option<u64>,
+    /// Whether a server has a concern of the kind `loss`. Positions then bound no loss.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_partial: bool,
 }

@@ -60,6 +60,7 @@ fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::RemoveGateway { request, by, .. }
         | Command::RemoveHolder { request, by, .. }
         | Command::Rejoin { request, by, .. }
+        | Command::Order { request, by, .. }
         | Command::AbortDrill { request, by, .. }
         | Command::Certify { request, by, .. } => Some((*request, by)),
         Command::Members(MemberCommand::Step { .. } | MemberCommand::Release { .. })

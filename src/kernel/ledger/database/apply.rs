@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use biplane_model::{DATABASE_TEXT, DatabaseRole, Fork, GroupName, PlaneName, reasons};
 
+use super::order::review_order;
 use super::state::{DatabaseKey, DatabaseStatus, Logged};
 use crate::lease::limits::MARKS;
 use crate::lease::{
@@ -13,10 +14,10 @@ use crate::lease::{
 };
 use crate::ledger::author::shortened;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, Cluster, EventKind, Outcome, RefusalReason};
+use crate::ledger::{Applied, CONCERNS_SINCE, Cluster, EventKind, Outcome, RefusalReason};
 
 /// Changes the state of a group's database, and tells its agents if that concerns them.
-fn change(
+pub(super) fn change(
     ledger: &mut Ledger,
     entry: &mut Entry,
     group: &GroupName,
@@ -103,6 +104,7 @@ pub(crate) fn lease_began(
             status.replication.iter_mut().for_each(|it| it.report.guarantee = None);
             status.discard = None;
         });
+        review_order(ledger, entry, group);
     }
 }
 
@@ -116,6 +118,11 @@ pub(crate) fn report(
 ) -> Outcome {
     if let Err(why) = check_report(ledger, holder, &group, &report) {
         return Outcome::Leases { refused: BTreeMap::from([(group, why)]) };
+    }
+    if ledger.ruleset() < CONCERNS_SINCE {
+        // A controller of an older version does not read these fields.
+        (report.state.concerns, report.state.obeyed) = (Vec::new(), None);
+        report.replication.iter_mut().for_each(|it| it.is_partial = false);
     }
     report.state = report.state.bounded();
     report.marks = report.marks.into_iter().take(MARKS).collect();
@@ -149,6 +156,7 @@ pub(crate) fn report(
         let plane = report.plane.clone();
         status.servers.insert(plane, Logged { report, holder: holder.clone(), at, wall });
     });
+    review_order(ledger, entry, &group);
     Outcome::Leases { refused: BTreeMap::new() }
 }
 

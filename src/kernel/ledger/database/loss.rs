@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{DatabaseRole, GroupName, MaxLoss, PlaneName, Reason, reasons, whole_ms};
+use biplane_model::{
+    ConcernKind, DatabaseRole, GroupName, MaxLoss, PlaneName, Reason, reasons, whole_ms,
+};
 
 use super::state::DatabaseStatus;
 use crate::lease::{Fence, GroupLease};
-use crate::ledger::{DATABASES_SINCE, Ledger};
+use crate::ledger::{CONCERNS_SINCE, DATABASES_SINCE, Ledger};
 use crate::switchover::{AcceptedLoss, DataLoss, Switchover};
 
 /// The lag, in milliseconds, up to which a standby probably has every write of a primary that has
@@ -18,14 +20,23 @@ impl Ledger {
     /// Returns what the group's database would lose if `to` were promoted now, or `None` if the
     /// group has no database.
     pub fn data_loss(&self, group: &GroupName, to: &PlaneName) -> Option<DataLoss> {
+        let loss = self.data_loss_with_lag(group, to)?;
+        // The lag is no estimate: a primary that is cut off writes on until its lease ends.
+        let estimate_ms = loss.estimate_ms.filter(|_| self.ruleset() < CONCERNS_SINCE);
+        Some(DataLoss { estimate_ms, ..loss })
+    }
+
+    fn data_loss_with_lag(&self, group: &GroupName, to: &PlaneName) -> Option<DataLoss> {
         let (_, status) = self.database(group)?;
         let lease = self.tenure(group)?;
-        let proven = lease.fence_standing().is_some_and(|fence| has_all(status, fence, to));
+        let is_partial = status.replication.as_ref().is_some_and(|it| it.report.is_partial);
+        let fence = lease.fence_standing().filter(|_| !is_partial);
+        let proven = fence.is_some_and(|fence| has_all(status, fence, to));
         if proven || !status.adopted || had_last_lease(lease, to) {
             return Some(DataLoss { bound: Some(MaxLoss::None), ..DataLoss::default() });
         }
         let restored = lease.fence_standing().is_some_and(|fence| fence.restored.is_some());
-        let Some(logged) = status.replication.as_ref().filter(|_| !restored) else {
+        let Some(logged) = status.replication.as_ref().filter(|_| !restored && !is_partial) else {
             return Some(DataLoss::default());
         };
         let replication = &logged.report;
@@ -68,6 +79,9 @@ impl Ledger {
         let Some((settings, status)) = self.database(group) else {
             return self.against_fence_by_hook(group, to, accepted);
         };
+        if let Some(why) = self.maintenance(group) {
+            return Some(why);
+        }
         let role = |plane| status.server(plane).map(|server| server.role);
         if !status.adopted {
             // No agent promotes a server yet, so the lease can only move to where the primary is.
@@ -81,7 +95,7 @@ impl Ledger {
         if running == 0 && was_never_promoted(status, from, to) {
             return None;
         }
-        let loss = self.data_loss(group, to)?;
+        let loss = self.data_loss_with_lag(group, to)?;
         let replication = status.replication.as_ref().map(|logged| &logged.report);
         let guaranteed = replication.is_some_and(|it| it.guarantee.is_some());
         // The fence takes nothing from users here, and yields the final position as a proof.
@@ -90,6 +104,9 @@ impl Ledger {
         if (guaranteed && loss.is_within(settings.max_loss)) || halted || loss.is_accepted(accepted)
         {
             return None;
+        }
+        if let Some((plane, concern)) = status.concern(ConcernKind::Loss) {
+            return Some(reasons::database_concern(&settings.name, plane, &concern.to_string()));
         }
         Some(match (role(to), loss.estimate_ms) {
             (None, _) => reasons::database_target_silent(&settings.name, &to),
@@ -146,7 +163,11 @@ fn had_last_lease(lease: &GroupLease, plane: &PlaneName) -> bool {
 
 /// Returns whether the stopped server on `to` wrote the history that `from` is still on. A promotion
 /// begins a new history, so `from` has no write of its own.
-fn was_never_promoted(status: &DatabaseStatus, from: &PlaneName, to: &PlaneName) -> bool {
+pub(super) fn was_never_promoted(
+    status: &DatabaseStatus,
+    from: &PlaneName,
+    to: &PlaneName,
+) -> bool {
     let (Some((last, history)), Some(source), Some(target)) =
         (&status.last_primary, status.server(from), status.server(to))
     else {

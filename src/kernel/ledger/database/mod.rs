@@ -2,4 +2,6 @@
 
 pub(super) mod apply;
 pub(super) mod loss;
+pub(super) mod order;
 pub(super) mod state;
+pub(super) mod takeover;

@@ -3,9 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_model::{DatabaseState, GroupName, LedgerTime, PlaneName, WallTime};
+use biplane_model::{
+    Concern, ConcernKind, DatabaseState, GroupName, LedgerTime, PlaneName, WallTime,
+};
 use serde::{Deserialize, Serialize};
 
+use super::order::GivenOrder;
 use crate::lease::{Database, DatabaseEntry, DatabaseReport, Holder, ReplicationReport};
 use crate::ledger::Ledger;
 
@@ -35,12 +38,20 @@ pub struct DatabaseStatus {
     pub promise: Duration,
     /// See [`DatabaseEntry::discard`].
     pub discard: Option<String>,
+    /// The operator's order in force. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<GivenOrder>,
 }
 
 impl DatabaseStatus {
     /// Returns the last reported state of a plane's server.
     pub fn server(&self, plane: &PlaneName) -> Option<&DatabaseState> {
         Some(&self.servers.get(plane)?.report.state)
+    }
+
+    /// Returns the first concern of a kind on either server, with that server's plane.
+    pub fn concern(&self, kind: ConcernKind) -> Option<(&PlaneName, &Concern)> {
+        self.servers.iter().find_map(|(plane, it)| Some((plane, it.report.state.concern(kind)?)))
     }
 }
 
@@ -68,6 +79,7 @@ impl Ledger {
             adopted: status.adopted,
             discard: status.discard.clone(),
             drill: drill.map(|it| it.id.to_string()),
+            order: status.order.as_ref().map(|it| it.order.clone()),
         })
     }
 }

@@ -122,7 +122,7 @@ pub(super) fn next_of_due(
     home_down: bool,
 ) -> Option<NextDrillStep> {
     let against =
-        drill.data.as_ref().and_then(|_| ledger.against_fence(&drill.group, &drill.home, None));
+        drill.data.as_ref().and_then(|_| ledger.against_handover(&drill.group, &drill.home));
     let next = match against {
         None => (!home_down).then_some(NextDrillStep::Return),
         Some(why) => (due + limits::STANDBY_WITHIN <= ledger.time)

@@ -156,7 +156,7 @@ fn waits_for_standby(ledger: &Ledger, evacuation: &Evacuation, group: &GroupName
     let to = ledger.settings.other_plane(&evacuation.plane);
     ledger.database(group).is_some()
         && ledger.time < evacuation.began.at + limits::EVACUATION_STANDBY_WAIT
-        && to.is_some_and(|to| ledger.against_fence(group, to, None).is_some())
+        && to.is_some_and(|to| ledger.against_handover(group, to).is_some())
 }
 
 fn end_evacuation(ledger: &mut Ledger, entry: &mut Entry, id: EvacuationId) {

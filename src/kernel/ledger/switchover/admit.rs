@@ -184,8 +184,15 @@ fn against_move(
     {
         against.push(RefusalReason::AlreadyThere(to.clone()));
     }
-    let holds = holds_against(ledger, moved, kind, accepted);
+    let mut holds = holds_against(ledger, moved, kind, accepted);
+    if let Some(why) = ledger.maintenance(group) {
+        // The advice for this hold is to accept a loss, which ends no maintenance.
+        holds.retain(|hold| !matches!(hold, Hold::TargetLacksData(_)));
+        against.push(RefusalReason::Database(why));
+    }
     against.extend(holds.into_iter().map(|hold| RefusalReason::Held(vec![hold])));
+    let unable = ledger.against_takeover(group, to).filter(|_| kind == Kind::Planned);
+    against.extend(unable.map(RefusalReason::Database));
     against
 }
 

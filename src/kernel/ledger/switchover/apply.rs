@@ -266,6 +266,11 @@ pub(super) fn take_step(
             note_votes(ledger, id, question, group);
             ledger.switchovers.change(id, |s| s.epoch = Some(epoch));
         }
+        Event::Undo if ledger.may_return(&switchover) => {
+            fence_group(ledger, entry, group)?;
+            ledger.switchovers.change(id, |s| s.epoch = None);
+        }
+        Event::Undo if state == State::Activating => return Err(RefusalReason::NotNow(state)),
         Event::Undo => {
             check_way_back(ledger, &switchover)?;
             // An exclusive group is routed back later, when its plane is activated again.
@@ -274,8 +279,19 @@ pub(super) fn take_step(
             }
         }
         Event::UndoRouted if exclusive => {
+            if ledger.return_is_unproven(&switchover) {
+                return Err(RefusalReason::Behind(reasons::database_loss_unknown(from)));
+            }
             let epoch = open_plane(ledger, entry, group, from, proof)?;
             route_to(ledger, entry, group, from, Some(epoch), Kind::Planned);
+            ledger.switchovers.change(id, |s| s.handover.data = None);
+        }
+        Event::RetryActivating if ledger.is_returning(&switchover) => {
+            let epoch = open_plane(ledger, entry, group, to, proof)?;
+            ledger.switchovers.change(id, |s| s.epoch = Some(epoch));
+        }
+        Event::RetryActivating if state == State::Undoing => {
+            return Err(RefusalReason::NotNow(state));
         }
         Event::Resume => check_resume(ledger, &switchover)?,
         Event::Precheck

@@ -69,6 +69,9 @@ pub(crate) fn intervene(
             (Some(retried(&switchover)?), reasons::operator_retried(&by, &reason))
         }
         Intervention::Skip => (None, reasons::operator_skipped(&by, &reason)),
+        Intervention::Abort if ledger.may_return(&switchover) => {
+            (Some(Event::Undo), reasons::operator_aborted(&by, &reason))
+        }
         Intervention::Abort => {
             (Some(abort_event(&switchover)?), reasons::operator_aborted(&by, &reason))
         }

@@ -1,6 +1,10 @@
 //! Tests of databases: which reports let a switchover stop the primary and promote the standby.
 
 mod moves;
+mod orders;
+mod takeovers;
+
+pub(super) use orders::story_of_orders;
 
 use biplane_model::{Address, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss};
 
@@ -55,6 +59,7 @@ fn primary(guarantee: Option<MaxLoss>, lag_ms: u64) -> DatabaseReport {
         position: 90,
         lag_ms: Some(lag_ms),
         age_ms: Some(lag_ms),
+        is_partial: false,
     };
     DatabaseReport { replication: Some(replication), ..server("east", DatabaseRole::Primary, 100) }
 }
@@ -81,6 +86,13 @@ impl TestLedger {
         let mut book = Self::unadopted(rejoin);
         assert_eq!(book.tell(server("west", DatabaseRole::Standby, 90)), None);
         assert_eq!(book.tell(primary(Some(FIVE_SECONDS), 250)), None);
+        book
+    }
+
+    /// Like `replicating`, under the ruleset that has concerns and orders.
+    fn with_concerns() -> Self {
+        let mut book = Self::replicating(Rejoin::Ask);
+        book.log(vec![Command::Raise { ruleset: CONCERNS_SINCE }]);
         book
     }
 

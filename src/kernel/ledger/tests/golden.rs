@@ -278,6 +278,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     members::story_of_members(&mut each);
     ruleset_12::story_of_rewinds(&mut each);
     databases::story_of_databases(&mut each);
+    databases::story_of_orders(&mut each);
     users::story_of_users(&mut each);
     trials::story_of_trials(&mut each);
     wakings::story_of_wakings(&mut each);
@@ -319,6 +320,7 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Return { .. } => "return",
         Command::Database { .. } => "database",
         Command::Rejoin { .. } => "rejoin",
+        Command::Order { .. } => "order",
         Command::RemoveHolder { .. } => "remove-holder",
         Command::ForgetSeats { .. } => "forget-seats",
         Command::Dissolve { .. } => "dissolve",

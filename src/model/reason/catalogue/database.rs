@@ -3,20 +3,40 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
+    database_cannot_take_over(why) = "the standby cannot take over in time: {why}";
     database_catch_up_timed_out(within_ms, why) = "replication lag: after {within_ms:span} {why}";
+    database_concern(name, plane, concern) = "{name} on {plane}: {concern}";
+    database_engine_takes_no_order(name, engine) =
+        "Biplane restarts and rebuilds only PostgreSQL and MySQL servers, and the engine of {name} is `{engine}`";
+    database_forked_is_not_rebuilt(name, plane) =
+        "{name} on {plane} has transactions that the primary lacks: run `biplane database rejoin {name}` first";
+    database_in_maintenance(name, plane, until, by, reason) =
+        "{name}[ on {plane}] is in maintenance until {until:time}, by {by}[ ({reason})]; `biplane database maintain {name} --end` ends it";
     database_loss_unknown(plane) = "there is no evidence of which writes {plane} has";
+    database_maintenance_began(by, name, plane, until, reason) =
+        "{by} puts {name}[ on {plane}] into maintenance until {until:time}[: {reason}]";
     database_may_lose(plane, bound) = "{plane} may lack the writes of up to {bound}";
     database_missing(group) = "{group} has no database: add it under `databases` in the cluster file";
     database_no_such_fork(name) = "no server of {name} has this fork, or it has changed since";
     database_not_adopted(name, plane) = "no agent has run the primary of {name} on {plane} yet";
+    database_not_promoted(name, plane, within_ms, note) =
+        "{name} on {plane} did not take over within {within_ms:span}[ ({note})]";
     database_old_report() = "a newer report about this server is in the log";
+    database_order_ended(order, name, by) = "the {order} of {name} has ended[, by {by}]";
+    database_order_given(by, order, name, plane, reason) = "{by} orders a {order} of {name} on {plane}[: {reason}]";
+    database_order_lapsed(order, name) = "the time for the {order} of {name} is over";
+    database_order_pending(order, name, plane) = "the {order} of {name}[ on {plane}] has not been carried out yet";
+    database_order_waits(name, why) = "{name} takes no order now: {why}";
     database_rejoin_allowed(by, name, plane, reason) =
         "{by} allows {name} on {plane} to discard the transactions that the primary lacks[: {reason}]";
+    database_return_given_up(plane, other) =
+        "{plane} may have accepted writes, so the move continues instead of returning to {other}";
     database_second_agent(other) =
         "a database has one agent on each plane, and {other} is registered there: if its host is off for good, run \
          `biplane holder remove {other}`"
         => "a database has one agent on each plane, and {other} is registered there: if its host is off for good, run \
             `biplane agent remove {other}`";
+    database_start_awaited(name, note) = "{name} has not become the primary there[ ({note})]: correct that";
     database_target_behind(name, plane, lag_ms, max_loss) =
         "{name} on {plane} was {lag_ms:lag} behind, and its primary cannot guarantee max_loss ({max_loss})";
     database_target_no_standby(name, plane, role) = "{name} on {plane} is not a standby: it is {role}";

@@ -90,6 +90,7 @@ impl PeerAsker {
             _ => {}
         }
         let mut reply = reply.ok()?;
+        locked(&self.database.review).see_standby(&reply.state);
         if let (Some(gate), Some(renewal), true) = (&self.gate, request.renewal, reply.promised) {
             reply.promised = !gate.grant(vec![renewal]).await.is_empty();
         }

@@ -87,7 +87,8 @@ async fn check(
         format!("the cluster file and agent.toml both say \"{}\"", cluster.engine.as_str());
     let mut findings = vec![finding(Severity::Ok, engine, "")];
     findings.extend(check_listener(settings, cluster));
-    findings.push(check_role(settings, entry, cluster.adopted, &database.state().await));
+    let state = database.state().await;
+    findings.push(check_role(settings, entry, cluster.adopted, &state));
     let engine = settings.databases.get(group).and_then(|own| own.engine.as_ref());
     if let Some(EngineSettings::Patroni(patroni)) = engine {
         findings.extend(check_other_controllers(patroni.api.len(), entry.keep));
@@ -96,6 +97,9 @@ async fn check(
         Some(engine) => findings.extend(engine.preflight(&topology).await),
         None => findings.extend(check_hooks(database, group)),
     }
+    let mut concerns = state.concerns;
+    concerns.retain(|it| findings.iter().all(|known| known.text != it.text));
+    findings.extend(concerns.into_iter().map(Finding::from));
     findings
 }
 

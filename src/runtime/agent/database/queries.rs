@@ -23,7 +23,10 @@ impl Database {
     /// Returns the state for the state machine. A step that keeps failing explains itself in the
     /// note, because operators see that in `biplane status`.
     pub(in crate::agent) async fn noted_state(&self) -> DatabaseState {
-        let mut state = self.state().await;
+        // Read first, so that the state is newer than the order's effect.
+        let obeyed = *locked(&self.obeyed);
+        let mut state = DatabaseState { obeyed, ..self.state().await };
+        locked(&self.review).complete(&mut state);
         let failure = locked(&self.failure).clone();
         if state.note.as_ref().is_none_or(String::is_empty) {
             state.note = failure.map(|(hook, why)| format!("{}: {why}", hook.as_str()));

@@ -21,7 +21,7 @@ const CANCELLED: &str = "it was cancelled, or did not end by its deadline";
 impl Database {
     /// Runs a step until it ends or `kill` is cancelled. Returns whether it succeeded.
     pub(in crate::agent) async fn run(&self, order: HookOrder, kill: CancellationToken) -> bool {
-        let hook = order.hook;
+        let (hook, _running) = (order.hook, self.steps.read().await);
         let stops = matches!(hook, HookKind::Fence | HookKind::Deactivate);
         let adopted = self.is_adopted();
         if stops && !adopted {
@@ -87,6 +87,10 @@ impl Database {
         if Clock.now() >= order.by {
             return Err(CANCELLED.to_owned());
         }
+        if self.is_left_alone() {
+            // The lease covers the primary when its administrator starts it.
+            return Ok(());
+        }
         self.execute(order, kill).await
     }
 
@@ -114,7 +118,8 @@ impl Database {
             self.topology().ok_or_else(|| EngineError(why.to_owned()))
         };
         if let Some(engine) = &self.engine {
-            let step = engine_step(engine.as_ref(), order.hook, topology(), discard.as_deref());
+            let step =
+                self.engine_step(engine.as_ref(), order.hook, topology(), discard.as_deref());
             // The state machine waits for the end of every step, even after a panic.
             let ended = kill.run_until_cancelled(AssertUnwindSafe(step).catch_unwind()).await;
             let ended =
@@ -153,23 +158,24 @@ impl Database {
         let group = group.to_string();
         metrics::counter!(AGENT_HOOK_FAILURES, "group" => group, "hook" => name).increment(1);
     }
-}
 
-async fn engine_step(
-    engine: &dyn Engine,
-    hook: HookKind,
-    topology: Result<Topology, EngineError>,
-    discard: Option<&str>,
-) -> Result<(), EngineError> {
-    match hook {
-        HookKind::Activate => engine.activate(&topology?).await,
-        HookKind::Deactivate => engine.deactivate().await,
-        HookKind::Fence => engine.fence().await,
-        HookKind::Follow => engine.follow(&topology?, discard).await,
-        HookKind::Synchronous => engine.set_synchronous(true).await,
-        HookKind::Asynchronous => engine.set_synchronous(false).await,
-        HookKind::Check | HookKind::State | HookKind::Mark => {
-            Err(EngineError(format!("an engine has no step `{}`", hook.as_str())))
+    async fn engine_step(
+        &self,
+        engine: &dyn Engine,
+        hook: HookKind,
+        topology: Result<Topology, EngineError>,
+        discard: Option<&str>,
+    ) -> Result<(), EngineError> {
+        match hook {
+            HookKind::Activate => engine.activate(&topology?).await,
+            HookKind::Deactivate => engine.deactivate().await,
+            HookKind::Fence => engine.fence().await,
+            HookKind::Follow => self.obey_and_follow(engine, &topology?, discard).await,
+            HookKind::Synchronous => engine.set_synchronous(true).await,
+            HookKind::Asynchronous => engine.set_synchronous(false).await,
+            HookKind::Check | HookKind::State | HookKind::Mark => {
+                Err(EngineError(format!("an engine has no step `{}`", hook.as_str())))
+            }
         }
     }
 }

@@ -23,6 +23,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
         bin_dir,
         config_file,
         database: database.unwrap_or_else(|| PostgresqlSettings::DATABASE.to_owned()),
+        restore: super::program(section, "restore", false),
     })
 }
 

@@ -1,9 +1,12 @@
 //! Tests of one agent with a scripted database server, standby and log.
 
-use biplane_model::{DatabaseRole, EngineKind, MaxLoss};
+use biplane_model::{Concern, ConcernKind, DatabaseRole, EngineKind, MaxLoss};
 
 use super::*;
-use crate::lease::{DatabaseEntry, DatabaseReport, FenceEntry, PeerReply, PeerRequest, Renewal};
+use crate::lease::{
+    DatabaseEntry, DatabaseOrder, DatabaseReport, FenceEntry, OrderKind, PeerReply, PeerRequest,
+    Renewal,
+};
 
 const FIVE_SECONDS: MaxLoss = MaxLoss::AtMost(ms(5_000));
 const PROMISE: Duration = ms(5_200);
@@ -41,6 +44,7 @@ impl Host {
             adopted: true,
             discard: None,
             drill: None,
+            order: None,
         };
         let entry = LeaseEntry {
             plane: Some(plane(active)),
@@ -470,4 +474,62 @@ fn primary_on_the_standby_plane_is_left_alone_until_the_database_is_adopted() {
     host.server.role = DatabaseRole::Primary;
     host.pass(5_000);
     assert!(host.writes());
+}
+
+fn maintain(host: &mut Host, at: Option<&str>) {
+    let order =
+        |at| DatabaseOrder { index: 7, kind: OrderKind::Maintenance, plane: Some(plane(at)) };
+    host.entry.database.as_mut().unwrap().order = at.map(order);
+    let group = host.agent.groups().next().unwrap().clone();
+    host.put(AgentInput::Followed([(group, host.entry.clone())].into()));
+    host.pass(1_000);
+}
+
+#[test]
+fn concern_about_loss_withdraws_the_guarantee_until_it_is_gone() {
+    let mut host = Host::primary(MaxLoss::None);
+    host.server.concerns = vec![Concern::new(ConcernKind::Loss, "a filter", "")];
+    host.pass(500);
+    assert_eq!(host.guarantee(), None);
+    assert!(host.logged.as_ref().unwrap().replication.as_ref().unwrap().is_partial);
+    host.server.concerns[0].kind = ConcernKind::Error;
+    host.pass(1_000);
+    assert_eq!(host.guarantee(), Some(MaxLoss::None));
+}
+
+#[test]
+fn primary_in_maintenance_stays_stopped_until_the_end_and_still_needs_its_lease() {
+    let mut host = Host::primary(MaxLoss::None);
+    maintain(&mut host, Some("east"));
+    assert_eq!((host.guarantee(), host.server.synchronous), (None, false));
+    host.ran.clear();
+    host.server.role = DatabaseRole::Stopped;
+    host.pass(40_000);
+    host.server.role = DatabaseRole::Primary;
+    host.pass(2_000);
+    assert_eq!(host.ran, []);
+    host.server.role = DatabaseRole::Stopped;
+    maintain(&mut host, None);
+    host.pass(3_000);
+    assert_eq!((host.writes(), host.guarantee()), (true, Some(MaxLoss::None)));
+
+    maintain(&mut host, Some("east"));
+    (host.controllers_grant, host.peer_answers) = (false, false);
+    host.pass(5_000);
+    assert!(!host.writes());
+}
+
+#[test]
+fn standby_in_maintenance_is_left_alone_unless_it_accepts_writes() {
+    let mut host = Host::new("west", DatabaseRole::Standby, FIVE_SECONDS);
+    maintain(&mut host, Some("east"));
+    host.ran.clear();
+    host.server.role = DatabaseRole::Stopped;
+    host.pass(40_000);
+    assert_eq!(host.ran, []);
+    host.server.role = DatabaseRole::Primary;
+    host.pass(500);
+    assert_eq!(host.ran, [HookKind::Fence]);
+    maintain(&mut host, None);
+    assert_eq!(host.server.role, DatabaseRole::Standby);
 }

@@ -1,0 +1,216 @@
+//! `biplane database maintain | restart | rebuild`: orders to the agents of a database.
+
+use std::time::{Duration, Instant};
+
+use biplane_api::{MaintenanceBody, StandbyBody};
+use biplane_kernel::controller::{DatabaseSummary, GroupStatus};
+use biplane_model::{DatabaseRole, GroupName, PlaneName, ServiceName};
+use serde::Serialize;
+
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::operate::follow::{self, PollTarget};
+use crate::operate::freeze::{in_ms, span};
+use crate::output::render::wrapped;
+use crate::{Context, block_on, output, typed};
+
+/// Time for which `biplane database maintain` and `rebuild` wait for an agent's confirmation.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(20);
+/// Time for which `biplane database restart` waits until the standby streams.
+const RESTARTED_WITHIN: Duration = Duration::from_secs(180);
+/// Interval at which the command line polls a database.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Arguments of `biplane database maintain`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct MaintainArgs {
+    #[command(flatten)]
+    which: Subject,
+    /// The plane of the server [default: both servers]
+    #[arg(long, value_parser = typed::name::<PlaneName>)]
+    plane: Option<PlaneName>,
+    /// Duration, for example 30m or 8h. The agents then take over again
+    #[arg(long = "for", value_name = "TIME", value_parser = span, required_unless_present = "end")]
+    span: Option<Duration>,
+    /// End the maintenance now, or call off a restart or rebuild that has not begun
+    #[arg(long, conflicts_with_all = ["plane", "span"])]
+    end: bool,
+}
+
+/// Arguments of `biplane database restart`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RestartArgs {
+    #[command(flatten)]
+    which: Subject,
+}
+
+/// Arguments of `biplane database rebuild`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RebuildArgs {
+    #[command(flatten)]
+    which: Subject,
+    /// Do not ask before the data is deleted. Required without a terminal
+    #[arg(long)]
+    yes: bool,
+}
+
+/// Which database, and why.
+#[derive(Clone, Debug, clap::Args)]
+struct Subject {
+    /// The database, or its group
+    #[arg(value_parser = typed::name::<ServiceName>)]
+    name: ServiceName,
+    /// Reason, stored in the audit log
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+}
+
+/// A database in a cluster that answers.
+struct Target {
+    reach: Reach,
+    group: GroupName,
+    name: ServiceName,
+    standby: PlaneName,
+}
+
+impl Target {
+    async fn find(reach: Reach, name: &ServiceName) -> Result<Self, Failure> {
+        let groups: Vec<GroupStatus> = reach.client.get_json("/v1/groups").await?;
+        let (group, database) = super::named(&groups, name)?;
+        let active = groups.iter().find(|it| it.name == *group).map(|it| &it.plane);
+        let standby = database.servers.keys().find(|plane| Some(*plane) != active);
+        let unknown = || Failure::failed(format!("{name} has no standby"), "see `biplane status`");
+        let standby = standby.ok_or_else(unknown)?.clone();
+        Ok(Self { reach, group: group.clone(), name: database.name.clone(), standby })
+    }
+
+    async fn send(&self, command: &str, body: &(impl Serialize + Sync)) -> Result<(), Failure> {
+        let path = format!("/v1/groups/{}/{command}", self.group);
+        let sent = self.reach.client.post_json::<_, ()>(&path, body, None).await;
+        sent.map(drop).map_err(|it| Failure::unsettled(it, "`biplane status` shows the order"))
+    }
+
+    /// Polls the database until `is_done`, for at most `limit`, and returns its last state.
+    async fn wait(
+        &self,
+        limit: Duration,
+        is_done: impl Fn(&DatabaseSummary) -> bool,
+    ) -> Result<DatabaseSummary, Failure> {
+        let (path, began) = (format!("/v1/groups/{}", self.group), Instant::now());
+        let what = self.name.to_string();
+        let target = PollTarget { path, what, shown_by: "biplane status", every: POLL_INTERVAL };
+        let ends =
+            |it: &GroupStatus| it.database.as_ref().is_none_or(&is_done) || began.elapsed() > limit;
+        let group = follow::poll_until_settled(&self.reach.client, target, ends).await?;
+        let removed =
+            || Failure::failed(format!("{} was removed", self.name), "see `biplane events`");
+        group.database.ok_or_else(removed)
+    }
+
+    /// Describes why the standby has not done what it was told.
+    fn not_done(&self, database: &DatabaseSummary, what: &str) -> Failure {
+        let Self { name, standby, .. } = self;
+        let note = database.servers.get(standby).and_then(|server| server.note.as_ref());
+        let note = note.map(|it| format!(": {it}")).unwrap_or_default();
+        let next = match database.order {
+            Some(_) => format!(
+                "check the agent there. The order stays for five minutes; `biplane database \
+                 maintain {name} --end` calls it off"
+            ),
+            None => "the agent keeps trying; `biplane status` shows its progress".to_owned(),
+        };
+        Failure::failed(format!("{name} on {standby} {what}{note}"), next)
+    }
+}
+
+fn tell(context: &Context, database: &DatabaseSummary, text: &str) -> Result<Exit, Failure> {
+    output(context.shared.json, database, || wrapped(text, ""))?;
+    Ok(Exit::Done)
+}
+
+pub(super) fn maintain(args: MaintainArgs, context: &Context) -> Result<Exit, Failure> {
+    let MaintainArgs { which: Subject { name, reason }, plane, span, end } = args;
+    let reach = Reach::open(&context.shared)?;
+    block_on(async {
+        let target = Target::find(reach, &name).await?;
+        let mut body = MaintenanceBody::default();
+        (body.on, body.plane, body.for_ms, body.reason) = (!end, plane, in_ms(span), reason);
+        target.send("maintenance", &body).await?;
+        let is_done = |it: &DatabaseSummary| match &it.order {
+            Some(order) => !end && order.unconfirmed.is_empty(),
+            None => end,
+        };
+        let (database, name) = (target.wait(CONFIRMED_WITHIN, is_done).await?, &target.name);
+        let Some(order) = &database.order else {
+            return tell(context, &database, &format!("the agents look after {name} again"));
+        };
+        if let Some(plane) = order.unconfirmed.first() {
+            return Err(Failure::failed(
+                format!("{name} is in maintenance, but the agent on {plane} has not confirmed it"),
+                "if that agent runs, it may still start the server: read its log, or stop it",
+            ));
+        }
+        let which =
+            order.plane.as_ref().map_or_else(|| "both planes".to_owned(), ToString::to_string);
+        let text = format!(
+            "{name} on {which} is yours until {}, and does not fail over meanwhile. To end that \
+             earlier: biplane database maintain {name} --end",
+            order.until
+        );
+        tell(context, &database, &text)
+    })?
+}
+
+fn standby_body(reason: String) -> StandbyBody {
+    let mut body = StandbyBody::default();
+    body.reason = reason;
+    body
+}
+
+pub(super) fn restart(args: RestartArgs, context: &Context) -> Result<Exit, Failure> {
+    let Subject { name, reason } = args.which;
+    let reach = Reach::open(&context.shared)?;
+    block_on(async {
+        let target = Target::find(reach, &name).await?;
+        target.send("restart-standby", &standby_body(reason)).await?;
+        let Target { name, standby, .. } = &target;
+        let is_done = |it: &DatabaseSummary| {
+            let server = it.servers.get(standby);
+            it.order.is_none()
+                && server.is_some_and(|it| it.role == DatabaseRole::Standby && it.streaming)
+        };
+        let database = target.wait(RESTARTED_WITHIN, is_done).await?;
+        if !is_done(&database) {
+            return Err(target.not_done(&database, "has not restarted as a standby"));
+        }
+        tell(context, &database, &format!("{name} on {standby} has restarted, and streams"))
+    })?
+}
+
+pub(super) fn rebuild(args: RebuildArgs, context: &Context) -> Result<Exit, Failure> {
+    let RebuildArgs { which: Subject { name, reason }, yes } = args;
+    let reach = Reach::open(&context.shared)?;
+    block_on(async {
+        let target = Target::find(reach, &name).await?;
+        let Target { name, standby, .. } = &target;
+        let question =
+            format!("{name} cannot fail over until the copy ends.\nDelete its data on {standby}?");
+        if !yes && !super::is_confirmed(&question).await {
+            let next = format!(
+                "to delete the data on {standby} without a question: biplane database rebuild {name} --yes"
+            );
+            return Err(Failure::failed(
+                "the rebuild was not confirmed: nothing has changed",
+                next,
+            ));
+        }
+        target.send("rebuild-standby", &standby_body(reason)).await?;
+        let database = target.wait(CONFIRMED_WITHIN, |it| it.order.is_none()).await?;
+        if database.order.is_some() {
+            return Err(target.not_done(&database, "has not begun its rebuild"));
+        }
+        let text =
+            format!("{name} on {standby} gets a fresh copy; `biplane status` shows its progress");
+        tell(context, &database, &text)
+    })?
+}

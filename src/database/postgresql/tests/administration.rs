@@ -1,0 +1,151 @@
+//! Tests with the settings and the acts of an administrator.
+
+use biplane_model::ConcernKind;
+
+use super::*;
+use crate::tool;
+
+async fn set(site: &Site, settings: &[(&str, &str)]) {
+    site.server().configure(settings).unwrap();
+    site.server().reload().unwrap();
+}
+
+/// Gives both servers settings that need a restart.
+async fn restart_with(Lab { east, west, .. }: &Lab, settings: &[(&str, &str)]) {
+    for site in [east, west] {
+        site.server().configure(settings).unwrap();
+    }
+    west.engine.stop_standby().await.unwrap();
+    east.engine.deactivate().await.unwrap();
+    east.activate().await;
+    west.follow().await;
+}
+
+async fn concern(site: &Site, kind: ConcernKind) -> String {
+    site.state().await.concern(kind).map(ToString::to_string).unwrap_or_default()
+}
+
+async fn reviewed(site: &Site, severity: Severity) -> String {
+    let findings = site.engine.review(&site.topology).await;
+    findings.iter().filter(|it| it.severity == severity).map(|it| it.text.clone() + "\n").collect()
+}
+
+async fn slots(site: &Site) -> String {
+    let sql = "SELECT string_agg(slot_name || active, ' ' ORDER BY slot_name) AS it";
+    site.sql(&format!("{sql} FROM pg_replication_slots")).await
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn former_primary_archives_its_last_segments_and_cannot_be_started() {
+    let lab = &Lab::new(Style::Plain).await;
+    let Lab { east, west, .. } = lab;
+    let archive = east.home.join("archive");
+    let command = format!("cp %p '{}/%f'", archive.display());
+    restart_with(lab, &[("archive_mode", "on"), ("archive_command", &command)]).await;
+    let mut segments = Vec::new();
+    for _ in 0..3 {
+        east.insert(1).await;
+        segments.push(east.sql("SELECT pg_walfile_name(pg_switch_wal()) AS it").await);
+    }
+    west.engine.tend(&west.topology).await.unwrap();
+    west.catch_up_with(east).await;
+    east.cut_replication().await;
+    east.insert(1).await;
+    east.engine.fence().await.unwrap();
+    west.activate().await;
+    assert!(concern(west, ConcernKind::Backup).await.contains(&format!("to {}", segments[2])));
+
+    // The archive's directory is still missing.
+    let id = expect_fork(east, Some(1)).await;
+    assert!(concern(east, ConcernKind::Backup).await.contains("archive_command fails"));
+    let mut by_hand = east.server().programs().unwrap().command("postgres");
+    let started = tool::output(by_hand.args(east.server().server_arguments()));
+    let refusal = timeout(Duration::from_secs(30), started).await.expect("it runs").unwrap_err();
+    assert!(refusal.0.contains("former primary"), "{refusal}");
+
+    let mut mkdir = east.server().programs().unwrap().as_owner("mkdir");
+    tool::output(mkdir.arg(&archive)).await.unwrap();
+    east.engine.follow(&east.topology, Some(&id)).await.unwrap();
+    assert!(segments.iter().all(|it| archive.join(it).exists()));
+    for site in [east, west] {
+        assert_eq!(concern(site, ConcernKind::Backup).await, "");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn settings_that_break_a_promise_are_found_and_a_failover_overcomes_them() {
+    let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
+    west.follow().await;
+    assert_eq!(reviewed(east, Severity::Error).await + &reviewed(west, Severity::Error).await, "");
+    east.sql("CREATE UNLOGGED TABLE public.sessions (n int)").await;
+    assert!(reviewed(east, Severity::Warning).await.contains("empties: public.sessions"));
+
+    east.engine.set_synchronous(true).await.unwrap();
+    set(east, &[("synchronous_commit", "local")]).await;
+    eventually("a loss", async || concern(east, ConcernKind::Loss).await.contains("= local")).await;
+
+    set(east, &[("max_connections", "30")]).await;
+    east.engine.deactivate().await.unwrap();
+    east.activate().await;
+    east.insert(1).await;
+    assert!(reviewed(west, Severity::Error).await.contains("20 on the standby, and 30"));
+    eventually("a pause", async || concern(west, ConcernKind::Error).await.contains("paused"))
+        .await;
+
+    // PostgreSQL ends at the first attempt, and the agent tries again.
+    let goal = east.state().await;
+    let has_all = async || west.state().await.covers(&goal.history, goal.position.unwrap());
+    eventually("the standby has received the row", has_all).await;
+    east.engine.fence().await.unwrap();
+    west.engine.activate(&west.topology).await.unwrap_err();
+    west.engine.fence().await.unwrap();
+    west.activate().await;
+    assert_eq!(west.rows().await, 1);
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn report_that_holds_up_replay_is_found_and_does_not_hold_up_a_promotion() {
+    let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
+    set(west, &[("max_standby_streaming_delay", "-1")]).await;
+    west.catch_up_with(east).await;
+    let report = west.server().connect_local().await.unwrap();
+    report.run("SET application_name = report; BEGIN; TABLE public.t").await.unwrap();
+    east.sql("ALTER TABLE public.t ADD COLUMN m int").await;
+    eventually("a lag", async || concern(west, ConcernKind::Error).await.contains("behind")).await;
+    timeout(Duration::from_secs(60), switch(east, west)).await.unwrap();
+    assert!(report.run("SELECT").await.is_err());
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn slot_and_connection_settings_move_with_the_primary_and_outlive_a_rebuild() {
+    let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
+    let own = west.server().configured("primary_conninfo").unwrap().unwrap();
+    set(west, &[("primary_conninfo", &format!("{own} connect_timeout=77"))]).await;
+    let conninfo = "SELECT current_setting('primary_conninfo') AS it";
+    eventually("a reload", async || west.sql(conninfo).await.contains("=77")).await;
+    west.follow().await;
+    east.sql("SELECT pg_create_physical_replication_slot('backup', true)").await;
+    switch(east, west).await;
+    east.follow().await;
+    assert_eq!([slots(east).await, slots(west).await], ["backupfalse", "westtrue"]);
+    assert!(east.sql(conninfo).await.contains("connect_timeout='77'"));
+    assert!(reviewed(east, Severity::Warning).await.contains("unused slots: backup"));
+    east.engine.tend(&east.topology).await.unwrap();
+    assert_eq!(slots(east).await, "backupfalse", "the disk has room");
+
+    // A restore that fails gives way to a copy of the primary.
+    let (file, witness) = (open_data_file(east), east.home.join("restored"));
+    let engine = east.second_engine(|settings| {
+        let script = format!("touch junk '{}'; exit 1", witness.display());
+        settings.restore = vec!["/bin/sh".to_owned(), "-c".to_owned(), script];
+    });
+    assert!(west.engine.give_up_data(&west.topology, None).await.is_err());
+    engine.give_up_data(&east.topology, None).await.unwrap();
+    engine.follow(&east.topology, None).await.unwrap();
+    assert!(was_deleted(&file) && witness.exists());
+    eventually("one slot", async || slots(west).await == "westtrue").await;
+}

@@ -1,0 +1,77 @@
+//! Works out from the log whether a standby can take over, and whether a move can return from one
+//! that has not. This module only reads the ledger.
+
+use biplane_model::{ConcernKind, GroupName, MaxLoss, PlaneName, Reason, reasons};
+
+use super::loss::was_never_promoted;
+use crate::lease::OrderKind;
+use crate::ledger::{CONCERNS_SINCE, Ledger};
+use crate::switchover::{State, Switchover};
+
+impl Ledger {
+    /// Returns why a healthy primary must not be stopped for a move to `to`, although `to` may have
+    /// its data.
+    pub fn against_takeover(&self, group: &GroupName, to: &PlaneName) -> Option<Reason> {
+        let (settings, status) = self.database(group)?;
+        self.tenure(group)?.active().filter(|(active, _)| *active != to && status.adopted)?;
+        let name = &settings.name;
+        let why = match status.order.as_ref().map(|it| &it.order) {
+            Some(order) if order.kind != OrderKind::Maintenance => {
+                reasons::database_order_pending(&order.kind.as_str(), name, &order.plane)
+            }
+            _ => {
+                let error = status.server(to)?.concern(ConcernKind::Error)?;
+                reasons::database_concern(name, to, &error.to_string())
+            }
+        };
+        Some(reasons::database_cannot_take_over(&why))
+    }
+
+    /// Returns why a planned move of the group's database to `to` would be refused now.
+    pub fn against_handover(&self, group: &GroupName, to: &PlaneName) -> Option<Reason> {
+        self.against_fence(group, to, None).or_else(|| self.against_takeover(group, to))
+    }
+
+    /// Returns the warnings of both agents, for an operator who is about to move the database.
+    pub fn database_warnings(&self, group: &GroupName) -> Vec<String> {
+        let Some((settings, status)) = self.database(group) else { return Vec::new() };
+        let of_servers = status.servers.iter().flat_map(|(plane, logged)| {
+            let concerns = logged.report.state.concerns.iter();
+            let warnings = concerns.filter(|it| it.kind > ConcernKind::Error);
+            warnings
+                .map(move |it| reasons::database_concern(&settings.name, plane, &it.to_string()))
+        });
+        of_servers.map(|it| it.to_string()).collect()
+    }
+
+    /// Returns whether a switchover's target has the lease, and was last seen unpromoted. That
+    /// allows its fence. Only the reports after the fence allow the return.
+    pub(crate) fn may_return(&self, switchover: &Switchover) -> bool {
+        let Switchover { group, from, to, state, stuck_in, epoch, .. } = switchover;
+        let (Some((_, status)), Some(lease), Some(epoch)) =
+            (self.database(group), self.tenure(group), *epoch)
+        else {
+            return false;
+        };
+        self.ruleset() >= CONCERNS_SINCE
+            && (*state == State::Activating || *stuck_in == Some(State::Activating))
+            && lease.active() == Some((to, epoch))
+            && lease.acting(to, epoch).1 == 0
+            && self.routes().get(group).is_some_and(|route| route.plane == *from)
+            && was_never_promoted(status, to, from)
+    }
+
+    /// Returns whether a switchover has taken the lease back from its target.
+    pub(crate) fn is_returning(&self, switchover: &Switchover) -> bool {
+        let fence = self.tenure(&switchover.group).and_then(|lease| lease.fence_standing());
+        self.ruleset() >= CONCERNS_SINCE
+            && switchover.state == State::Undoing
+            && fence.is_some_and(|fence| fence.plane == switchover.to)
+    }
+
+    /// Returns whether a returning switchover's source is not yet proven to have every write.
+    pub(crate) fn return_is_unproven(&self, switchover: &Switchover) -> bool {
+        let loss = || self.data_loss(&switchover.group, &switchover.from);
+        self.is_returning(switchover) && loss().is_some_and(|it| !it.is_within(MaxLoss::None))
+    }
+}
