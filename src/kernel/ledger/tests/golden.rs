@@ -363,7 +363,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let reported: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(reported.len(), 61);
+    assert_eq!(reported.len(), 62);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }
