@@ -49,7 +49,7 @@ class Members(postgresql.Servers):
                 "pgpass": f"{home}/pgpass",
                 "parameters": {"unix_socket_directories": str(home)},
                 "basebackup": {"checkpoint": "fast"},
-                "pg_hba": [*ACCESS, "local replication all trust"],
+                "pg_hba": ACCESS,
                 "authentication": {
                     "superuser": {"username": "postgres", "password": PASSWORD},
                     "replication": {"username": "replicator", "password": PASSWORD},

@@ -26,7 +26,7 @@ PARAMETERS = {
     # This kind of memory ends with the lab's IPC namespace, also after a kill.
     "dynamic_shared_memory_type": "sysv",
 }
-ACCESS = ["local all biplane reject", "local all all trust", "host postgres,replication all 0.0.0.0/0 scram-sha-256"]
+ACCESS = ["local all biplane reject", "local all,replication all trust", "host postgres,replication all 0.0.0.0/0 scram-sha-256"]
 SCHEMA = f"""
 CREATE ROLE app LOGIN PASSWORD '{PASSWORD}';
 -- The standby's local job fails twenty times a second.

@@ -52,6 +52,8 @@ pub(super) struct QuorumDecision {
     /// The epoch at which each exclusive group was last seen active. Its route may follow much
     /// later, or never.
     opened: BTreeMap<GroupName, Epoch>,
+    /// The epochs that each switchover gave to its target. Its record drops one that it takes back.
+    activated: BTreeMap<SwitchoverId, Vec<Epoch>>,
     judged: BTreeSet<SwitchoverId>,
     /// The moves that operators proposed, by the log index of the proposal.
     proposed: BTreeMap<u64, Vec<(GroupName, PlaneName)>>,
@@ -71,6 +73,7 @@ impl QuorumDecision {
             shown: BTreeMap::new(),
             began: BTreeMap::new(),
             opened: BTreeMap::new(),
+            activated: BTreeMap::new(),
             judged: BTreeSet::new(),
             proposed: BTreeMap::new(),
             users_fail: BTreeMap::new(),
@@ -398,7 +401,10 @@ impl Oracle for QuorumDecision {
             let of_group: Vec<_> = since.filter(|s| s.group == *group).collect();
             // An exclusive group's plane gets its epoch before the route changes. If another
             // switchover then changes the route, the two share one epoch and count once.
-            let opened = of_group.iter().filter_map(|s| Some((s.epoch?, &s.to)));
+            let opened = of_group.iter().flat_map(|s| {
+                let activated = self.activated.get(&s.id).into_iter().flatten().copied();
+                activated.chain(s.epoch).map(|epoch| (epoch, &s.to))
+            });
             let opened = opened.filter(|(epoch, _)| *epoch <= route.epoch);
             let moved = opened.collect::<BTreeSet<_>>().len();
             let has = |s: &Switchover, step: &str| s.steps.iter().any(|x| x.step == step);
@@ -422,7 +428,11 @@ impl Oracle for QuorumDecision {
             let Some((_, epoch)) = lease.active() else { continue };
             if self.opened.insert(group.clone(), epoch) != Some(epoch) {
                 let of_group = |s: &&Arc<Switchover>| s.group == *group;
-                self.judge_all(book, view.ledger.switchovers().values().filter(of_group))?;
+                let of_group = view.ledger.switchovers().values().filter(of_group);
+                for activating in of_group.clone().filter(|s| s.epoch == Some(epoch)) {
+                    self.activated.entry(activating.id).or_default().push(epoch);
+                }
+                self.judge_all(book, of_group)?;
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::AlarmKind;
-use biplane_kernel::switchover::{State, Switchover};
+use biplane_kernel::switchover::{State, Step, Switchover};
 use biplane_model::{Epoch, GroupName, PlaneName, Route, SwitchoverId};
 
 use super::{Book, End, Finding, Oracle};
@@ -94,13 +94,20 @@ impl Oracle for Resumable {
                 // This node lags behind.
                 continue;
             }
-            let again = seen.1 == State::Stuck && by_a_person(state);
+            // A database takes its lease back from a standby that was not promoted, and may give it
+            // to that standby again. Neither moves the group, because no route had that epoch.
+            let is_routed = |epoch| self.leads.contains_key(&(switchover.group.clone(), epoch));
+            let has_returned = !seen.2.is_some_and(is_routed)
+                && view.ledger.database(&switchover.group).is_some()
+                && switchover.steps.iter().any(|it| it.step == Step::Undoing);
+            let again = (seen.1 == State::Stuck && by_a_person(state))
+                || (has_returned && seen.2.is_none() && epoch.is_some());
             if (rank(state) < rank(seen.1) && !again)
                 || (rank(seen.1) == rank(State::Done) && state != seen.1)
             {
                 return Err(format!("{id} went from {} to {state}", seen.1));
             }
-            if seen.2.is_some() && seen.2 != epoch {
+            if seen.2.is_some() && seen.2 != epoch && !has_returned {
                 return Err(format!("{id} moved its group twice"));
             }
             let news = first || seen.1 != state || seen.2 != epoch;

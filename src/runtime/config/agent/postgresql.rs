@@ -16,6 +16,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
     let bin_dir = section.has("bin_dir").then(|| path(file, section, "bin_dir", write)).flatten();
     let config_file = path_or_none(file, section, "config_file");
     let database = section.parsed_or_none("database", "the name of a database", name);
+    let restore = super::program(section, "restore", false);
     Some(PostgresqlSettings {
         login,
         data_dir: data_dir?,
@@ -23,7 +24,7 @@ pub(super) fn read(file: &Path, section: &Section<'_>, login: Login) -> Option<P
         bin_dir,
         config_file,
         database: database.unwrap_or_else(|| PostgresqlSettings::DATABASE.to_owned()),
-        restore: super::program(section, "restore", false),
+        restore,
     })
 }
 
