@@ -52,7 +52,8 @@ impl Mysql {
             }
         }
         session.run("SET GLOBAL super_read_only = ON").await?;
-        self.note_emptied_tables()?;
+        self.note_clone()?;
+        self.note_filter_of(donor).await?;
         self.remember_source(&primary)?;
         self.attach(&mut session, donor).await?;
         self.record.update(|record| record.phase = Phase::Settled)?;

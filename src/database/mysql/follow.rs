@@ -72,6 +72,7 @@ impl Mysql {
         }
         self.record.update(|record| record.phase = Phase::Settled)?;
         self.remember_source(&primary)?;
+        self.note_filter_of(other).await?;
         match channel {
             Some(channel) => self.reconnect(&mut session, channel).await?,
             None => self.attach(&mut session, other).await?,

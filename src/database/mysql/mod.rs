@@ -17,6 +17,7 @@ mod follow;
 mod fork;
 mod gtid;
 mod mark;
+mod missing;
 mod preflight;
 mod process;
 mod promote;

@@ -44,6 +44,8 @@ impl Mysql {
         self.record.update(|record| {
             (record.source, record.fork, record.phase) = (None, None, Phase::Settled);
         })?;
+        // Its data is now the original.
+        self.note_missing_rows(None)?;
         if !snapshot.is_writable {
             session.run("SET GLOBAL read_only = OFF").await?;
         }

@@ -178,8 +178,13 @@ impl Mysql {
         }
         let (received, applied) = (snapshot.held().count(), snapshot.executed.count());
         state.concerns = concerns::of_channel("this server", channel);
+        if state.concern(ConcernKind::Loss).is_some() {
+            // On a full disk, the next reading tries again.
+            self.note_filter().ok();
+        } else {
+            state.concerns.extend(self.missing_rows());
+        }
         state.concerns.extend(watch.replay.judge(received, applied, concerns::SLOW_APPLIER));
-        state.concerns.extend(self.emptied_tables());
         Ok(DatabaseState { history: uuid, ..state })
     }
 

@@ -4,9 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
-
-use biplane_model::{Concern, ConcernKind};
+use std::path::Path;
 
 use super::Mysql;
 use crate::engine::EngineError;
@@ -44,31 +42,5 @@ pub(super) fn uncloned(data_dir: &Path) -> Option<String> {
 impl Mysql {
     pub(super) fn uncloned_tables(&self) -> Result<Option<String>, EngineError> {
         Ok(self.data_dir()?.as_deref().and_then(uncloned))
-    }
-
-    /// Returns the file that names the tables which the last clone has emptied.
-    fn emptied_file(&self) -> PathBuf {
-        self.directory.join("emptied-tables")
-    }
-
-    pub(super) fn note_emptied_tables(&self) -> Result<(), EngineError> {
-        let path = self.emptied_file();
-        let noted = match self.uncloned_tables()? {
-            Some(tables) => fs::write(&path, tables),
-            None if path.exists() => fs::remove_file(&path),
-            None => Ok(()),
-        };
-        noted.map_err(|error| EngineError(format!("cannot write {}: {error}", path.display())))
-    }
-
-    pub(super) fn emptied_tables(&self) -> Option<Concern> {
-        let path = self.emptied_file();
-        let text = format!("its clone lacks the rows of {}", fs::read_to_string(&path).ok()?);
-        let advice = format!(
-            "convert them to InnoDB on the primary, and run `biplane database rebuild`. Or copy \
-             their rows, and delete {}",
-            path.display()
-        );
-        Some(Concern::new(ConcernKind::Loss, text, advice))
     }
 }

@@ -35,9 +35,14 @@ const FIRST_UNARCHIVED: &str = "
                       WHERE name ~ '^[0-9A-F]{24}[.]ready$'),
                     pg_walfile_name(pg_current_wal_insert_lsn())) AS segment";
 
+/// The label of the agent's own copies. They are no backups, because they become the standby.
+pub(super) const COPY_LABEL: &str = "biplane standby";
+
 const LAST_BACKUP: &str = "
     SELECT max(left(name, 24) COLLATE \"C\") AS segment FROM pg_ls_waldir()
-     WHERE name LIKE '%.backup'";
+     WHERE CASE WHEN name LIKE '%.backup' THEN position(
+         'LABEL: biplane standby'::bytea IN pg_read_binary_file('pg_wal/' || name, 0, 4096, true)
+     ) = 0 END";
 
 /// What the agent knows about the archive.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

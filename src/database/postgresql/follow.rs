@@ -204,7 +204,7 @@ impl Server {
             );
             let listed = !primary.session.rows(&sql).await?.is_empty();
             if own.streaming && listed && own.lineage == primary.lineage {
-                return Ok(());
+                return self.records.clear(Flag::Restored);
             }
             let reached = Some((own.position, own.backlog));
             if std::mem::replace(&mut last, reached) != reached {

@@ -18,6 +18,9 @@ pub(super) enum Flag {
     Synchronous,
     /// The server is a primary, or was one when it stopped. A systemd unit can test for this file.
     Closed,
+    /// The standby was restored from a backup, and has not streamed since. The archive may have a
+    /// gap, so the next copy comes from the primary.
+    Restored,
 }
 
 /// A value that is stored as JSON.
@@ -101,6 +104,7 @@ impl Records {
             Flag::Promoting => "promoting",
             Flag::Synchronous => "synchronous",
             Flag::Closed => "closed",
+            Flag::Restored => "restored",
         })
     }
 

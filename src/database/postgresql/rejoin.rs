@@ -5,11 +5,12 @@ use std::fs::DirBuilder;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 
+use super::archive::COPY_LABEL;
 use super::control::ClusterState;
 use super::layout::Programs;
 use super::primary::Primary;
 use super::process::COPIERS;
-use super::record::{Comparison, Rejoin, Remedy, Stage};
+use super::record::{Comparison, Flag, Rejoin, Remedy, Stage};
 use super::session::host_of;
 use super::{Result, Server, files, slots};
 use crate::engine::{EngineError, Topology};
@@ -197,13 +198,17 @@ impl Server {
             Ok::<_, EngineError>(())
         };
         empty().await?;
-        if let Some((program, arguments)) = self.settings.restore.split_first() {
+        let has_failed = self.records.is_set(Flag::Restored)?;
+        if let Some((program, arguments)) = self.settings.restore.split_first()
+            && !has_failed
+        {
             let restored = tool::output(self.as_server(&programs, program)?.args(arguments)).await;
             match restored.and_then(|_| self.control_file()) {
                 Ok(file) if file.system() == primary.lineage.system => {
                     // With this file, the server would promote itself at the end of the archive.
                     files::remove(&self.file("recovery.signal"))?;
                     rejoin.restore_command = self.configured("restore_command")?;
+                    self.records.set(Flag::Restored)?;
                     return self.advance(rejoin, Stage::Copied);
                 }
                 Ok(_) => tracing::warn!("`restore` gave another database; copying the primary"),
@@ -214,7 +219,9 @@ impl Server {
         let login = self.tool_login(&primary.address, programs.owner)?;
         let mut backup = programs.command("pg_basebackup");
         backup.args(["--no-password", "--checkpoint=fast", "--wal-method=stream", "--no-manifest"]);
-        backup.args(["--dbname", &login.conninfo, "--pgdata"]).arg(&directory);
+        backup
+            .args(["--label", COPY_LABEL, "--dbname", &login.conninfo, "--pgdata"])
+            .arg(&directory);
         if let Some(wal_dir) = &rejoin.wal_dir {
             backup.arg("--waldir").arg(wal_dir);
         }

@@ -336,4 +336,8 @@ async fn what_replication_or_a_clone_would_not_carry_is_found_and_a_dump_delays_
     fs::write(&options, fs::read_to_string(&options).unwrap() + "binlog_do_db=shop\n").unwrap();
     west.activate().await;
     assert!(has(&west, Loss, "binlog_do_db = shop").await);
+    assert!(!west.directory.path().join("missing-rows").exists());
+
+    east.follow().await;
+    assert!(has(&east, Loss, "a filter has kept writes").await);
 }

@@ -75,6 +75,26 @@ async fn former_primary_archives_its_last_segments_and_cannot_be_started() {
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
+async fn gap_in_the_archive_is_closed_by_a_backup_but_not_by_a_copy_for_the_standby() {
+    let lab = &Lab::new(Style::Plain).await;
+    let Lab { east, west, .. } = lab;
+    restart_with(lab, &[("archive_mode", "on"), ("archive_command", "false")]).await;
+    east.insert(1).await;
+    east.sql("SELECT pg_switch_wal()").await;
+    west.engine.tend(&west.topology).await.unwrap();
+    west.catch_up_with(east).await;
+    east.engine.fence().await.unwrap();
+    west.activate().await;
+    for (label, has_gap) in [(super::super::archive::COPY_LABEL, true), ("nightly", false)] {
+        west.sql(&format!("SELECT pg_backup_start('{label}', true); SELECT pg_backup_stop(false)"))
+            .await;
+        west.engine.tend(&west.topology).await.unwrap();
+        assert_eq!(concern(west, ConcernKind::Backup).await.contains("may lack"), has_gap);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn settings_that_break_a_promise_are_found_and_a_failover_overcomes_them() {
     let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
     west.follow().await;
@@ -148,4 +168,13 @@ async fn slot_and_connection_settings_move_with_the_primary_and_outlive_a_rebuil
     engine.follow(&east.topology, None).await.unwrap();
     assert!(was_deleted(&file) && witness.exists());
     eventually("one slot", async || slots(west).await == "westtrue").await;
+
+    // A backup whose standby never streamed is not restored again.
+    std::fs::remove_file(&witness).unwrap();
+    east.server().records.set(super::super::record::Flag::Restored).unwrap();
+    for is_restored in [false, true] {
+        engine.give_up_data(&east.topology, None).await.unwrap();
+        engine.follow(&east.topology, None).await.unwrap();
+        assert_eq!(witness.exists(), is_restored);
+    }
 }

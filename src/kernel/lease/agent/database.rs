@@ -281,12 +281,17 @@ impl AgentGroup {
 
     fn must_follow(&self) -> bool {
         let (Some(server), Some(entry)) = (&self.server, &self.entry) else { return false };
+        // An order that came while `follow` was running has not been carried out.
+        let order = entry.database.as_ref().and_then(|it| it.order.as_ref());
+        let has_order = order.is_some_and(|it| {
+            it.is_for(self.hold.plane()) && server.state.obeyed != Some(it.index)
+        });
         match server.role(None) {
             None => false,
             Some(DatabaseRole::Stopped) => true,
             // During a switchover there is no primary to follow.
             Some(_) if entry.fence.is_some() => false,
-            Some(DatabaseRole::Standby) => !server.followed || !server.state.streaming,
+            Some(DatabaseRole::Standby) => !server.followed || !server.state.streaming || has_order,
             Some(_) => true,
         }
     }

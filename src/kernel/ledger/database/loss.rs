@@ -29,7 +29,9 @@ impl Ledger {
     fn data_loss_with_lag(&self, group: &GroupName, to: &PlaneName) -> Option<DataLoss> {
         let (_, status) = self.database(group)?;
         let lease = self.tenure(group)?;
-        let is_partial = status.replication.as_ref().is_some_and(|it| it.report.is_partial);
+        // The primary's agent may have died before it heard of the standby's concern.
+        let is_partial = status.replication.as_ref().is_some_and(|it| it.report.is_partial)
+            || status.concern(ConcernKind::Loss).is_some();
         let fence = lease.fence_standing().filter(|_| !is_partial);
         let proven = fence.is_some_and(|fence| has_all(status, fence, to));
         if proven || !status.adopted || had_last_lease(lease, to) {

@@ -65,7 +65,16 @@ pub(crate) fn give_order(
         {
             Err(RefusalReason::NoSuchPlane(plane))
         }
-        OrderWish::Maintain { plane, for_ms } => Ok((OrderKind::Maintenance, plane, for_ms)),
+        OrderWish::Maintain { plane, for_ms } => {
+            let running = ledger
+                .database_order(group)
+                .filter(|it| it.order.kind == OrderKind::Maintenance && it.order.plane != plane);
+            // An administrator may still be working on a server that this order does not name.
+            Ok(running.map_or((OrderKind::Maintenance, plane, for_ms), |it| {
+                let left = whole_ms(it.until.at.since(ledger.time));
+                (OrderKind::Maintenance, None, for_ms.max(left))
+            }))
+        }
         OrderWish::Restart => for_standby(OrderKind::Restart),
         OrderWish::Rebuild => for_standby(OrderKind::Rebuild),
     }?;

@@ -14,7 +14,7 @@ use super::command::{Move, SwitchCommand};
 use crate::ledger::author::shortened;
 use crate::ledger::conditions::rules::known_rules;
 use crate::ledger::facts::rules_against_manual_move;
-use crate::ledger::{Evidence, KINDS_SINCE, Ledger, RefusalReason};
+use crate::ledger::{CONCERNS_SINCE, Evidence, KINDS_SINCE, Ledger, RefusalReason};
 use crate::policy::{Hold, MoveKind, WhenBothDown};
 use crate::switchover::{AcceptedLoss, Kind, State, Switchover, forced_skips};
 
@@ -182,7 +182,14 @@ fn against_move(
     let forced = kind == Kind::Forced;
     if route.plane == *to && !ledger.is_split(group) && !(forced && may_not_act(ledger, group, to))
     {
-        against.push(RefusalReason::AlreadyThere(to.clone()));
+        let is_stopped = ledger.ruleset() >= CONCERNS_SINCE
+            && ledger.database(group).is_some()
+            && may_not_act(ledger, group, to);
+        against.push(if is_stopped {
+            RefusalReason::Database(reasons::database_stopped_by_a_move(to))
+        } else {
+            RefusalReason::AlreadyThere(to.clone())
+        });
     }
     let mut holds = holds_against(ledger, moved, kind, accepted);
     if let Some(why) = ledger.maintenance(group) {

@@ -30,13 +30,15 @@ catalogue! {
     database_rejoin_allowed(by, name, plane, reason) =
         "{by} allows {name} on {plane} to discard the transactions that the primary lacks[: {reason}]";
     database_return_given_up(plane, other) =
-        "{plane} may have accepted writes, so the move continues instead of returning to {other}";
+        "no report proves that {plane} has accepted no write, so the move continues; if its host is lost, switch to {other} with --forced --accept-loss any";
     database_second_agent(other) =
         "a database has one agent on each plane, and {other} is registered there: if its host is off for good, run \
          `biplane holder remove {other}`"
         => "a database has one agent on each plane, and {other} is registered there: if its host is off for good, run \
             `biplane agent remove {other}`";
     database_start_awaited(name, note) = "{name} has not become the primary there[ ({note})]: correct that";
+    database_stopped_by_a_move(plane) =
+        "users are still routed to {plane}, but a switchover has stopped the database there; to start it again, abort that switchover, or switch with --forced";
     database_target_behind(name, plane, lag_ms, max_loss) =
         "{name} on {plane} was {lag_ms:lag} behind, and its primary cannot guarantee max_loss ({max_loss})";
     database_target_no_standby(name, plane, role) = "{name} on {plane} is not a standby: it is {role}";

@@ -533,3 +533,18 @@ fn standby_in_maintenance_is_left_alone_unless_it_accepts_writes() {
     maintain(&mut host, None);
     assert_eq!(host.server.role, DatabaseRole::Standby);
 }
+
+#[test]
+fn standby_follows_again_until_its_order_is_obeyed() {
+    let mut host = Host::new("west", DatabaseRole::Standby, FIVE_SECONDS);
+    let order = DatabaseOrder { index: 7, kind: OrderKind::Restart, plane: Some(plane("west")) };
+    host.entry.database.as_mut().unwrap().order = Some(order);
+    host.put(AgentInput::Followed([(shop(), host.entry.clone())].into()));
+    for (obeyed, follows) in [(None, true), (Some(7), false)] {
+        host.server.obeyed = obeyed;
+        host.pass(2_000);
+        host.ran.clear();
+        host.pass(10_000);
+        assert_eq!(host.ran.contains(&HookKind::Follow), follows);
+    }
+}

@@ -72,3 +72,14 @@ fn rebuild_lasts_until_the_agent_has_begun_it_and_spares_a_fork() {
     book.tell(DatabaseReport { plane: plane("west"), ..forked(Some(3)) });
     assert!(!is_taken(&mut book, OrderWish::Rebuild));
 }
+
+#[test]
+fn maintenance_of_the_other_server_does_not_end_or_shorten_the_first() {
+    let mut book = TestLedger::with_concerns();
+    assert!(is_taken(&mut book, maintain_west()));
+    let east = OrderWish::Maintain { plane: Some(plane("east")), for_ms: 1_000 };
+    assert!(is_taken(&mut book, east));
+    book.pass(secs(59));
+    let entry = book.ledger.database_entry(&group("shop")).unwrap();
+    assert!(entry.leaves_alone(&plane("east")) && entry.leaves_alone(&plane("west")));
+}

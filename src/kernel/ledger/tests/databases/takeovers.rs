@@ -51,6 +51,22 @@ fn equal_positions_prove_nothing_if_the_log_lacks_writes() {
     assert_eq!(loss(&book).bound, None);
 }
 
+#[test]
+fn standby_that_lacks_writes_ends_a_guarantee_that_the_primary_has_not_withdrawn() {
+    let mut book = TestLedger::with_concerns();
+    assert!(book.may_fence(None));
+    book.tell(with_concern(server("west", DatabaseRole::Standby, 90), ConcernKind::Loss));
+    assert!(!book.may_fence(None));
+}
+
+#[test]
+fn switch_to_a_stopped_source_names_the_way_back() {
+    let mut book = TestLedger::with_concerns();
+    book.fence_east(Kind::Forced);
+    let Outcome::Refused(why) = book.switch(Kind::Planned, "shop", "east") else { panic!() };
+    assert!(why.to_string().contains("switch with --forced"), "{why}");
+}
+
 fn abort(book: &mut TestLedger, id: SwitchoverId) -> Outcome {
     let command = book.intervene_command(id, Intervention::Abort, None);
     book.settle(command)
