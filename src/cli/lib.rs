@@ -116,7 +116,7 @@ pub enum Command {
     /// Manage the agents of exclusive groups, like `biplane agent`
     #[command(subcommand, hide = true)]
     Holder(operate::holder::HolderCommand),
-    /// Check a database for its agent, or let a former primary rejoin
+    /// Check, maintain, restart, rebuild or rejoin a database
     #[command(subcommand)]
     Database(database::DatabaseCommand),
     /// Run a failover drill to the other plane and back

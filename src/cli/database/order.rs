@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use biplane_api::limits::MAINTENANCE_MAX_MS;
 use biplane_api::{MaintenanceBody, StandbyBody};
-use biplane_kernel::controller::{DatabaseSummary, GroupStatus};
+use biplane_kernel::controller::{DatabaseSummary, GroupStatus, ServerSummary};
 use biplane_model::{DatabaseRole, GroupName, PlaneName, ServiceName};
 use serde::Serialize;
 
@@ -30,11 +31,18 @@ pub struct MaintainArgs {
     #[arg(long, value_parser = typed::name::<PlaneName>)]
     plane: Option<PlaneName>,
     /// Duration, for example 30m or 8h. The agents then take over again
-    #[arg(long = "for", value_name = "TIME", value_parser = span, required_unless_present = "end")]
+    #[arg(long = "for", value_name = "TIME", value_parser = length, required_unless_present = "end")]
     span: Option<Duration>,
     /// End the maintenance now, or call off a restart or rebuild that has not begun
     #[arg(long, conflicts_with_all = ["plane", "span"])]
     end: bool,
+}
+
+fn length(text: &str) -> Result<Duration, String> {
+    let most = Duration::from_millis(MAINTENANCE_MAX_MS);
+    let too_long =
+        || format!("maintenance lasts at most {}h: extend it later", most.as_secs() / 3600);
+    Some(span(text)?).filter(|it| *it <= most).ok_or_else(too_long)
 }
 
 /// Arguments of `biplane database restart`.
@@ -71,6 +79,8 @@ struct Target {
     group: GroupName,
     name: ServiceName,
     standby: PlaneName,
+    /// The standby's state before the order.
+    server: ServerSummary,
 }
 
 impl Target {
@@ -78,10 +88,25 @@ impl Target {
         let groups: Vec<GroupStatus> = reach.client.get_json("/v1/groups").await?;
         let (group, database) = super::named(&groups, name)?;
         let active = groups.iter().find(|it| it.name == *group).map(|it| &it.plane);
-        let standby = database.servers.keys().find(|plane| Some(*plane) != active);
+        let standby = database.servers.iter().find(|(plane, _)| Some(*plane) != active);
         let unknown = || Failure::failed(format!("{name} has no standby"), "see `biplane status`");
-        let standby = standby.ok_or_else(unknown)?.clone();
-        Ok(Self { reach, group: group.clone(), name: database.name.clone(), standby })
+        let (standby, server) = standby.ok_or_else(unknown)?;
+        let (standby, server) = (standby.clone(), server.clone());
+        Ok(Self { reach, group: group.clone(), name: database.name.clone(), standby, server })
+    }
+
+    /// Refuses a restart or a rebuild that the standby's agent would not carry out.
+    fn check_standby(&self) -> Result<(), Failure> {
+        let Self { name, standby, server, .. } = self;
+        if server.stale_since.is_some() {
+            let what = format!("the agent of {name} on {standby} has stopped reporting");
+            return Err(Failure::failed(what, "start it, or read its log"));
+        }
+        if server.role == DatabaseRole::Forked && !server.may_discard {
+            let what = format!("{name} on {standby} has transactions that the primary lacks");
+            return Err(Failure::failed(what, format!("biplane database rejoin {name}")));
+        }
+        Ok(())
     }
 
     async fn send(&self, command: &str, body: &(impl Serialize + Sync)) -> Result<(), Failure> {
@@ -153,11 +178,12 @@ pub(super) fn maintain(args: MaintainArgs, context: &Context) -> Result<Exit, Fa
         let which =
             order.plane.as_ref().map_or_else(|| "both planes".to_owned(), ToString::to_string);
         let text = format!(
-            "{name} on {which} is yours until {}, and does not fail over meanwhile. To end that \
-             earlier: biplane database maintain {name} --end",
+            "the agents leave {name} on {which} alone until {}, and it does not fail over meanwhile",
             order.until
         );
-        tell(context, &database, &text)
+        let end = format!("to end that earlier: biplane database maintain {name} --end\n");
+        output(context.shared.json, &database, || wrapped(&text, "") + &end)?;
+        Ok(Exit::Done)
     })?
 }
 
@@ -172,6 +198,7 @@ pub(super) fn restart(args: RestartArgs, context: &Context) -> Result<Exit, Fail
     let reach = Reach::open(&context.shared)?;
     block_on(async {
         let target = Target::find(reach, &name).await?;
+        target.check_standby()?;
         target.send("restart-standby", &standby_body(reason)).await?;
         let Target { name, standby, .. } = &target;
         let is_done = |it: &DatabaseSummary| {
@@ -179,7 +206,13 @@ pub(super) fn restart(args: RestartArgs, context: &Context) -> Result<Exit, Fail
             it.order.is_none()
                 && server.is_some_and(|it| it.role == DatabaseRole::Standby && it.streaming)
         };
-        let database = target.wait(RESTARTED_WITHIN, is_done).await?;
+        let has_failed = |it: &DatabaseSummary| {
+            let server = it.servers.get(standby);
+            server.is_some_and(|it| it.role == DatabaseRole::Stopped && it.note.is_some())
+        };
+        // At first, a note may be older than the order.
+        target.wait(CONFIRMED_WITHIN, is_done).await?;
+        let database = target.wait(RESTARTED_WITHIN, |it| is_done(it) || has_failed(it)).await?;
         if !is_done(&database) {
             return Err(target.not_done(&database, "has not restarted as a standby"));
         }
@@ -192,6 +225,7 @@ pub(super) fn rebuild(args: RebuildArgs, context: &Context) -> Result<Exit, Fail
     let reach = Reach::open(&context.shared)?;
     block_on(async {
         let target = Target::find(reach, &name).await?;
+        target.check_standby()?;
         let Target { name, standby, .. } = &target;
         let question =
             format!("{name} cannot fail over until the copy ends.\nDelete its data on {standby}?");

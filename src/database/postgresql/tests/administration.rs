@@ -171,7 +171,7 @@ async fn slot_and_connection_settings_move_with_the_primary_and_outlive_a_rebuil
 
     // A backup whose standby never streamed is not restored again.
     std::fs::remove_file(&witness).unwrap();
-    east.server().records.set(super::super::record::Flag::Restored).unwrap();
+    east.server().records.set(Flag::Restored).unwrap();
     for is_restored in [false, true] {
         engine.give_up_data(&east.topology, None).await.unwrap();
         engine.follow(&east.topology, None).await.unwrap();

@@ -12,7 +12,7 @@ use crate::limits::{AGENT_POLL_EVERY, TEND_EVERY};
 
 impl Database {
     /// Returns the order for this server, unless it has been carried out.
-    fn open_order(&self) -> Option<DatabaseOrder> {
+    pub(super) fn open_order(&self) -> Option<DatabaseOrder> {
         let order = self.cluster()?.order?;
         (order.is_for(&self.plane) && *locked(&self.obeyed) != Some(order.index)).then_some(order)
     }

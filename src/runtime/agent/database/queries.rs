@@ -27,7 +27,10 @@ impl Database {
         let obeyed = *locked(&self.obeyed);
         let mut state = DatabaseState { obeyed, ..self.state().await };
         locked(&self.review).complete(&mut state);
+        // A `follow` that failed is out of date once the standby streams, unless an order is open.
+        let has_followed = state.streaming && self.open_order().is_none();
         let failure = locked(&self.failure).clone();
+        let failure = failure.filter(|(hook, _)| !(has_followed && *hook == HookKind::Follow));
         if state.note.as_ref().is_none_or(String::is_empty) {
             state.note = failure.map(|(hook, why)| format!("{}: {why}", hook.as_str()));
         } else if let Some((_, why)) = failure.filter(|_| state.role == DatabaseRole::Rejoining) {
