@@ -86,7 +86,7 @@ fn parse(conninfo: &str) -> BTreeMap<String, String> {
     while let Some((key, after)) = rest.split_once('=') {
         let quoted = after.trim_start().strip_prefix('\'');
         let (mut characters, mut value) =
-            (quoted.unwrap_or(after.trim_start()).chars(), String::new());
+            (quoted.unwrap_or_else(|| after.trim_start()).chars(), String::new());
         while let Some(character) = characters.next() {
             match character {
                 '\\' => value.extend(characters.next()),

@@ -79,7 +79,7 @@ const MAINTAIN: &[Step] = &[
     Page("database-maintenance"),
     Run("minor upgrade"),
     Do("on west 'systemctl stop postgresql@15-main' && sleep 4 && has_role west stopped"),
-    Do("biplane switch orders --to west --forced --accept-loss any 2>&1 | grep maintenance"),
+    Do("{ biplane switch orders --to west --forced 2>&1 || true; } | grep maintenance"),
     Run("--end"),
     READY,
 ];

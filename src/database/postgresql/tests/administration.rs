@@ -5,7 +5,7 @@ use biplane_model::ConcernKind;
 use super::*;
 use crate::tool;
 
-async fn set(site: &Site, settings: &[(&str, &str)]) {
+fn set(site: &Site, settings: &[(&str, &str)]) {
     site.server().configure(settings).unwrap();
     site.server().reload().unwrap();
 }
@@ -103,10 +103,10 @@ async fn settings_that_break_a_promise_are_found_and_a_failover_overcomes_them()
     assert!(reviewed(east, Severity::Warning).await.contains("empties: public.sessions"));
 
     east.engine.set_synchronous(true).await.unwrap();
-    set(east, &[("synchronous_commit", "local")]).await;
+    set(east, &[("synchronous_commit", "local")]);
     eventually("a loss", async || concern(east, ConcernKind::Loss).await.contains("= local")).await;
 
-    set(east, &[("max_connections", "30")]).await;
+    set(east, &[("max_connections", "30")]);
     east.engine.deactivate().await.unwrap();
     east.activate().await;
     east.insert(1).await;
@@ -129,7 +129,7 @@ async fn settings_that_break_a_promise_are_found_and_a_failover_overcomes_them()
 #[ignore = "needs PostgreSQL"]
 async fn report_that_holds_up_replay_is_found_and_does_not_hold_up_a_promotion() {
     let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
-    set(west, &[("max_standby_streaming_delay", "-1")]).await;
+    set(west, &[("max_standby_streaming_delay", "-1")]);
     west.catch_up_with(east).await;
     let report = west.server().connect_local().await.unwrap();
     report.run("SET application_name = report; BEGIN; TABLE public.t").await.unwrap();
@@ -144,7 +144,7 @@ async fn report_that_holds_up_replay_is_found_and_does_not_hold_up_a_promotion()
 async fn slot_and_connection_settings_move_with_the_primary_and_outlive_a_rebuild() {
     let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
     let own = west.server().configured("primary_conninfo").unwrap().unwrap();
-    set(west, &[("primary_conninfo", &format!("{own} connect_timeout=77"))]).await;
+    set(west, &[("primary_conninfo", &format!("{own} connect_timeout=77"))]);
     let conninfo = "SELECT current_setting('primary_conninfo') AS it";
     eventually("a reload", async || west.sql(conninfo).await.contains("=77")).await;
     west.follow().await;

@@ -537,7 +537,7 @@ fn standby_in_maintenance_is_left_alone_unless_it_accepts_writes() {
 #[test]
 fn standby_follows_again_until_its_order_is_obeyed() {
     let mut host = Host::new("west", DatabaseRole::Standby, FIVE_SECONDS);
-    let order = DatabaseOrder { index: 7, kind: OrderKind::Restart, plane: Some(plane("west")) };
+    let order = DatabaseOrder { index: 7, kind: OrderKind::Restart, plane: Some(plane("east")) };
     host.entry.database.as_mut().unwrap().order = Some(order);
     host.put(AgentInput::Followed([(shop(), host.entry.clone())].into()));
     for (obeyed, follows) in [(None, true), (Some(7), false)] {
