@@ -39,6 +39,7 @@ impl Shell {
             )
             .envs([("HOME", &*home), ("TMPDIR", &dir), ("TREE", root())])
             .env("TESTS", root().join("tests/it/manual"))
+            .envs(std::env::vars_os().filter(|(name, _)| name == "BIPLANE_POSTGRESQL_18"))
             .current_dir(home)
             .stdin(Stdio::piped())
             .spawn()
