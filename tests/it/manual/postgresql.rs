@@ -62,7 +62,9 @@ const REJOIN: &[Step] = &[
     Page("postgresql"),
     InputOf("cp -a", "on west"),
     Do("on west 'runuser -u postgres -- psql -p 5433 -Atc \"TABLE t\"' | grep -x 3"),
-    Do("on west 'cd /; runuser -u postgres -- /usr/lib/postgresql/15/bin/pg_ctl -D ~postgres/lost stop'"),
+    Do(
+        "on west 'cd /; runuser -u postgres -- /usr/lib/postgresql/15/bin/pg_ctl -D ~postgres/lost stop'",
+    ),
     // The command asks for confirmation only at a terminal.
     Replace("orders", "orders --yes"),
     Await("biplane database rejoin"),
