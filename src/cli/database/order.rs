@@ -132,7 +132,7 @@ impl Target {
         group.database.ok_or_else(removed)
     }
 
-    /// Describes why the standby has not done what it was told.
+    /// Describes why the standby has not carried out its order.
     fn not_done(&self, database: &DatabaseSummary, what: &str) -> Failure {
         let Self { name, standby, .. } = self;
         let note = database.servers.get(standby).and_then(|server| server.note.as_ref());

@@ -44,7 +44,7 @@ const LAST_BACKUP: &str = "
          'LABEL: biplane standby'::bytea IN pg_read_binary_file('pg_wal/' || name, 0, 4096, true)
      ) = 0 END";
 
-/// What the agent knows about the archive.
+/// The agent's record of unarchived WAL.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Archive {

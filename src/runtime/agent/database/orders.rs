@@ -70,7 +70,7 @@ impl Database {
     async fn tend(&self) -> Result<(), EngineError> {
         let Some(entry) = self.entry.borrow().clone() else { return Ok(()) };
         if let Some(order) = self.open_order().filter(|it| it.kind == OrderKind::Maintenance) {
-            // The state machine cancels `follow`. The administrator is told only when it has ended.
+            // The state machine cancels `follow`. The order is confirmed only when it has ended.
             while self.steps.try_write().is_err() {
                 sleep(AGENT_POLL_EVERY).await;
             }

@@ -23,7 +23,7 @@ const IDLE_FACTOR: u32 = 10;
 pub(super) struct Review {
     concerns: Vec<Concern>,
     role: DatabaseRole,
-    /// When the standby was last seen streaming, whichever server that is.
+    /// The last time at which either server was seen streaming as the standby.
     streamed: Option<Moment>,
     /// Grows whenever replication was interrupted.
     interruptions: u64,
