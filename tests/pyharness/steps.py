@@ -68,6 +68,14 @@ def run_script(main):
     """Calls `main`, and ends with its result. A `Failed` ends the script with its text instead of a traceback."""
     sys.stdout.reconfigure(line_buffering=True)
     try:
-        sys.exit(main())
+        result = main()
     except Failed as error:
-        sys.exit(f"FAILED: {error}")
+        result = f"FAILED: {error}"
+    except SystemExit as end:
+        result = end.code
+    if isinstance(result, str):
+        print(result, file=sys.stderr)
+    sys.stdout.flush()
+    sys.stderr.flush()
+    # An ordinary exit frees OpenSSL's memory while the users' threads still use it, which can abort the script.
+    os._exit(1 if isinstance(result, str) else int(result or 0))
