@@ -52,6 +52,10 @@ impl Patroni {
         };
         match self.config().await {
             Ok((config, api)) => {
+                let asks = config.get("postgresql", "pre_promote").is_string();
+                if asks && config.mode() == Mode::Primary {
+                    self.await_pre_promote().await;
+                }
                 if needs_fence(&config) {
                     api.patch(&config.fence()).await.map_err(miss::of(api))?;
                 }

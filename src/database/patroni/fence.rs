@@ -16,6 +16,8 @@ use crate::engine::EngineError;
 const PATIENCE: Duration = Duration::from_millis(700);
 /// The time after which a fence gives up and says why. The agent repeats it.
 const GIVE_UP: Duration = Duration::from_secs(5);
+/// The time for which a fence waits until a member has acted on the result of `pre_promote`.
+const PRE_PROMOTE_TIMEOUT: Duration = Duration::from_millis(2500);
 /// The time that a planned stop spends on a checkpoint.
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -76,6 +78,30 @@ impl Patroni {
             self.halt_primaries().await;
         }
         result
+    }
+
+    /// Waits while a member has the leader lock and is not yet promoted.
+    ///
+    /// Patroni acts on a failed `pre_promote` only in a primary cluster. If the fence came first, the
+    /// member would keep the failure, and at its next promotion give up the lock for `ttl`.
+    pub(super) async fn await_pre_promote(&self) {
+        let is_promoting = async || {
+            let mut looks: FuturesUnordered<_> = self.members.iter().map(Member::look).collect();
+            while let Some(look) = looks.next().await {
+                if look.is_primary() || look.leads() {
+                    return look.postgres.is_ok_and(|it| !it.is_primary);
+                }
+            }
+            false
+        };
+        let began = Instant::now();
+        // A hung primary must not delay the fence.
+        while tokio::time::timeout(PATIENCE / 2, is_promoting()).await == Ok(true)
+            && began.elapsed() < PRE_PROMOTE_TIMEOUT
+        {
+            self.wake_all(POLL).await;
+            tokio::time::sleep(POLL / 2).await;
+        }
     }
 
     async fn halt_primaries(&self) {

@@ -167,7 +167,9 @@ impl Site {
                 "ssl_cert_file": file("cert"), "ssl_key_file": file("key"),
             });
             // The file replaces the agent's answer that the site has lost its lease.
-            let pre_promote = format!("sh -c 'test ! -e {scope}.no-lease' /may-act/");
+            let pre_promote = format!(
+                "sh -c 'test ! -e {scope}.no-lease || ! {{ touch {scope}.asked; sleep 1; }}' /may-act/"
+            );
             let mut config = json!({
                 "scope": scope, "name": host, "etcd3": { "url": etcd },
                 "restapi": { "listen": api, "connect_address": api, "authentication": user("postgres") },
@@ -221,6 +223,10 @@ impl Site {
 
     pub(super) fn run(&self, script: &str) {
         assert!(shell(&self.directory, script), "{script}");
+    }
+
+    pub(super) fn has_file(&self, name: &str) -> bool {
+        self.directory.join(name).exists()
     }
 
     pub(super) fn host(&self, member: usize) -> &str {

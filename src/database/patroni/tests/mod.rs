@@ -177,3 +177,16 @@ async fn fork_that_cannot_be_rewound_gets_a_fresh_copy() {
     assert!(west.insert(0).await && west.insert(0).await);
     east.until_rows(0, 2).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root, Patroni, etcd and PostgreSQL"]
+async fn fence_during_a_failing_pre_promote_leaves_no_failure_for_the_next_promotion() {
+    let lab = Lab::start(5, 1, false).await;
+    let east = &lab.east;
+    east.power_off(0);
+    east.run("touch east.no-lease");
+    east.boot(0);
+    until("Patroni asks", async || east.has_file("east.asked").then_some(())).await;
+    east.fence().await;
+    east.run(&format!("grep -q 'Releasing the leader key voluntarily' {}.log", east.host(0)));
+}
