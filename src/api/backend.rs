@@ -62,6 +62,11 @@ pub trait Backend: Send + Sync + 'static {
         true
     }
 
+    /// Queues an agent's report of crossings. Returns false, and drops it, if the queue is full.
+    fn crossings(&self, _report: biplane_kernel::drill::CrossingReport) -> bool {
+        true
+    }
+
     /// Queues a gateway's hint. Returns false, and drops it, if the queue is full.
     fn hint(&self, hint: DataPlaneHint) -> bool;
 

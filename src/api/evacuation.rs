@@ -7,17 +7,19 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use biplane_kernel::controller::{Action, View};
-use biplane_kernel::ledger::RefusalReason;
+use biplane_kernel::ledger::limits::{EVACUATION_WATCH, EVACUATION_WATCH_MAX};
+use biplane_kernel::ledger::{RefusalReason, STANDBY_SINCE};
 use biplane_kernel::switchover::Kind;
-use biplane_model::{EvacuationId, GroupName, PlaneName};
+use biplane_model::{EvacuationId, GroupName, PlaneName, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
-use super::command::{accepted_at, command, plane_name, rendered, unscoped};
+use super::command::{accepted_at, command, local_view, plane_name, rendered, unscoped};
 use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
+use super::move_order::MoveOrder;
 use super::problem::Problem;
 use super::read::{LAST, ReadState, confirmed, no_such, no_such_plane};
 
@@ -26,14 +28,12 @@ const AT_ONCE: u32 = 10;
 /// Maximum number of warnings in the dry run of an evacuation.
 const WARNINGS: usize = 100;
 
-/// Body of `POST /v1/planes/{name}/evacuate`.
+/// Body of `POST /v1/planes/{name}/evacuate`, with the default watch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct EvacuateBody {
     /// The number of groups that move at a time. Defaults to 10; at most 500.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 500)))]
     pub at_once: Option<u32>,
     /// Report what would happen, and change nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -41,6 +41,38 @@ pub struct EvacuateBody {
     /// The reason for the evacuation.
     #[serde(default)]
     pub reason: String,
+}
+
+/// Body of `POST /v1/planes/{name}/evacuate`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "EvacuateBody"))]
+#[serde(deny_unknown_fields)]
+pub struct WatchedEvacuateBody {
+    /// The number of groups that move at a time. Defaults to 10; at most 500.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(range(min = 1, max = 500)))]
+    pub at_once: Option<u32>,
+    /// The evacuation stops if users are served worse, until this many milliseconds after its last move.
+    /// Defaults to 30,000. With 0, it never stops by itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(range(max = 86_400_000)))]
+    pub watch_ms: Option<u64>,
+    /// Report what would happen, and change nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
+    /// The reason for the evacuation.
+    #[serde(default)]
+    pub reason: String,
+}
+
+/// The result of a dry run, with advice from the dependency graph.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "EvacuationPlan"))]
+pub struct AdvisedEvacuation {
+    #[serde(flatten)]
+    pub plan: EvacuationPlan,
+    #[serde(flatten)]
+    pub advice: MoveOrder,
 }
 
 /// The result of a dry run: the effect of an evacuation in the current state.
@@ -102,17 +134,30 @@ pub(super) async fn begin(
     Named(name): Named,
     payload: Payload,
 ) -> Result<Response, Problem> {
-    let EvacuateBody { at_once, dry_run, reason: why } = payload.json(BODY_BYTES).await?;
+    let WatchedEvacuateBody { at_once, watch_ms, dry_run, reason: why } =
+        payload.json(BODY_BYTES).await?;
     unscoped(&principal)?;
     let plane = plane_name(&state, &name)?;
     let at_once = at_once.unwrap_or(AT_ONCE);
     within("at_once", at_once.into(), 1, 500)?;
+    within("watch_ms", watch_ms.unwrap_or(0), 0, whole_ms(EVACUATION_WATCH_MAX))?;
     let reason = reason(why)?;
     if dry_run {
         let view = confirmed(&state, principal.name.to_string(), Action::Read).await?;
-        return rendered(StatusCode::OK, &plan(&view, plane)?);
+        let plan = plan(&view, plane)?;
+        let site = view.cluster.as_ref().and_then(|config| config.plane_site(&plan.plane));
+        let advice = site.map(|site| MoveOrder::new(&view.dependencies().edges, &plan.leave, site));
+        return rendered(
+            StatusCode::OK,
+            &AdvisedEvacuation { plan, advice: advice.unwrap_or_default() },
+        );
     }
-    command(&state, &principal, Action::Evacuate { plane, at_once, reason }).await
+    let can_watch = local_view(&state).is_ok_and(|view| view.ledger.ruleset() >= STANDBY_SINCE);
+    let action = match watch_ms.or_else(|| can_watch.then(|| whole_ms(EVACUATION_WATCH))) {
+        None | Some(0) => Action::Evacuate { plane, at_once, reason },
+        Some(watch_ms) => Action::EvacuateWatching { plane, at_once, watch_ms, reason },
+    };
+    command(&state, &principal, action).await
 }
 
 fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
@@ -134,7 +179,8 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
     let warnings = leave.iter().flat_map(|group| {
         to.map(|to| ledger.passed_over(group, to, Kind::Planned)).unwrap_or_default()
     });
-    let capacity = leave.iter().filter_map(|group| view.capacity_warning(group, to?));
+    let capacity: BTreeSet<_> =
+        leave.iter().filter_map(|group| view.capacity_warning(group, to?)).collect();
     let warnings = warnings.map(|it| it.to_string()).chain(capacity).take(WARNINGS).collect();
     Ok(EvacuationPlan { plane, leave, stay, obstacles, warnings })
 }
@@ -154,4 +200,15 @@ pub(super) async fn abort(
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     unscoped(&principal)?;
     command(&state, &principal, Action::AbortEvacuation { reason: reason(why)? }).await
+}
+
+/// `POST /v1/evacuations/back`.
+pub(super) async fn back(
+    State(state): State<Arc<ApiState>>,
+    principal: Caller,
+    payload: Payload,
+) -> Result<Response, Problem> {
+    let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
+    unscoped(&principal)?;
+    command(&state, &principal, Action::ReturnEvacuation { reason: reason(why)? }).await
 }

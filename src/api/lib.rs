@@ -39,6 +39,7 @@ pub mod limits;
 mod listing;
 mod login_rate;
 mod member;
+mod move_order;
 mod oidc;
 #[cfg(test)]
 mod openapi;
@@ -59,6 +60,7 @@ mod schema;
 mod server;
 mod shift;
 mod site;
+mod site_drill;
 mod stall;
 #[cfg(test)]
 mod tests;
@@ -87,7 +89,9 @@ pub use config::{ConfigBody, ConfigOrigin, ConfigWish, ConfiguredBody, ReadConfi
 pub use console::{ConsoleFile, LoginLink, Whoami};
 pub use database::{MaintenanceBody, RejoinBody, StandbyBody};
 pub use drill::{DrillBegun, DrillBody};
-pub use evacuation::{EvacuateBody, EvacuationBegun, EvacuationPlan};
+pub use evacuation::{
+    AdvisedEvacuation, EvacuateBody, EvacuationBegun, EvacuationPlan, WatchedEvacuateBody,
+};
 pub use events::EventsBody;
 pub use holder::{
     DatabaseReportBody, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
@@ -96,6 +100,7 @@ pub use intervene::InterveneBody;
 pub use lifecycle::FinishBody;
 pub use limits::Limits;
 pub use member::{MoveBody, ReplaceBody};
+pub use move_order::MoveOrder;
 pub use oidc::{
     ConsoleUrl, CurrentOutbound, DeviceLogin, DeviceLoginBody, DeviceLoginState, Grant, Issuer,
     OidcSettings, SingleSignOn,
@@ -110,6 +115,7 @@ pub use route::Route;
 pub use routes::ROUTES;
 pub use server::serve;
 pub use shift::{ShiftBegun, ShiftBody};
+pub use site_drill::SiteDrillBody;
 pub use token::{NewToken, TokenShown};
 pub use watch::RouteChange;
 

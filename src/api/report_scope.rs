@@ -56,6 +56,7 @@ pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut Carri
         usual,
         mirrored,
         ports,
+        under_cut,
         // These concern the sender itself, or only the routes above.
         gateway: _,
         incarnation: _,
@@ -81,6 +82,7 @@ pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut Carri
     users.retain(|group, _| principal.reaches(group));
     usual.retain(|group, _| principal.reaches(group));
     mirrored.retain(|group, _| principal.reaches(group));
+    under_cut.iter_mut().for_each(|it| it.pages.retain(|group, _| principal.reaches(group)));
 }
 
 /// An unknown route belongs to no group. It passes, so that `biplane ready` can name the typo.

@@ -24,7 +24,7 @@ const SECTIONS: [(&str, &[&str]); 8] = [
             "evacuate",
         ],
     ),
-    ("Rehearse", &["demo", "drill", "shift", "simulate", "replay", "backtest"]),
+    ("Rehearse", &["demo", "drill", "dependencies", "shift", "simulate", "replay", "backtest"]),
     ("Set up", &["init", "config", "database", "notify"]),
     ("Run", &["controller", "gateway", "agent", "driver", "observer", "mcp"]),
     ("Control access", &["login", "logout", "token", "certificate", "audit"]),
@@ -72,7 +72,7 @@ pub(crate) fn with_sections(biplane: clap::Command) -> clap::Command {
         for name in names {
             let command = biplane.find_subcommand(name).expect("a test compares the names");
             let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-            let _ = writeln!(template, "  {literal}{name:<11}{literal:#}  {about}");
+            let _ = writeln!(template, "  {literal}{name:<12}{literal:#} {about}");
         }
         template.push('\n');
     }

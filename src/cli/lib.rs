@@ -165,6 +165,8 @@ pub enum Command {
     Explain(inspect::explain::ExplainArgs),
     /// Show which plane is slower or fails more than usual, and why
     Compare(inspect::compare::CompareArgs),
+    /// Show what groups need, and what the loss of a site would break
+    Dependencies(inspect::dependencies::DependenciesArgs),
     /// Write an incident report, with user impact and recovery times
     Report(report::ReportArgs),
     /// Show cluster events, or follow them
@@ -334,6 +336,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Evacuate(args) => operate::evacuate::run(args, context),
         Command::Explain(args) => inspect::explain::run(&args, context),
         Command::Ready(args) => inspect::ready::run(&args, context),
+        Command::Dependencies(args) => inspect::dependencies::run(&args, context),
         Command::Compare(args) => inspect::compare::run(&args, context),
         Command::Report(args) => report::run(args, context),
         Command::Events(args) => inspect::events::run(&args, context),

@@ -1,6 +1,7 @@
 //! `biplane report`: writes an incident report for a switchover or an outage, with the user impact
 //! and the recovery times against the goals.
 
+mod audit;
 pub(crate) mod chart;
 mod data;
 mod incident;
@@ -45,6 +46,15 @@ pub struct ReportArgs {
     /// List the stored outages, with or without a switchover
     #[arg(long, conflicts_with = "months")]
     outages: bool,
+    /// Write one report for auditors: goals, outages, drills, open findings, and what was not tested
+    #[arg(long, conflicts_with_all = ["months", "outages", "which"])]
+    audit: bool,
+    /// The first day of the report for auditors, in UTC [default: the oldest record]
+    #[arg(long, value_name = "YYYY-MM-DD", requires = "audit", value_parser = audit::day)]
+    from: Option<biplane_model::WallTime>,
+    /// Its last day [default: today]
+    #[arg(long, value_name = "YYYY-MM-DD", requires = "audit", value_parser = audit::day)]
+    to: Option<biplane_model::WallTime>,
 }
 
 /// The output format.
@@ -72,9 +82,15 @@ fn goals(text: &str) -> Result<Goals, String> {
 }
 
 pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> {
-    let ReportArgs { which, format, goals, months, outages } = args;
+    let ReportArgs { which, format, goals, months, outages, audit, from, to } = args;
     let format = if context.shared.json { Format::Json } else { format };
     let reach = Reach::open(&context.shared)?;
+    if audit {
+        let period = audit::Period::of_days(from, to)?;
+        let goals = goals.unwrap_or_else(|| configured(&reach));
+        audit::print(&block_on(audit::fetch(&reach))??, period, &goals, format)?;
+        return reach.shown();
+    }
     if outages {
         let all: Vec<Outage> = block_on(reach.show("/v1/outages"))??;
         match format {

@@ -90,6 +90,8 @@ times! {
     DRILL_STAY = "groups.drill.stay", Some(ms(60_000)), ms(0), ms(604_800_000);
     DRILL_GOAL = "groups.drill.goal", None, ms(1), ms(86_400_000);
     DRILL_LATE = "groups.drill.late", Some(ms(900_000)), ms(60_000), ms(86_400_000);
+    SITE_DRILL_STAY = "site_drills.stay", None, ms(10_000), ms(3_600_000);
+    SITE_DRILL_STEP = "site_drills.step", Some(ms(15_000)), ms(0), ms(3_600_000);
     ABORT_WITHIN = "groups.abort.within", None, ms(100), ms(86_400_000);
     HOOK_BEFORE = "groups.hooks.before_timeout", Some(ms(30_000)), ms(100), ms(3_600_000);
     HOOK_AFTER = "groups.hooks.after_timeout", Some(ms(30_000)), ms(100), ms(3_600_000);
@@ -123,6 +125,7 @@ times! {
     IDLE_TIMEOUT = "gateway.listen.idle_timeout", Some(ms(60_000)), ms(100), ms(86_400_000);
     RESPONSE_TIMEOUT = "gateway.upstreams.response_timeout", Some(ms(60_000)), ms(10), ms(86_400_000);
     HEDGE_AFTER = "gateway.upstreams.hedge_after", None, ms(1), ms(3_600_000);
+    LIMIT_QUEUE = "gateway.limits.queue", Some(ms(250)), ms(0), ms(60_000);
     STOP_TIMEOUT = "gateway.stop_timeout", Some(ms(2000)), ms(0), ms(3_600_000);
     DRAIN_TIMEOUT = "gateway.drain_timeout", Some(ms(3_600_000)), ms(0), ms(604_800_000);
     TARGET_TIMEOUT = "driver.targets.timeout", Some(ms(10_000)), ms(100), ms(600_000);
@@ -173,6 +176,7 @@ numbers! {
     MIRROR_PATHS = "gateway.upstreams.mirror.paths", None, 1, 100;
     MIRROR_PERCENT = "gateway.upstreams.mirror.percent", Some(5), 1, 100;
     MIRROR_RATE = "gateway.upstreams.mirror.per_second", Some(20), 1, 200;
+    LIMIT_IN_FLIGHT = "gateway.limits.in_flight", None, 1, 1_000_000;
     LISTEN_RULES = "gateway.listen.rules", None, 0, 1_000;
     LISTEN_CERTIFICATES = "gateway.listen.certificates", None, 1, 100;
     DRIVER_TARGETS = "driver.targets", None, 1, 100;
@@ -184,6 +188,9 @@ numbers! {
     TEMPLATE = "notify.template", None, 1, 4096;
     DEVICES = "devices", None, 0, 64;
     DRILL_WINDOWS = "groups.drill.except", None, 0, 50;
+    SITE_DRILLS = "site_drills", None, 0, 8;
+    PLANE_NETWORKS = "planes.networks", None, 0, 100;
+    MAY_CROSS = "planes.may_cross", None, 0, 100;
     ABORT_LOSSES = "groups.abort.losses", None, 0, 1_000_000;
     ABORT_FAILED = "groups.abort.failed", None, 0, 99;
     MAX_ERRORS = "groups.max_errors", None, 1, 99;

@@ -20,7 +20,7 @@ const FILES: &[(&str, &str)] = files!(
     "picture.css" "picture.js"
     "practice.js" "ready.js" "settings.js" "sso.js" "style.css" "switchover.js" "users.js"
     "wall.js"
-    "headline.js" "icons.js" "site.js" "states.js"
+    "headline.js" "icons.js" "site.js" "standby.js" "states.js"
 );
 
 /// One ETag for all files, so that browsers reload all of them after an upgrade.

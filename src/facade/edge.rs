@@ -36,7 +36,7 @@ pub mod headers {
 }
 
 pub mod network {
-    pub use biplane_net::network::Network;
+    pub use biplane_model::Network;
 }
 
 pub mod outbound {

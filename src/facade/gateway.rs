@@ -7,7 +7,7 @@ pub use biplane_gateway::{
     StoredRoutes, Successor, TakeoverFault, TakeoverListener, Tls, TlsError, UpstreamSettings,
     UpstreamTls, hand_over, serve_pages,
 };
-pub use biplane_net::network::Network;
+pub use biplane_model::Network;
 
 #[doc(hidden)]
 #[deprecated(note = "use `TakeoverListener`")]

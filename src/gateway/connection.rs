@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::access_log::Millis;
 use super::client::{self, Accepted, Client};
 use super::destination::Destination;
+use super::in_flight::{Priority, Slot};
 use super::link::{self, Link, LinkError, Permission};
 use super::relay::{Passing, Relay, Stopped};
 use super::revoke::revoked;
@@ -33,6 +34,7 @@ struct Opened {
     /// Measures the connection for the group's counts that controllers get. Taken when the plane
     /// first responds.
     counter: Option<Box<TcpVisit>>,
+    _slot: Slot,
 }
 
 /// How the copying ended.
@@ -64,7 +66,7 @@ pub(super) async fn carry(
     // Box the future, so that an open connection does not retain the memory needed for connecting.
     let opening = Box::pin(async {
         let client = client::identify(&mut client, route, listen).await.ok()?;
-        Some((client.address(), open(shared, route, &client).await))
+        Some((client.address(), open(shared, route, &client, listen.priority).await))
     });
     let Some((address, opened)) = opening.await else { return upstream::abort(client.stream) };
     let log = |to: Option<&Destination>, result| {
@@ -87,7 +89,7 @@ pub(super) async fn carry(
     let guard = opened.to.lane.opened();
     let end = copy(shared, route, &mut client.stream, &mut opened).await;
     drop(guard);
-    let Opened { link: Link { stream, right, .. }, to, counter } = opened;
+    let Opened { link: Link { stream, right, .. }, to, counter, .. } = opened;
     let result = match end {
         End::Closed => "carried",
         End::Broken { by_plane } => {
@@ -121,11 +123,23 @@ pub(super) async fn carry(
 
 /// Connects to the route's plane, or else to the other one. Starts over if the route changes
 /// meanwhile.
-async fn open(shared: &GatewayState, route: &CarriedRoute, client: &Client) -> Option<Opened> {
+async fn open(
+    shared: &GatewayState,
+    route: &CarriedRoute,
+    client: &Client,
+    priority: Priority,
+) -> Option<Opened> {
     'anew: while let Some(entry) = link::current(route).await {
         let (first, other) = link::planes(route, &entry, client.address(), None);
         let mut visit = TcpVisit::new(shared, &route.name, &entry, first, client.address());
         for plane in std::iter::once(first).chain(other) {
+            let Ok(slot) = route.slot(plane, priority).await else {
+                visit.refused(plane_index(&entry, plane));
+                if other.is_some_and(|other| link::is_available(&entry, other)) {
+                    continue;
+                }
+                break;
+            };
             let lane = route.lane(plane);
             let mut tried = Tried::default();
             let mut refused = false;
@@ -134,7 +148,7 @@ async fn open(shared: &GatewayState, route: &CarriedRoute, client: &Client) -> O
                     Ok(link) => {
                         to.succeeded();
                         visit.connected(plane_index(&entry, plane), link.began);
-                        return Some(Opened { link, to, counter: Some(visit) });
+                        return Some(Opened { link, to, counter: Some(visit), _slot: slot });
                     }
                     Err(LinkError::Moved) => {
                         visit.discard();
@@ -162,7 +176,7 @@ async fn copy(
     client: &mut TcpStream,
     opened: &mut Opened,
 ) -> End {
-    let Opened { link: Link { stream, right, .. }, to, counter } = opened;
+    let Opened { link: Link { stream, right, .. }, to, counter, .. } = opened;
     let right = &*right;
     let allows = || right.allows(&shared.clock);
     let passing = match right {

@@ -168,6 +168,7 @@ mod tests {
             excluded: Vec::new(),
             max_errors: None,
             fault: None,
+            isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
         };
@@ -273,6 +274,7 @@ mod tests {
                 excluded: Vec::new(),
                 max_errors: None,
                 fault: None,
+                isolation: None,
                 proxy_protocol: None,
                 former_groups: Vec::new(),
             };

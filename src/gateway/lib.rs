@@ -26,6 +26,7 @@ mod follow;
 mod gate;
 mod hints;
 mod http;
+mod in_flight;
 mod lane;
 pub mod limits;
 mod link;
@@ -49,6 +50,7 @@ mod sockets;
 mod stored;
 mod takeover;
 mod tcp_visit;
+mod under_cut;
 mod upstream;
 mod when_woken;
 
@@ -58,6 +60,7 @@ pub use http::{
     HeaderChange, HeaderChanges, HeaderError, HostPattern, HttpMode, ListenerFiles, MirrorSettings,
     PathPrefix, PlaneHost, Reuse, Rule, RuleSettings, Tls, TlsError, UpstreamSettings, UpstreamTls,
 };
+pub use in_flight::{InFlight, LimitSettings, Priority};
 pub use running::Gateway;
 pub use settings::{GatewayError, GatewaySettings, Listen};
 pub use shared::RoutesFrom;

@@ -85,6 +85,11 @@ pub(crate) const MIRROR_IN_FLIGHT: usize = 64;
 /// A mirrored request fails if its response takes this much longer than twice the original's. Its
 /// body is read for at most this time.
 pub(crate) const MIRROR_TIMEOUT: Duration = Duration::from_secs(10);
+/// Like [`MIRROR_TIMEOUT`], during an isolation drill, in which many copies hang.
+pub(crate) const UNDER_CUT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Maximum number of requests of one priority that wait for a plane's slots. Further ones are shed at
+/// once.
+pub(crate) const QUEUED: usize = 10_000;
 /// Maximum number of bytes that are read of the response to a mirrored request.
 pub(crate) const MIRROR_BODY_BYTES: usize = 1 << 20;
 /// Results of mirrored requests are forgotten after this time.

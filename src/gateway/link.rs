@@ -101,6 +101,12 @@ pub(super) fn planes<'a>(
     }
 }
 
+/// Returns whether a plane may get users whom their own plane could serve in the end.
+pub(super) fn is_available(entry: &RouteEntry, plane: &PlaneName) -> bool {
+    let is_cut_off = entry.isolation.is_some() && *plane != entry.plane;
+    !entry.down.contains(plane) && !entry.excluded.contains(plane) && !is_cut_off
+}
+
 /// Connects to a server, unless the route moves first.
 pub(super) async fn open(
     shared: &GatewayState,

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use arc_swap::ArcSwapOption;
 use biplane_model::{Epoch, PlaneName, RouteEntry, ServiceName};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::fault::FaultTimer;
+use super::in_flight::Limit;
 use super::lane::Lane;
 use super::limits;
 use super::log_throttle::LogThrottle;
@@ -19,6 +21,7 @@ pub(super) struct CarriedRoute {
     /// The current entry, or `None` before the first route table.
     pub(super) entry: watch::Sender<Option<Arc<RouteEntry>>>,
     pub(super) fault: FaultTimer,
+    pub(super) limit: ArcSwapOption<Limit>,
     lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<SkippedPlane>>,
     /// Rate-limits the log of refused clients, by [`Refusal`].
@@ -62,8 +65,8 @@ impl Refusal {
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
         let entry = watch::Sender::new(None);
-        let (fault, lanes, silent, throttles) = Default::default();
-        let route = Self { name, entry, fault, lanes, silent, throttles };
+        let (fault, limit, lanes, silent, throttles) = Default::default();
+        let route = Self { name, entry, fault, limit, lanes, silent, throttles };
         // Initialise the counters, so that a rate includes the first refusal.
         Refusal::ALL.into_iter().for_each(|why| route.count_refused(why, 0));
         route

@@ -34,6 +34,7 @@ use super::records::{AtChange, Records};
 use super::settings::{GatewayError, GatewaySettings, Listen};
 use super::shared::{GatewayState, RoutesFrom, Upstreams};
 use super::sockets::{Bind, Sockets, bind};
+use super::under_cut::UnderCut;
 use super::{admin, limits, path_check};
 
 /// A running gateway. Dropping it cuts every connection.
@@ -112,11 +113,12 @@ impl Gateway {
             lost: Mutex::default(),
             records: Records::default(),
             mirrored: Mirrored::default(),
+            under_cut: UnderCut::default(),
             page_checks: PageChecks::default(),
             source: Mutex::default(),
             settings: ArcSwap::from_pointee(settings),
         });
-        shared.listen_for(&shared.settings.load().listeners);
+        shared.listen_for(&shared.settings.load());
         tokio::spawn(follow(Arc::clone(&shared), table));
         Ok(Self {
             shared,
@@ -154,7 +156,7 @@ impl Gateway {
         };
         self.doors.change(&settings.listeners)?;
         self.shared.access_log.store(access_log);
-        self.shared.listen_for(&settings.listeners);
+        self.shared.listen_for(&settings);
         let name = before.name.clone();
         let incarnation = before.incarnation;
         let admin = before.admin;
@@ -357,6 +359,14 @@ impl Gateway {
             .take(limits::COUNTED_GROUPS)
             .collect();
         self.shared.mirrored.reports(entries.iter().map(Arc::as_ref))
+    }
+
+    /// Returns the results of the copies in the present round of an isolation drill.
+    pub fn copies_under_cut(&self) -> Option<biplane_kernel::drill::RoundCopies> {
+        let routes = Arc::clone(&self.shared.routes.borrow());
+        let current =
+            routes.values().find_map(|route| route.entry.borrow().as_ref()?.isolation?.round);
+        self.shared.under_cut.report(current)
     }
 
     /// Builds the final report of a gateway that leaves, which lists no groups.

@@ -6,11 +6,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use biplane_model::Network;
 use biplane_model::{GatewayName, Incarnation, ProxyProtocol, RouteEntry, ServiceName};
-use biplane_net::network::Network;
 
 use super::access_log::AccessLogTarget;
 use super::http::HttpMode;
+use super::in_flight::{InFlight, LimitSettings, Priority};
 use super::limits;
 
 /// The settings of one listener.
@@ -27,6 +28,8 @@ pub struct Listen {
     pub proxy_protocol: Option<ProxyProtocol>,
     /// Whether to bind even if this host does not have the address yet.
     pub free_bind: bool,
+    /// The priority of its connections, or of the requests whose rule has none.
+    pub priority: Priority,
     /// The settings of `http` mode, or `None` in `tcp` mode.
     pub http: Option<HttpMode>,
 }
@@ -40,6 +43,7 @@ impl Listen {
             proxies: Vec::new(),
             proxy_protocol: None,
             free_bind: false,
+            priority: Priority::Normal,
             http: None,
         }
     }
@@ -59,6 +63,8 @@ pub struct GatewaySettings {
     /// The incarnation of this process.
     pub incarnation: Incarnation,
     pub listeners: Vec<Listen>,
+    /// The limits on requests in flight. No route is in two of them.
+    pub limits: Vec<LimitSettings>,
     /// The address that serves `/healthz`, `/readyz`, `/routes` and `/metrics`. `None` disables it.
     pub admin: Option<SocketAddr>,
     /// Timeout for connecting to a plane, after which the other plane is tried.
@@ -78,6 +84,7 @@ impl GatewaySettings {
             name,
             incarnation,
             listeners: Vec::new(),
+            limits: Vec::new(),
             admin: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 7460))),
             connect_timeout: limits::CONNECT,
             connections: limits::CONNECTIONS,
@@ -93,6 +100,13 @@ impl GatewaySettings {
             modes.flat_map(|mode| mode.unused_settings(route, entry)).collect();
         for why in unused {
             tracing::warn!(%route, "gateway.toml: {why}");
+        }
+        if let Some(InFlight::ByPlane(planes)) =
+            self.limits.iter().find(|it| it.routes.contains(route)).map(|it| &it.in_flight)
+        {
+            for unknown in planes.keys().filter(|plane| !entry.upstream.contains_key(*plane)) {
+                tracing::warn!(%route, "gateway.toml: `in_flight` in [[limits]] names `{unknown}`, which is not a plane: correct it");
+            }
         }
         let in_tcp_mode = |listen: &Listen| listen.route == *route && listen.http.is_none();
         if let Some(sticky) = &entry.affinity.sticky

@@ -16,12 +16,14 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use super::access_log::AccessLog;
 use super::gate::{Clock, Gates};
 use super::hints::Hints;
+use super::in_flight::Limit;
 use super::mirrored::Mirrored;
 use super::page_checks::PageChecks;
 use super::pipes::Pipes;
 use super::records::Records;
 use super::route::CarriedRoute;
 use super::settings::{GatewaySettings, Listen};
+use super::under_cut::UnderCut;
 
 /// The routes that a gateway serves.
 pub(super) type Routes = BTreeMap<ServiceName, Arc<CarriedRoute>>;
@@ -62,6 +64,7 @@ pub(super) struct GatewayState {
     /// The record of each group's requests.
     pub(super) records: Records,
     pub(super) mirrored: Mirrored,
+    pub(super) under_cut: UnderCut,
     pub(super) page_checks: PageChecks,
     pub(super) source: Mutex<RoutesFrom>,
 }
@@ -140,8 +143,8 @@ impl GatewayState {
         unknown.map(|route| route.name.clone()).collect()
     }
 
-    /// Sets the served routes to those of `listeners`. Routes that remain keep their state.
-    pub(super) fn listen_for(&self, listeners: &[Listen]) {
+    /// Sets the served routes to those of the listeners. Routes and limits that remain keep their state.
+    pub(super) fn listen_for(&self, GatewaySettings { listeners, limits, .. }: &GatewaySettings) {
         let before = Arc::clone(&self.routes.borrow());
         let known = |name: &ServiceName| before.get(name).cloned();
         let route = |name: &ServiceName| {
@@ -149,7 +152,18 @@ impl GatewayState {
             (name.clone(), route)
         };
         let names = listeners.iter().flat_map(Listen::routes);
-        self.routes.send_replace(Arc::new(names.map(route).collect()));
+        let routes: Routes = names.map(route).collect();
+        let limits = limits.iter().map(|settings| {
+            let mut known = before.values().filter_map(|route| route.limit.load_full());
+            known
+                .find(|it| it.settings == *settings)
+                .unwrap_or_else(|| Arc::new(Limit::new(settings.clone())))
+        });
+        let limits: Vec<_> = limits.collect();
+        for (name, route) in &routes {
+            route.limit.store(limits.iter().find(|it| it.settings.routes.contains(name)).cloned());
+        }
+        self.routes.send_replace(Arc::new(routes));
     }
 
     /// Reserves a slot for a client connection, or returns `None` at the limit.

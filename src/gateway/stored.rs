@@ -163,6 +163,7 @@ mod tests {
             excluded: Vec::new(),
             max_errors: None,
             fault: None,
+            isolation: None,
             home: None,
             affinity: biplane_model::Affinity::default(),
             proxy_protocol: None,

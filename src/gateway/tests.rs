@@ -168,6 +168,7 @@ impl World {
             excluded: Vec::new(),
             max_errors: None,
             fault: None,
+            isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
         };

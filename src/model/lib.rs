@@ -24,6 +24,7 @@ pub mod millis;
 pub mod mutants;
 mod name;
 mod nearest;
+mod network;
 pub mod packed;
 pub mod pairs;
 mod person;
@@ -71,6 +72,7 @@ pub use name::{
     NameError, NotifyName, PlaneName, PrincipalName, RuleName, ServiceName, SiteName,
 };
 pub use nearest::nearest;
+pub use network::Network;
 pub use person::PersonId;
 pub use probe::{
     Endpoint, MetricSample, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
@@ -82,7 +84,7 @@ pub use reason::{Field, Form, Reason, ReasonKind, Reasons, catalogue as reasons}
 pub use request::{BasicAuth, FieldValue, RequestFields};
 pub use round_trip::RoundTrip;
 pub use route::Route;
-pub use route_entry::{InjectedFault, OnSwitch, ProxyProtocol, RouteEntry};
+pub use route_entry::{CutRound, InjectedFault, Isolation, OnSwitch, ProxyProtocol, RouteEntry};
 pub use state::{HealthState, StatePair};
 pub use time::{
     LedgerTime, Moment, Timer, WallTime, lag_in_words, span_words, spoken_span, whole_ms,

@@ -39,6 +39,9 @@ pub struct RouteEntry {
     /// The fault that gateways inject for a drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<InjectedFault>,
+    /// Present while an isolation drill cuts the standby plane off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub isolation: Option<Isolation>,
     /// During a gradual shift or a split, the percentage of users that go to the other plane.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub share: u8,
@@ -162,4 +165,23 @@ pub struct InjectedFault {
     pub for_ms: u64,
     /// The latest end, for a gateway that learns of the fault late.
     pub until: WallTime,
+}
+
+/// A part of a drill in which its cut stays the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct CutRound {
+    /// The drill.
+    pub drill: DrillId,
+    /// The number of the round, from 0.
+    pub number: u32,
+}
+
+/// The state of an isolation drill, as gateways need it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Isolation {
+    /// The round for which copies of requests count. Absent until all agents have made its cut.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub round: Option<CutRound>,
 }

@@ -14,7 +14,6 @@ pub mod compat;
 pub mod headers;
 pub mod identity;
 pub mod names;
-pub mod network;
 pub mod outbound;
 pub mod program;
 mod secrets;

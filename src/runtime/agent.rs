@@ -9,6 +9,7 @@ mod database;
 mod disk;
 mod guard;
 mod hooks;
+mod isolation;
 mod listen;
 mod responder;
 mod unheld;
@@ -246,6 +247,7 @@ impl RunningAgent {
         let addresses =
             controller_addresses::keep_current(known, Arc::clone(&follows), "agent.toml");
         tasks.spawn(end.clone().run_until_cancelled_owned(addresses));
+        tasks.spawn(isolation::run(Arc::clone(&settings), Arc::clone(&follows), end.clone()));
         let reloaded = access::keep_current(Arc::clone(&settings), [follows, Arc::clone(&speaks)]);
         tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
         let tests = disk.clone().keep_testing(settings.data_dir.clone());

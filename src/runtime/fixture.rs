@@ -122,8 +122,7 @@ pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
     let group = shop(east.clone());
     let members = [controller(1, "north"), controller(2, "south"), controller(3, "middle")];
     let members = members.into_iter().map(|controller| (controller.id, controller)).collect();
-    let planes =
-        [("north", east), ("south", west)].map(|(at, name)| Plane { name, site: site(at) });
+    let planes = [("north", east), ("south", west)].map(|(at, name)| Plane::new(name, site(at)));
     Cluster {
         name: name(MemberName::new("demo")),
         planes,
@@ -141,6 +140,7 @@ pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
         notify: BTreeMap::new(),
         devices: BTreeMap::new(),
         freezes: BTreeMap::new(),
+        site_drills: Vec::new(),
         goals: biplane_kernel::ledger::Goals::default(),
         comparison: Default::default(),
         rules: BTreeMap::new(),

@@ -218,7 +218,7 @@ pub fn cluster(shape: &Shape) -> Cluster {
         .map(|(place, name)| (service_name(name.as_str()), route(name, place)))
         .collect();
     let controllers = SITES.iter().enumerate().map(|(place, at)| member(place, at));
-    let planes = PLANES.map(|name| Plane { name: plane(name), site: site(name) });
+    let planes = PLANES.map(|name| Plane::new(plane(name), site(name)));
     Cluster {
         name: MemberName::new("simulated").expect(PROOF),
         planes,
@@ -236,6 +236,7 @@ pub fn cluster(shape: &Shape) -> Cluster {
             BTreeMap::new()
         },
         freezes: shape.arranged.freezes.map(frozen_for).into_iter().collect(),
+        site_drills: Vec::new(),
         goals: biplane_kernel::ledger::Goals::default(),
         comparison: shape.users.comparison(),
         rules: shape.rule.iter().filter(|_| shape.two_groups).map(named_rule).collect(),

@@ -1,6 +1,7 @@
 //! Runs `biplane demo` as a user would.
 
 mod database;
+mod isolation;
 
 use std::process::Command;
 use std::time::{Duration, Instant};

@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 
 import partial
+import standby
 from browsers import Browsers
 from deployment import GROUPS, Deployment
 from faults import FAULTS, power_loss
@@ -133,12 +134,14 @@ def run_part(deployment, options):
     if options.part == "partial":
         raise_budget(deployment)
         return partial.strike_all(deployment, options.names)
+    if options.part == "standby":
+        return standby.prove(deployment)
     browsers = Browsers(deployment.dir / "web-ca.crt")
     if options.part == "quiet":
         return quiet(deployment, browsers, int(*options.names or [1800]))
     if options.part == "quick":
         strikes = [("gateway-restarted", ["east"]), ("gateway-hung", ["east"]), ("site-killed", ["east"])]
-        return all([strike_in_turn(deployment, browsers, name, only) for name, only in strikes])
+        return all([strike_in_turn(deployment, browsers, name, only) for name, only in strikes]) and standby.quick(deployment, browsers)
     raise_budget(deployment)
     results = [SCENARIOS[it](deployment, browsers) if it in SCENARIOS else strike_in_turn(deployment, browsers, it) for it in options.names]
     return all(results)
@@ -146,7 +149,7 @@ def run_part(deployment, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/campaign production")
-    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick"])
+    parser.add_argument("part", nargs="?", default="faults", choices=["faults", "partial", "quiet", "ordinary", "quick", "standby"])
     parser.add_argument("names", nargs="*")
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--binary", type=Path)

@@ -13,6 +13,8 @@ from pyharness.steps import ROOT, Failed, require, run, until
 GUIDE = ROOT / "docs/guides/production.md"
 NAME = "www.example.com"
 GROUPS = ["app", "db"]
+# These findings of `ready` end only with a drill of the whole plane, or with users.
+AWAIT_A_DRILL = {"capacity_never_shown", "crossings_untested", "mirror_idle"}
 
 # The hosts run no SSH server. This copies the files to where `scp FILE... root@ADDRESS:` would.
 SCP = """#!/bin/bash -e
@@ -21,9 +23,9 @@ cp -r "${@:2:$#-2}" "$(dirname "$0")/root-of-${host%:}/"
 """
 
 
-def guide_blocks():
+def guide_blocks(guide=GUIDE):
     """Returns the guide's shell blocks, each with the place that its first line names."""
-    blocks = re.findall(r"^```sh\n(.*?)^```", GUIDE.read_text(), re.M | re.S)
+    blocks = re.findall(r"^```sh\n(.*?)^```", guide.read_text(), re.M | re.S)
     require(blocks and all(block.startswith("# on ") for block in blocks), "each block must begin with the place to run it")
     return [(block.partition("\n")[0].removeprefix("# on "), block) for block in blocks]
 
@@ -115,7 +117,8 @@ class Deployment(Hosts):
                 elif alarm["kind"] in ("unstable", "failover") and not alarm.get("acknowledged"):
                     self.biplane(f"ack {alarm['id']}", code=None)
             require(not (left := [it["text"] for it in alarms if it["kind"] != "failover"]), f"alarms: {left}")
-            against = [check["text"] for it in self.get("/v1/readiness") for check in it["checks"] if check["result"] in ("no", "unproven")]
+            checks = [check for it in self.get("/v1/readiness") for check in it["checks"] if check["result"] in ("no", "unproven")]
+            against = [it["text"] for it in checks if it.get("reasons", {}).get("text", {}).get("kind") not in AWAIT_A_DRILL]
             require(not against, f"not ready: {against}")
             return True
 

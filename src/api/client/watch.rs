@@ -222,6 +222,7 @@ mod tests {
             excluded: Vec::new(),
             max_errors: None,
             fault: None,
+            isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
         };

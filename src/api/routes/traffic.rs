@@ -1,10 +1,10 @@
 //! The API routes for groups and the operations that move them.
 
 use biplane_kernel::controller::{
-    AskStatus, DrillPlan, DrillReport, GroupComparison, GroupStatus, Plan, PlaneStatus, Readiness,
-    ShiftPlan, ShiftReport, Status, SwitchoverRecord,
+    AskStatus, Dependencies, DrillPlan, DrillReport, GroupComparison, GroupStatus, Plan,
+    PlaneStatus, Readiness, ShiftPlan, ShiftReport, SiteDrillPlan, Status, SwitchoverRecord,
 };
-use biplane_kernel::drill::Drill;
+use biplane_kernel::drill::{CrossingReport, CutOrder, Drill, SiteDrill};
 use biplane_kernel::lease::RenewalReply;
 use biplane_kernel::ledger::{Evacuation, Months, Outage};
 use biplane_kernel::shift::Shift;
@@ -20,7 +20,7 @@ use crate::command::{
 use crate::comparison;
 use crate::database::{self, MaintenanceBody, RejoinBody, StandbyBody};
 use crate::drill::{self, DrillBegun, DrillBody};
-use crate::evacuation::{self, EvacuateBody, EvacuationBegun, EvacuationPlan};
+use crate::evacuation::{self, AdvisedEvacuation, EvacuationBegun, WatchedEvacuateBody};
 use crate::holder::{
     self, DatabaseReportBody, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
 };
@@ -30,6 +30,7 @@ use crate::paths;
 use crate::read::{self, ServiceInGroup};
 use crate::route::{Route, get, post, put};
 use crate::shift::{self, ShiftBegun, ShiftBody};
+use crate::site_drill::{self, SiteDrillBody};
 
 const ASKED: &str = "The approval request is open; Location says where another person answers it.";
 const REJECTED: &str = "The groups for which the report was rejected.";
@@ -252,11 +253,31 @@ pub(super) fn drills() -> Vec<Route> {
             .may_take::<ReasonBody>()
             .done()
             .problems(COMMAND),
+        get("/v1/site-drills", READ, site_drill::all)
+            .about("The isolation drills and site drills that are kept, newest first")
+            .gives::<Vec<SiteDrill>>(200, "The drills."),
+        post("/v1/site-drills", OPERATE, site_drill::begin)
+            .dry_run_for(&[Viewer, Proposer])
+            .about("Start an isolation drill or a site drill, or show what would happen. It is aborted like any drill")
+            .takes::<SiteDrillBody>()
+            .gives::<SiteDrillPlan>(200, "A dry run: what would happen.")
+            .gives::<DrillBegun>(202, "The drill is recorded, even if it was refused; Location says where to follow it.")
+            .problems(&[404, 409, 504]),
+        get("/v1/site-drills/{id}", READ, site_drill::one)
+            .about("One isolation drill or site drill; `last` is the newest")
+            .gives::<SiteDrill>(200, "The drill."),
+        get("/v1/dependencies", READ, site_drill::dependencies)
+            .about("What each group needs, from the cluster file and from the agents")
+            .gives::<Dependencies>(200, "The graph."),
+        put("/v1/agents/{name}/crossings", REPORT, site_drill::report)
+            .about("An agent reports its host's connections to the other plane, and the cut that it has made")
+            .takes::<CrossingReport>()
+            .gives::<CutOrder>(200, "What the agent watches, and cuts off."),
         post("/v1/planes/{name}/evacuate", OPERATE, evacuation::begin)
             .dry_run_for(&[Viewer, Proposer])
             .about("Exclude a plane and switch all its groups to the other one, a limited number at a time")
-            .may_take::<EvacuateBody>()
-            .gives::<EvacuationPlan>(200, "A dry run: what would happen.")
+            .may_take::<WatchedEvacuateBody>()
+            .gives::<AdvisedEvacuation>(200, "A dry run: what would happen.")
             .gives::<EvacuationBegun>(202, "The evacuation has started; Location says where to follow it.")
             .problems(&[404, 409, 504]),
         get("/v1/evacuations", READ, evacuation::evacuations)
@@ -264,6 +285,11 @@ pub(super) fn drills() -> Vec<Route> {
             .gives::<Vec<Evacuation>>(200, "The evacuations."),
         post("/v1/evacuations/abort", OPERATE, evacuation::abort)
             .about("Stop the evacuation: no further group leaves the plane, and switchovers under way finish")
+            .may_take::<ReasonBody>()
+            .done()
+            .problems(COMMAND),
+        post("/v1/evacuations/back", OPERATE, evacuation::back)
+            .about("Stop the last evacuation, allow its plane again, and return the groups that it has moved")
             .may_take::<ReasonBody>()
             .done()
             .problems(COMMAND),

@@ -386,6 +386,7 @@ pub(super) fn table(revision: u64, routes: &[(&str, &str, u64)]) -> RouteTable {
             excluded: Vec::new(),
             max_errors: None,
             fault: None,
+            isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
         };
@@ -398,7 +399,7 @@ pub(in super::super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
     let unit = Duration::from_millis(100);
     let cluster = Cluster {
         name: MemberName::new("test").unwrap(),
-        planes: ["east", "west"].map(|name| Plane { name: plane(name), site: site() }),
+        planes: ["east", "west"].map(|name| Plane::new(plane(name), site())),
         members: BTreeMap::new(),
         observers: [].into(),
         services: BTreeMap::new(),
@@ -409,6 +410,7 @@ pub(in super::super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         notify: BTreeMap::new(),
         devices: BTreeMap::new(),
         freezes: BTreeMap::new(),
+        site_drills: Vec::new(),
         goals: biplane_kernel::ledger::Goals::default(),
         comparison: Default::default(),
         rules: BTreeMap::new(),

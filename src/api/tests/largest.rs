@@ -161,6 +161,7 @@ fn route_table_is_under_two_and_a_half_times_its_settings() {
             excluded: Vec::new(),
             max_errors: None,
             fault: None,
+            isolation: None,
             proxy_protocol: None,
             former_groups: Vec::new(),
         };

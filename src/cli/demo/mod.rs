@@ -3,12 +3,13 @@
 //! `ports` assigns the addresses and `files` writes the configuration. `child` and `world` run the
 //! processes, and `load`, `log` and `shoppers` simulate users. `story` holds the steps of the scenario, and
 //! `summary` its results. `database` is the scenario of `--database`, whose processes `tether`
-//! runs, and `scenario` holds what the two share.
+//! runs, and `isolation` that of `--isolation`. `scenario` holds what they share.
 
 mod child;
 mod database;
 mod files;
 mod hints;
+mod isolation;
 mod load;
 mod log;
 mod onlooker;
@@ -61,6 +62,9 @@ pub struct DemoArgs {
     /// Move a real PostgreSQL, which must be installed, and count the rows that are lost
     #[arg(long, conflicts_with_all = ["fault", "profile"])]
     database: bool,
+    /// Find a page of the standby that secretly needs the active site. Needs nftables, and no root
+    #[arg(long, conflicts_with_all = ["database", "fault", "profile", "stay"])]
+    isolation: bool,
     /// How the active plane fails
     #[arg(long, value_enum, default_value_t)]
     fault: Fault,
@@ -79,6 +83,9 @@ pub struct DemoArgs {
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn run(args: DemoArgs, context: &Context) -> Result<Exit, Failure> {
+    if args.isolation {
+        isolation::enter_namespace()?;
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
@@ -95,6 +102,9 @@ async fn demo(args: DemoArgs, json: bool) -> Result<Exit, Failure> {
     if args.database {
         timeline.wrap();
         timeline.event("biplane demo: PostgreSQL, two agents, three controllers and a gateway");
+    } else if args.isolation {
+        timeline.wrap();
+        timeline.event("biplane demo: two planes and an agent, in a network namespace");
     } else {
         timeline.event(
             "biplane demo: three controllers, a gateway, two planes and their users, on loopback",
@@ -109,11 +119,16 @@ async fn demo(args: DemoArgs, json: bool) -> Result<Exit, Failure> {
             "at the end, keys and data are deleted, and the logs stay (--keep DIR keeps all)",
         );
     }
-    let stays = args.stay || (!args.once && !json && std::io::stdout().is_terminal());
+    let stays =
+        args.stay || (!args.once && !args.isolation && !json && std::io::stdout().is_terminal());
     let show = Show { room, stop, stays, json };
     match installed {
         Some(installed) => {
             let story = DatabaseStory::prepare(installed, block, &show.room, timeline);
+            show.run(story).await
+        }
+        None if args.isolation => {
+            let story = isolation::IsolationStory::prepare(block, &show.room, timeline);
             show.run(story).await
         }
         None => {

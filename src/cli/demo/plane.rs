@@ -1,7 +1,7 @@
 //! `biplane demo-plane`: one plane of the demo. Its services respond over HTTP, and can be made to
 //! fail.
 //!
-//! Commands arrive as lines on standard input: `good`, `error`, `cart-error` or `blackhole`. Each is executed and
+//! Commands arrive as lines on standard input: `good`, `error`, `cart-error`, `cart-asks IP:PORT` or `blackhole`. Each is executed and
 //! then echoed on standard output. The process exits at the end of input, which means that its
 //! parent is gone.
 
@@ -60,6 +60,8 @@ enum Behaviour {
     Good,
     Error,
     CartError,
+    /// The cart works only if this server answers.
+    CartAsks(SocketAddr),
     Blackhole,
 }
 
@@ -70,7 +72,7 @@ impl Behaviour {
             "error" => Some(Self::Error),
             "cart-error" => Some(Self::CartError),
             "blackhole" => Some(Self::Blackhole),
-            _ => None,
+            _ => line.strip_prefix("cart-asks ")?.parse().ok().map(Self::CartAsks),
         }
     }
 }
@@ -104,7 +106,7 @@ async fn serve(args: PlaneArgs) -> Result<Exit, Failure> {
         let Some(next) = Behaviour::read(line.trim()) else {
             return Err(Failure::usage(
                 format!("unknown order `{line}`"),
-                "use good, error, cart-error or blackhole",
+                "use good, error, cart-error, cart-asks IP:PORT or blackhole",
             ));
         };
         mood.send_replace(next);
@@ -166,6 +168,23 @@ fn echo(line: &str) -> Result<(), Failure> {
         .map_err(|error| Failure::failed(format!("cannot write to standard output: {error}"), ""))
 }
 
+/// Returns whether a server answers a GET request with status 200 within a second.
+pub(super) async fn is_served(server: SocketAddr, path: &str) -> bool {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    let ask = async {
+        let mut stream = TcpStream::connect(server).await?;
+        stream
+            .write_all(
+                format!("GET {path} HTTP/1.1\r\nHost: shop\r\nConnection: close\r\n\r\n")
+                    .as_bytes(),
+            )
+            .await?;
+        let mut response = Vec::new();
+        stream.read_to_end(&mut response).await.map(|_| response.starts_with(b"HTTP/1.1 200"))
+    };
+    matches!(tokio::time::timeout(Duration::from_secs(1), ask).await, Ok(Ok(true)))
+}
+
 /// Builds the HTTP responses of one service.
 struct Responder {
     plane: String,
@@ -200,7 +219,8 @@ async fn accept(
         let voice = Arc::clone(&voice);
         tokio::spawn(async move {
             let answer = service_fn(move |request: Request<hyper::body::Incoming>| {
-                std::future::ready(Ok::<_, Infallible>(voice.answer(request.uri().path())))
+                let voice = Arc::clone(&voice);
+                async move { Ok::<_, Infallible>(voice.answer(request.uri().path()).await) }
             });
             // Connection errors are ignored, since a client may disconnect at any time.
             let _ = http1::Builder::new()
@@ -214,10 +234,13 @@ async fn accept(
 }
 
 impl Responder {
-    fn answer(&self, path: &str) -> Response<Full<Bytes>> {
+    async fn answer(&self, path: &str) -> Response<Full<Bytes>> {
         let Self { plane, service, mood } = self;
         let mood = *mood.borrow();
-        let broken = mood == Behaviour::Error || (mood == Behaviour::CartError && path == CART);
+        let broken = match mood {
+            Behaviour::CartAsks(server) if path == CART => !is_served(server, "/").await,
+            _ => mood == Behaviour::Error || (mood == Behaviour::CartError && path == CART),
+        };
         let health = if broken { "is unhealthy" } else { "is healthy" };
         let body = Bytes::from(format!("{service} at {plane} {health}\n"));
         let mut response = Response::new(Full::new(body));

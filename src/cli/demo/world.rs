@@ -94,6 +94,17 @@ impl World {
         child_mut(&mut self.planes[plane], PLANES[plane])?.order(order).await
     }
 
+    /// Makes the cart of a plane depend on a server.
+    pub(super) async fn let_cart_ask(
+        &mut self,
+        plane: usize,
+        server: std::net::SocketAddr,
+    ) -> Result<(), String> {
+        child_mut(&mut self.planes[plane], PLANES[plane])?
+            .order(&format!("cart-asks {server}"))
+            .await
+    }
+
     /// Creates a new API client for the controllers.
     pub(super) fn reach(&self) -> Result<Reach, String> {
         Reach::in_directory(&self.dir.join(files::CLIENT)).map_err(|failure| failure.to_string())

@@ -1,12 +1,13 @@
-//! `biplane drill plan | start | status | abort | list | report`: tests of a failover.
+//! `biplane drill plan | start | isolate | site | status | abort | list | report`: tests of a failover.
 
 mod page;
+mod site;
 
 use std::time::Duration;
 
 use biplane_api::{DrillBegun, DrillBody};
 use biplane_kernel::controller::{DrillPlan, DrillReport};
-use biplane_kernel::drill::{Drill, DrillKind, State, TestRow};
+use biplane_kernel::drill::{Drill, DrillKind, SiteDrill, SiteDrillKind, State, TestRow};
 use biplane_model::{
     DrillId, GroupName, PlaneName, ReasonKind, RuleName, Verdict, VerificationResult,
 };
@@ -31,6 +32,10 @@ pub enum DrillCommand {
     Plan(PlanArgs),
     /// Switch a group to the other plane and back, and measure how long users waited
     Start(StartArgs),
+    /// Cut the standby off from the active plane, and find the pages that need it. No user moves
+    Isolate(site::IsolateArgs),
+    /// Move all groups to one plane and back, to show that it can carry everybody
+    Site(site::SiteArgs),
     /// Show a drill
     Status(WhichArgs),
     /// Abort a drill. Its group stays on its old plane, or returns there at once
@@ -149,10 +154,16 @@ pub struct ListArgs {
     /// Only drills of this group
     #[arg(long, value_name = "GROUP", value_parser = typed::name::<GroupName>)]
     group: Option<GroupName>,
+    /// Only the drills of whole planes. `--json` lists them only with this option
+    #[arg(long, conflicts_with = "group")]
+    planes: bool,
 }
 
 fn kind(text: &str) -> Result<DrillKind, String> {
     DrillKind::from_name(text).ok_or_else(|| {
+        if matches!(text, "isolate" | "isolation" | "site") {
+            return "that drill tests a whole plane: use `biplane drill isolate` or `biplane drill site`".to_owned();
+        }
         let all = DrillKind::ALL.map(DrillKind::as_str).join(", ");
         format!("`{text}` is not a kind of drill: use one of {all}")
     })
@@ -161,7 +172,20 @@ fn kind(text: &str) -> Result<DrillKind, String> {
 pub(crate) fn run(command: DrillCommand, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     let json = context.shared.json;
+    if let DrillCommand::Status(which) | DrillCommand::Report(ReportArgs { which, .. }) = &command
+        && let Some(drill) = block_on(of_plane(&reach, which))?
+    {
+        match command {
+            DrillCommand::Report(ReportArgs { html: true, .. }) => {
+                crate::print_unwrapped(&site::page(&drill))
+            }
+            _ => output(json, &drill, || site::words(&drill))?,
+        }
+        return reach.shown();
+    }
     match command {
+        DrillCommand::Isolate(args) => block_on(site::isolate(&reach, args, json))?,
+        DrillCommand::Site(args) => block_on(site::start(&reach, SiteDrillKind::Site, args, json))?,
         DrillCommand::Plan(args) => block_on(plan(&reach, args, json))?,
         DrillCommand::Start(args) => block_on(start(&reach, args, json))?,
         DrillCommand::Status(which) => {
@@ -188,7 +212,17 @@ pub(crate) fn run(command: DrillCommand, context: &Context) -> Result<Exit, Fail
         DrillCommand::List(args) => {
             let mut drills: Vec<Drill> = block_on(reach.show("/v1/drills"))??;
             drills.retain(|drill| args.group.as_ref().is_none_or(|group| drill.group == *group));
-            output(json, &drills, || table(&drills))?;
+            let of_planes =
+                if args.group.is_none() { block_on(site::all(&reach))? } else { Vec::new() };
+            if args.planes {
+                output(json, &of_planes, || site::table(&of_planes))?;
+            } else {
+                output(json, &drills, || match (drills.is_empty(), of_planes.is_empty()) {
+                    (_, true) => table(&drills),
+                    (true, false) => site::table(&of_planes),
+                    (false, false) => format!("{}\n{}", table(&drills), site::table(&of_planes)),
+                })?;
+            }
             reach.shown()
         }
     }
@@ -337,6 +371,22 @@ fn ended(drill: &Drill) -> Result<Exit, Failure> {
     ))
 }
 
+/// Returns the drill that `args` names, if it is one of a whole plane.
+async fn of_plane(reach: &Reach, args: &WhichArgs) -> Option<SiteDrill> {
+    let mut drills = site::all(reach).await.into_iter();
+    if let Some(id) = args.which.as_ref().filter(|it| *it != "last") {
+        return drills.find(|it| it.id.to_string() == *id);
+    }
+    let is_running = |it: &SiteDrill| it.ended.is_none() && args.which.is_none();
+    if let Some(running) = drills.clone().find(is_running) {
+        return Some(running);
+    }
+    let newest = drills.next()?;
+    let of_groups: Vec<Drill> = reach.show("/v1/drills").await.ok()?;
+    let precedes = |it: &Drill| it.id > newest.id || (it.verdict.is_none() && args.which.is_none());
+    (!of_groups.iter().any(precedes)).then_some(newest)
+}
+
 async fn one(reach: &Reach, args: &WhichArgs) -> Result<DrillReport, Failure> {
     let which = match &args.which {
         Some(which) => which.clone(),
@@ -357,12 +407,22 @@ async fn one(reach: &Reach, args: &WhichArgs) -> Result<DrillReport, Failure> {
 
 async fn abort(reach: &Reach, args: AbortArgs, json: bool) -> Result<Exit, Failure> {
     let AbortArgs { which, reason } = args;
-    let id = match which {
+    let is_meant = |it: &SiteDrill| which.map_or(it.ended.is_none(), |id| it.id == id);
+    let of_plane = site::all(reach).await.into_iter().find(is_meant).map(|it| it.id);
+    let id = match which.or(of_plane) {
         Some(id) => id,
         None => only_running_drill(reach).await?,
     };
     let path = format!("/v1/drills/{id}/abort");
     reach.order(&path, &reason, &check_with(&format!("status {id}"))).await?;
+    if of_plane.is_some() {
+        let drill = site::until_ended(reach, id, json).await?;
+        return if drill.verdict == Some(Verdict::Interrupted) {
+            Ok(Exit::Done)
+        } else {
+            site::ended(&drill)
+        };
+    }
     let drill = until_ended(reach, id, json).await?;
     if json {
         print_json(&drill)?;

@@ -2,16 +2,21 @@
 
 use std::time::Duration;
 
-use biplane_api::{EvacuateBody, EvacuationBegun, EvacuationPlan};
-use biplane_kernel::controller::SwitchoverRecord;
+use biplane_api::{
+    AdvisedEvacuation, EvacuationBegun, EvacuationPlan, MoveOrder, WatchedEvacuateBody,
+};
+use biplane_kernel::controller::{Overview, SwitchoverRecord};
 use biplane_kernel::ledger::Evacuation;
 use biplane_kernel::switchover::State;
 use biplane_model::{EvacuationId, GroupName, PlaneName, VerificationResult};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
+use crate::inspect::dependencies::callee_words;
 use crate::operate::follow::{self, PollTarget};
-use crate::output::render::printable;
+use crate::operate::freeze::{in_ms, span_or_zero};
+use crate::output::render::{listed, millis, printable};
+use crate::output::show::comparison::labelled;
 use crate::{Context, block_on, output, print, typed};
 
 /// Interval at which the command line polls a running evacuation.
@@ -40,6 +45,12 @@ pub struct EvacuateArgs {
     /// Start no further switchover. Running ones finish
     #[arg(long, conflicts_with_all = ["plane", "at_once", "no_wait"])]
     abort: bool,
+    /// Stop if users are served worse, until this long after the last switchover. 0s never stops [default: 30s]
+    #[arg(long, value_name = "TIME", value_parser = span_or_zero, requires = "plane")]
+    watch: Option<Duration>,
+    /// Return all groups of the last evacuation, and allow its plane again
+    #[arg(long, conflicts_with_all = ["plane", "at_once", "abort"])]
+    back: bool,
 }
 
 pub(crate) fn run(args: EvacuateArgs, context: &Context) -> Result<Exit, Failure> {
@@ -48,7 +59,10 @@ pub(crate) fn run(args: EvacuateArgs, context: &Context) -> Result<Exit, Failure
 }
 
 async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, Failure> {
-    let EvacuateArgs { plane, at_once, reason, dry_run, no_wait, abort } = args;
+    let EvacuateArgs { plane, at_once, reason, dry_run, no_wait, abort, watch, back } = args;
+    if back {
+        return go_back(reach, &reason, no_wait, json).await;
+    }
     if abort {
         reach.order("/v1/evacuations/abort", &reason, CHECK).await?;
     }
@@ -61,10 +75,12 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
         return Ok(Exit::Done);
     };
     let path = format!("/v1/planes/{plane}/evacuate");
-    let body = EvacuateBody { at_once, dry_run, reason };
+    let body = WatchedEvacuateBody { at_once, watch_ms: in_ms(watch), dry_run, reason };
     if dry_run {
-        let plan = reach.client.post_json::<_, EvacuationPlan>(&path, &body, None).await?.body;
-        output(json, &plan, || plan_words(&plan))?;
+        let advised =
+            reach.client.post_json::<_, AdvisedEvacuation>(&path, &body, None).await?.body;
+        let AdvisedEvacuation { plan, advice } = &advised;
+        output(json, &advised, || plan_words(plan) + &advice_words(advice))?;
         let free = plan.stay.is_empty() && plan.obstacles.is_empty();
         return Ok(if free { Exit::Done } else { Exit::Failed });
     }
@@ -76,9 +92,23 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
         output(json, &begun, || format!("{evacuation} started: `biplane evacuate` shows it\n"))?;
         return Ok(Exit::Done);
     }
-    let last = until_over(reach, evacuation, json).await?;
+    // Without users, there is nothing to wait for after the last switchover.
+    let overview = reach.client.get_json::<Overview>("/v1/overview").await;
+    let has_users = overview.is_ok_and(|it| it.users.values().any(|rates| rates.per_minute > 0));
+    let last = until_over(reach, evacuation, has_users || watch.is_some(), json).await?;
     let stay = last.left.len();
     output(json, &last, || words(&last))?;
+    if let Some(why) = &last.stopped {
+        let next = if last.moved.is_empty() {
+            "repair the other plane; `biplane drill site` tests it in steps"
+        } else {
+            "`biplane evacuate --back` returns the other groups; to leave anyway, add --watch 0s"
+        };
+        return Err(Failure::failed(
+            format!("{evacuation} has stopped: {}", printable(&why.to_string())),
+            next,
+        ));
+    }
     let broken = print_unverified(reach, evacuation, json).await;
     if stay == 0 && broken > 0 {
         let what =
@@ -94,6 +124,20 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
         "`biplane explain GROUP` says why a group stays; to switch it anyway, use `biplane switch GROUP` with --forced, \
          --override RULE or --with-approval",
     ))
+}
+
+async fn go_back(reach: &Reach, reason: &str, no_wait: bool, json: bool) -> Result<Exit, Failure> {
+    reach.order("/v1/evacuations/back", reason, CHECK).await?;
+    let mut last: Evacuation = reach.client.get_json("/v1/evacuations/last").await?;
+    if !no_wait {
+        last = until_over(reach, last.id, false, json).await?;
+    }
+    output(json, &last, || words(&last))?;
+    if last.not_returned.is_empty() {
+        return Ok(Exit::Done);
+    }
+    let what = format!("{} did not return to {}", listed(last.not_returned.keys()), last.plane);
+    Err(Failure::failed(what, "`biplane ready` says what to repair; then repeat the command"))
 }
 
 /// Prints the evacuation's finished switchovers that were not verified. Returns the number whose
@@ -118,20 +162,31 @@ async fn print_unverified(reach: &Reach, id: EvacuationId, json: bool) -> usize 
     broken
 }
 
-/// Polls an evacuation until it ends, and prints its progress.
-async fn until_over(reach: &Reach, id: EvacuationId, json: bool) -> Result<Evacuation, Failure> {
+/// Polls an evacuation until no group moves, and with `awaits_watch` until its watch is over.
+async fn until_over(
+    reach: &Reach,
+    id: EvacuationId,
+    awaits_watch: bool,
+    json: bool,
+) -> Result<Evacuation, Failure> {
     let path = format!("/v1/evacuations/{id}");
     let what = id.to_string();
     let followed = PollTarget { path, what, shown_by: "biplane evacuate", every: POLL_INTERVAL };
     let mut last_printed = usize::MAX;
+    let mut has_told = json;
     let over = |it: &Evacuation| {
+        let watch = it.watch.filter(|_| awaits_watch && it.ended.is_some() && !it.moved.is_empty());
+        if let Some(watch) = watch.filter(|_| !has_told) {
+            has_told = true;
+            print(&format!("{id}: watching the users for {}\n", millis(watch.for_ms)));
+        }
         let settled = it.moved.len() + it.left.len();
         if it.ended.is_none() && last_printed != settled && !json {
             last_printed = settled;
             let all = settled + it.moving.len() + it.waiting.len();
             print(&format!("{id}: {} of {all} groups have left {}\n", it.moved.len(), it.plane));
         }
-        it.ended.is_some()
+        it.ended.is_some() && it.returning.is_empty() && watch.is_none()
     };
     follow::poll_until_settled(&reach.client, followed, over).await
 }
@@ -158,6 +213,22 @@ fn plan_words(plan: &EvacuationPlan) -> String {
     text
 }
 
+fn advice_words(MoveOrder { order, together, unprotected }: &MoveOrder) -> String {
+    let mut text = String::new();
+    if order.len() > 1 {
+        let steps: Vec<_> = order.iter().map(listed).collect();
+        text += &labelled(
+            "proposed order",
+            &format!("{}; a rule with `after` sets it", steps.join(", then ")),
+        );
+    }
+    text.extend(together.iter().map(|it| labelled("move together", &listed(it))));
+    text.extend(unprotected.iter().map(|it| {
+        labelled("no group protects", &format!("{}, which {} uses", callee_words(it), it.from))
+    }));
+    text
+}
+
 fn words(it: &Evacuation) -> String {
     let Evacuation { id, plane, by, reason, moved, left, moving, waiting, .. } = it;
     let state = if it.ended.is_some() { "ended" } else { "running" };
@@ -174,9 +245,25 @@ fn words(it: &Evacuation) -> String {
     for (group, why) in left {
         text.push_str(&format!("{group} stays: {}\n", printable(&why.to_string())));
     }
-    text.push_str(&format!(
-        "the evacuation excluded {plane} as a target; to allow it again: biplane include {plane}\n"
-    ));
+    text.extend(it.stopped.iter().map(|why| labelled("stopped", &why.to_string())));
+    let back = [("returning", listed(it.returning.keys())), ("returned", listed(&it.returned))];
+    text.extend(
+        back.iter()
+            .filter(|(_, groups)| !groups.is_empty())
+            .map(|(what, groups)| labelled(what, groups)),
+    );
+    text.extend(
+        it.not_returned
+            .iter()
+            .map(|(group, why)| labelled(&format!("{group} did not return"), &why.to_string())),
+    );
+    let has_turned =
+        !(it.returning.is_empty() && it.returned.is_empty() && it.not_returned.is_empty());
+    if it.drill.is_none() && !has_turned {
+        text.push_str(&format!(
+            "the evacuation excluded {plane} as a target; to allow it again: biplane include {plane}\n"
+        ));
+    }
     text
 }
 

@@ -100,6 +100,14 @@ pub(crate) fn span(text: &str) -> Result<Duration, String> {
     span.ok_or_else(|| format!("`{text}` is not a time: write for example 90s, 30m or 8h"))
 }
 
+pub(crate) fn span_or_zero(text: &str) -> Result<Duration, String> {
+    if text == "0" || biplane_config::duration(text) == Some(Duration::ZERO) {
+        Ok(Duration::ZERO)
+    } else {
+        span(text)
+    }
+}
+
 pub(crate) fn in_ms(span: Option<Duration>) -> Option<u64> {
     span.map(whole_ms)
 }

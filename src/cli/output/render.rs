@@ -4,6 +4,11 @@ use std::time::Duration;
 
 use biplane_model::legible::one_line;
 pub(crate) use biplane_model::legible::wrapped;
+
+/// Joins items with commas.
+pub(crate) fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
+    Vec::from_iter(items.into_iter().map(|it| it.to_string())).join(", ")
+}
 use biplane_model::spoken_span;
 
 /// Returns untrusted text as one line, without control characters that could affect a terminal.

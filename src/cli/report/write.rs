@@ -54,7 +54,7 @@ pub(super) fn text(incident: &Incident) -> String {
 }
 
 /// Escapes a text for Markdown.
-fn escape_markdown(words: &str) -> String {
+pub(super) fn escape_markdown(words: &str) -> String {
     let special = |c: char| "\\`*_{}[]<>()#+!|~".contains(c);
     let mut text = String::new();
     for c in printable(words).chars() {

@@ -102,9 +102,10 @@ impl PublicSite {
         let (mut secrets, mut tokens) = (Vec::new(), String::new());
         let password = new_token(Clock.entropy()).1;
         for Host { controller: NewMember { name, site, .. }, .. } in self.planes() {
-            for (process, limit) in [("gateway", ""), ("agent", " groups=db")] {
+            // The cut of an isolation drill affects all groups, so the agent's token is not limited to `db`.
+            for process in ["gateway", "agent"] {
                 let (token, hash) = new_token(Clock.entropy());
-                let _ = writeln!(tokens, "{process}-{site} gateway {hash}{limit}");
+                let _ = writeln!(tokens, "{process}-{site} gateway {hash}");
                 secrets.push((format!("{name}/{process}.token"), token));
             }
             secrets.push((format!("{name}/db.password"), password.clone()));

@@ -1,10 +1,12 @@
-//! Parses the scheduled drills of a group, and its rules for aborting a drill.
+//! Parses the scheduled drills of a group or a plane, and a group's rules for aborting a drill.
 
 use std::collections::BTreeSet;
 
-use biplane_kernel::drill::{AbortRule, DrillKind, RegularDrill};
+use biplane_kernel::drill::{
+    AbortRule, DrillKind, RegularDrill, RegularSiteDrill, SiteDrillKind, SiteDrillWish,
+};
 use biplane_kernel::schedule::{Schedule, ScheduleSpec, Window, in_full};
-use biplane_model::{ProbeTarget, RuleName};
+use biplane_model::{PlaneName, ProbeTarget, RuleName, whole_ms};
 
 use super::super::host::endpoint;
 use super::super::limits;
@@ -38,6 +40,52 @@ pub(super) fn read(group: &Section<'_>) -> Option<RegularDrill> {
     let overrides = read_overrides(&section);
     section.finish();
     Some(RegularDrill { when: when?, kind, stay, goal, late, overrides })
+}
+
+/// Reads `[[site_drills]]`.
+pub(super) fn read_of_sites(
+    top: &Section<'_>,
+    planes: Option<&[PlaneName; 2]>,
+) -> Vec<RegularSiteDrill> {
+    let tables = top.tables("site_drills");
+    let most = limits::SITE_DRILLS.max;
+    if tables.len() as u64 > most {
+        let what = format!("has {} entries; the limit is {most}", tables.len());
+        top.fault(&top.place_of("site_drills"), "site_drills", what, "combine their schedules");
+    }
+    tables.iter().filter_map(|table| read_of_site(table, planes)).collect()
+}
+
+fn read_of_site(
+    section: &Section<'_>,
+    planes: Option<&[PlaneName; 2]>,
+) -> Option<RegularSiteDrill> {
+    let mut wish =
+        SiteDrillWish::of(section.choice("kind", &SiteDrillKind::ALL.map(|it| (it.as_str(), it))));
+    wish.plane = section.parsed_or_none("plane", "the name of a plane", |text| {
+        let plane =
+            PlaneName::new(text).ok().filter(|it| planes.is_none_or(|all| all.contains(it)));
+        plane.ok_or_else(|| format!("`{text}` is not a plane"))
+    });
+    if wish.kind == SiteDrillKind::Site {
+        wish.step_ms = whole_ms(section.time("step", &limits::SITE_DRILL_STEP));
+        wish.cuts = section.boolean("cut", false);
+    } else {
+        for key in ["step", "cut"].into_iter().filter(|key| section.has(key)) {
+            let what = "is only for a drill that moves the users".to_owned();
+            section.fault(
+                &section.place_of(key),
+                key,
+                what,
+                "write kind = \"site\", or remove this key",
+            );
+        }
+    }
+    wish.stay_ms =
+        section.time_or_none("stay", &limits::SITE_DRILL_STAY).map_or(wish.stay_ms, whole_ms);
+    let when = read_when(section);
+    section.finish();
+    Some(RegularSiteDrill { when: when?, wish })
 }
 
 /// Reads the names of the safety rules (constraints between groups, from `[rules]`) that a drill

@@ -15,6 +15,7 @@ mod hooks;
 mod leases;
 mod notify;
 mod observers;
+mod planes;
 mod public_endpoint;
 mod record_text;
 mod records;
@@ -33,11 +34,12 @@ use std::net::SocketAddr;
 
 use self::addresses::{AddressOwner, Defaults};
 pub use self::databases::read_engine;
+pub use self::planes::read_networks;
 pub use self::requests::{read_local_basic_auth, read_of_receiver};
 pub use self::zones::{domain_name, name_inside};
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::ledger::{Cluster, GatewayRoute, Member, Plane, Role, Timing};
+use biplane_kernel::ledger::{Cluster, GatewayRoute, Member, Role, Timing};
 use biplane_model::{
     Address, Endpoint, MemberId, MemberName, NameError, PlaneName, ProxyProtocol, ServiceName,
     SiteName, nearest,
@@ -118,7 +120,7 @@ impl<N: Ord + Borrow<str>, T> NamedTables<N, T> {
 /// Reads the settings, and returns them with warnings about addresses that no health check covers.
 fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
     let name = top.parsed("cluster", "a name, for example \"shop-prod\"", MemberName::new);
-    let planes = read_planes(top);
+    let planes = planes::read(top);
     let mut ids = Ids::default();
     let members = read_controllers(top, &mut ids);
     let observers = observers::read(top, &members, &mut ids);
@@ -135,6 +137,7 @@ fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
     let devices = devices::read(top, &groups);
     let freezes = freezes::read(top, &groups);
     let rules = rules::read(top, known, &groups);
+    let site_drills = drills::read_of_sites(top, known);
     let goals = timing::read_goals(top);
     let comparison = comparison::read(top, known, &groups);
     let cluster = Cluster {
@@ -151,6 +154,7 @@ fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
         devices,
         freezes,
         rules,
+        site_drills,
         goals,
         comparison,
         timing: timing?,
@@ -193,25 +197,6 @@ fn named_sections_or<'a, N: Ord>(
         }
     }
     found
-}
-
-fn read_planes(top: &Section<'_>) -> Option<[Plane; 2]> {
-    let sections = named_sections(top, "planes", PlaneName::new);
-    let count = sections.len();
-    let mut planes = Vec::new();
-    for (name, section) in sections {
-        let site = section.parsed("site", "the name of its site", SiteName::new);
-        section.finish();
-        if let Some(site) = site {
-            planes.push(Plane { name: name.value, site });
-        }
-    }
-    if count != 2 {
-        let what = format!("Biplane needs exactly two planes, and the file has {count}");
-        let place = top.place_of("planes");
-        top.fault(&place, "planes", what, "write two [planes.NAME] tables, each with its site");
-    }
-    planes.try_into().ok()
 }
 
 /// The controller ids seen so far, each with a description of its owner and its line.

@@ -258,6 +258,13 @@ export const abortDrill = ({ id, group, home }) => simple(`/v1/drills/${id}/abor
   effects: [`${group} stays on ${home}, or returns there at once.`],
 });
 
+export function abortSiteDrill({ id, plane, home }) {
+  return simple(`/v1/drills/${id}/abort`, ["drill", "abort", id], `Drill ${id} is aborted.`, {
+    verb: "Abort the drill", about: id, title: `Abort the drill of ${plane}?`,
+    effects: [`Any cut ends, and the groups stay on ${home} or return there at once.`],
+  });
+}
+
 export function startShift({ group, kind, steps, bake }) {
   const trial = kind === "trial";
   const given = () => {

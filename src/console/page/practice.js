@@ -10,6 +10,7 @@ import { live, now, read, redraw } from "./live.js";
 import {
   ago, bad, good, groupLink, heading, loaded, marked, moving, prose, section, switchoverLink, table, timeline,
 } from "./parts.js";
+import { dependenciesSection, siteDrillCard, siteDrillResults, siteDrills } from "./standby.js";
 import { againstGoal } from "./switchover.js";
 
 const KINDS = {
@@ -165,6 +166,9 @@ function drillReport(drill) {
 }
 
 function drillView(id) {
+  const ofPlanes = siteDrills();
+  const ofPlane = ofPlanes.data?.find(it => it.id === id);
+  if (ofPlane || !(ofPlanes.data || ofPlanes.error)) return [heading(`Drill ${id}`), loaded(ofPlanes, () => siteDrillCard(ofPlane))];
   const found = read(`/v1/drills/${encodeURIComponent(id)}`);
   return found.data ? drillReport(found.data) : [heading(`Drill ${id}`), loaded(found)];
 }
@@ -173,13 +177,16 @@ function drillView(id) {
 export function practiceView(id) {
   if (id) return drillView(id);
   const [due, drills, shifts] = ["/v1/overview?order=drill", "/v1/drills?limit=300", "/v1/shifts?limit=100"].map(path => read(path));
+  const ofPlanes = siteDrills();
   const running = list => (list.data ?? []).filter(it => it.state !== "ended");
   const runs = [...(drills.data ?? []), ...(shifts.data ?? [])].sort((one, other) => other.began.at - one.began.at);
   return [
     heading("Practice", "A drill proves that a group can fail over. A gradual shift moves its users in steps."),
     loaded(due, ({ groups }) => [
-      form(groups), running(drills).map(drillCard), running(shifts).map(shiftCard), calendar(groups, runs), readiness(groups),
+      form(groups), running(ofPlanes).map(siteDrillCard), running(drills).map(drillCard), running(shifts).map(shiftCard),
+      calendar(groups, runs), readiness(groups),
     ]),
     loaded({ data: drills.data && shifts.data, error: drills.error ?? shifts.error }, () => results(runs)),
+    ofPlanes.data && [siteDrillResults(ofPlanes.data), dependenciesSection()],
   ];
 }

@@ -20,6 +20,7 @@ use super::request::{Kind, Outgoing};
 use super::session::Session;
 use super::visit::Visit;
 use crate::destination::Destination;
+use crate::in_flight::Priority;
 use crate::lane::{Lane, RequestOutcome};
 use crate::limits;
 use crate::servers::{ServerFault, Tried};
@@ -106,8 +107,16 @@ impl Exchange<'_> {
     /// Sends the request to a plane, and counts the result.
     pub(super) async fn attempt(&self, plane: &PlaneName) -> Outcome {
         let lane = self.backend.route.lane(plane);
+        // A check of the way in must not fail because users wait.
+        let priority = if self.request.is_probe { Priority::High } else { self.backend.priority };
+        let slot = self.backend.route.slot(plane, priority).await;
         let began = Instant::now();
         let mut count = AttemptCounter { exchange: self, lane, began, counted: false };
+        let Ok(_slot) = slot else {
+            let status = StatusCode::SERVICE_UNAVAILABLE.as_u16();
+            count.finish(Some(RequestOutcome::Status(status, Duration::ZERO)), began);
+            return Err(Failure::Shed);
+        };
         let injected = match &self.entry.fault {
             Some(fault) => Box::pin(self.inject(fault, plane)).await.map(|()| Instant::now()),
             None => Ok(began),
@@ -183,7 +192,9 @@ impl Exchange<'_> {
             Ok(answer) => {
                 self.is_error(answer) && settings.retry && request.is_safe() && !has_login
             }
-            Err(Failure::Unreachable | Failure::Overloaded) => request.may_be_sent(),
+            Err(Failure::Unreachable | Failure::Overloaded | Failure::Shed) => {
+                request.may_be_sent()
+            }
             Err(Failure::Broken | Failure::Timeout) => settings.retry && request.may_be_sent(),
             Err(Failure::Drill) => settings.retry && request.is_safe() && !has_login,
             Err(_) => false,

@@ -35,6 +35,8 @@ pub(super) enum Failure {
     NoLease,
     /// This gateway cannot open another connection.
     Overloaded,
+    /// The plane is at its limit of requests in flight.
+    Shed,
     /// A switchover or the end of a lease cut the connection, or happened while it was being
     /// opened.
     Moved,
@@ -64,6 +66,9 @@ impl Failure {
             Self::NoLease | Self::Moved => "See `biplane status`",
             Self::Overloaded => {
                 "Check `connections` in gateway.toml, and this host's open files and name servers"
+            }
+            Self::Shed => {
+                "The plane is at its `in_flight` in gateway.toml: add servers, and raise it"
             }
             Self::Unreachable | Self::Broken => "An earlier line names the server and the cause",
             Self::Timeout => "If the page is slow, raise `response_timeout`",
@@ -121,6 +126,10 @@ impl Failure {
             Self::Overloaded => (
                 StatusCode::SERVICE_UNAVAILABLE,
                 "The gateway cannot open a connection to the server. Try again.",
+            ),
+            Self::Shed => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "The service is busy. No server received the request. Try again.",
             ),
             Self::Moved => (
                 StatusCode::BAD_GATEWAY,

@@ -87,7 +87,8 @@ async fn on_planes(exchange: &mut Exchange<'_>) -> Outcome {
     {
         outcome = again;
     }
-    if !exchange.deserves_retry(&outcome) {
+    let is_shed = matches!(outcome, Err(Failure::Shed));
+    if !exchange.deserves_retry(&outcome) || (is_shed && !link::is_available(entry, other)) {
         return outcome;
     }
     backend.route.lane(first).retried();

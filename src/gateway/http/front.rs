@@ -20,6 +20,7 @@ use super::request::Outgoing;
 use super::rules::Rule;
 use super::settings::{HttpMode, RuleSettings, UpstreamSettings};
 use super::tls::PlaneTls;
+use crate::in_flight::Priority;
 use crate::log_throttle::LogThrottle;
 use crate::route::CarriedRoute;
 use crate::settings::Listen;
@@ -38,6 +39,7 @@ pub(super) struct Backend {
     pub(super) headers: HeaderChanges,
     /// Whether a rule sets `response_timeout`, and so says how long its requests may take.
     pub(super) has_own_timeout: bool,
+    pub(super) priority: Priority,
     throttles: Mutex<BTreeMap<Failure, LogThrottle>>,
 }
 
@@ -94,6 +96,7 @@ impl HttpFrontend {
                 faulted: Sample::default(),
                 headers: mode.headers.then(&own.headers),
                 has_own_timeout: own.response_timeout.is_some(),
+                priority: own.priority.unwrap_or(listen.priority),
                 throttles: Mutex::default(),
             })
         };

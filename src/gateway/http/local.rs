@@ -4,7 +4,9 @@ use std::io;
 use std::path::Path;
 
 use bytes::Bytes;
-use hyper::header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, LOCATION};
+use hyper::header::{
+    CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, LOCATION, RETRY_AFTER,
+};
 use hyper::{Method, Response, StatusCode};
 
 use super::body::Source;
@@ -54,6 +56,9 @@ pub(super) fn error(session: &Session, request: &Outgoing, failure: Failure) -> 
         None => respond(request, status, TEXT, format!("{text}\n").into()),
     };
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    if failure == Failure::Shed {
+        response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
+    }
     response
 }
 

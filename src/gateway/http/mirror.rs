@@ -81,7 +81,7 @@ impl Mirror {
         }
     }
 
-    /// Decides whether a request belongs to the sample. `is_trusted` says whether its client is one
+    /// Decides whether a request may be copied. `is_trusted` says whether its client is one
     /// of `trusted_proxies`.
     pub(super) fn select(&self, request: &mut Outgoing, is_trusted: bool) {
         let is_copy = request.headers.contains_key(MARK);
@@ -92,8 +92,7 @@ impl Mirror {
         *request.is_sampled.get_mut() = !is_copy
             && request.is_safe()
             && request.kind == Kind::Plain
-            && self.listed(request.path.path()).is_some()
-            && self.sample.picks(self.settings.percent);
+            && self.listed(request.path.path()).is_some();
     }
 
     /// Returns the longest of `paths` that allows a copy of this path.
@@ -152,10 +151,24 @@ impl Exchange<'_> {
             && *plane == self.entry.plane
             && active != RequestOutcome::Cancelled
             && !self.has_login
+            && self.is_picked(mirror, active)
             && let Some(copy) = self.copy(mirror, active)
         {
             self.session.shared().upstreams.tasks.spawn(copy.run());
         }
+    }
+
+    /// An isolation drill needs a few copies of every page that works, and no others.
+    fn is_picked(&self, mirror: &Mirror, active: RequestOutcome) -> bool {
+        let Some(isolation) = self.entry.isolation else {
+            return mirror.sample.picks(mirror.settings.percent);
+        };
+        let page = || pattern_of(self.request.path.path());
+        let copies = &self.session.shared().under_cut;
+        matches!(active, RequestOutcome::Status(..400, _))
+            && isolation
+                .round
+                .is_some_and(|it| copies.is_due(it, &self.entry.group, &page(), Instant::now()))
     }
 
     fn copy(&self, mirror: &Arc<Mirror>, active: RequestOutcome) -> Option<MirroredRequest> {
@@ -176,7 +189,12 @@ impl Exchange<'_> {
         let mut paths = vec![mirror.listed(path)?.to_string(), pattern_of(path)];
         paths.dedup();
         // A page that is slow on the active plane may be slow on the standby too.
-        let time_limit = limits::MIRROR_TIMEOUT + 2 * active.wait().unwrap_or_default();
+        let grace = if entry.isolation.is_some() {
+            limits::UNDER_CUT_TIMEOUT
+        } else {
+            limits::MIRROR_TIMEOUT
+        };
+        let time_limit = grace + 2 * active.wait().unwrap_or_default();
         let version = session.client.proxy_protocol.or(entry.proxy_protocol);
         Some(MirroredRequest {
             request: copied,
@@ -200,7 +218,7 @@ struct MirroredRequest {
     request: Request<RequestBody>,
     /// The outcome of the original.
     active: RequestOutcome,
-    /// The names under which the result is recorded.
+    /// The names under which the result is recorded. The last one is the page's.
     paths: Vec<String>,
     path: StandbyPath,
     _slot: OwnedSemaphorePermit,
@@ -228,7 +246,10 @@ impl MirroredRequest {
             };
             let pair = Pair { active, standby };
             count(&route.name, to.plane(), pair.agreement().label());
-            shared.mirrored.record(&to.entry, to.plane(), &paths, pair);
+            match to.entry.isolation.and_then(|it| it.round).zip(paths.last()) {
+                Some((round, page)) => shared.under_cut.record(round, &to.entry.group, page, pair),
+                None => shared.mirrored.record(&to.entry, to.plane(), &paths, pair),
+            }
         };
         tokio::select! {
             biased;
@@ -277,7 +298,11 @@ impl StandbyPath {
     /// Completes when the plane may get no more copies, or the gateway stops.
     async fn withdrawn(&self) {
         let mut entries = self.route.entry.subscribe();
-        let is_idle = |now: &Arc<RouteEntry>| self.to.is_current(now) && idle_plane(now).is_some();
+        let is_idle = |now: &Arc<RouteEntry>| {
+            self.to.is_current(now)
+                && idle_plane(now).is_some()
+                && now.isolation == self.to.entry.isolation
+        };
         tokio::select! {
             () = entries.wait_for(|now| !now.as_ref().is_some_and(is_idle)).map(drop) => {}
             () = self.shared.stop.cancelled() => {}

@@ -5,13 +5,14 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use biplane_model::Network;
 use biplane_model::{Endpoint, PlaneName, RouteEntry, ServiceName};
 use biplane_net::identity::CompanyFiles;
-use biplane_net::network::Network;
 use hyper::http::uri::Authority;
 
 use super::header_changes::HeaderChanges;
 use super::rules::{PathPrefix, Rule};
+use crate::in_flight::Priority;
 use crate::limits;
 
 /// The settings that an `http` listener has in addition to those of a `tcp` listener.
@@ -202,6 +203,8 @@ pub struct RuleSettings {
     pub hedge_after: Option<Duration>,
     /// Applied after the listener's.
     pub headers: HeaderChanges,
+    /// `None` keeps the listener's.
+    pub priority: Option<Priority>,
 }
 
 impl RuleSettings {

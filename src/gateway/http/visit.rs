@@ -17,6 +17,7 @@ use hyper::http::uri::{Authority, PathAndQuery};
 use super::attempt::Exchange;
 use super::request::{Kind, Outgoing};
 use crate::lane::RequestOutcome;
+use crate::link::is_available;
 use crate::records::GroupRecord;
 
 /// Number of segments by which paths are grouped.
@@ -149,10 +150,6 @@ impl Drop for Visit {
         let request = *self.counted();
         self.record.with(|record, now| record.add(now, request, || self.name()));
     }
-}
-
-fn is_available(entry: &RouteEntry, plane: &PlaneName) -> bool {
-    !entry.down.contains(plane) && !entry.excluded.contains(plane)
 }
 
 /// Returns the first segments of a path, with `*` for ids.

@@ -1,7 +1,7 @@
 //! Tests reconfiguring listeners while connections are open, and the PROXY protocol on both sides.
 
+use biplane_model::Network;
 use biplane_model::ProxyProtocol;
-use biplane_net::network::Network;
 
 use super::*;
 

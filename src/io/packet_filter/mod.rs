@@ -16,8 +16,10 @@
 //! pass.
 //!
 //! `pass` selects the packets, `text` generates the nft commands, `program` runs `nft`, `slots`
-//! tracks the renewal of each slot, and `gate` serialises the operations.
+//! tracks the renewal of each slot, and `gate` serialises the operations. `isolation` uses `nft` for
+//! the cut of a drill.
 
+pub mod isolation;
 pub mod limits;
 
 mod gate;

@@ -35,6 +35,14 @@ impl Nft {
         self.run(&["list", "tables", "inet"], "", &format!("table inet {prefix}")).await
     }
 
+    /// Lists a set of an `inet` table as JSON.
+    ///
+    /// # Errors
+    /// Returns a message if `nft` fails.
+    pub(super) async fn set(&self, table: &str, set: &str) -> Result<String, String> {
+        self.run(&["-j", "list", "set", "inet", table, set], "", "").await
+    }
+
     /// Runs `nft`, and returns the lines of its output that begin with `wanted`.
     async fn run(&self, words: &[&str], input: &str, wanted: &str) -> Result<String, String> {
         let fault = |why: String| format!("{}: {why}", self.0.display());

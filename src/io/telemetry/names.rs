@@ -130,6 +130,8 @@ metrics_table! {
         "Time from an HTTP request until the head of the plane's response, without the time of an upload.";
     GATEWAY_RETRIES = "biplane_gateway_retries_total", Counter, "requests", "route, plane",
         "HTTP requests that a gateway sent to the other plane because this one failed or was slow.";
+    GATEWAY_SHED = "biplane_gateway_shed_total", Counter, "requests", "route, plane, priority",
+        "Requests and connections that a plane did not get, because it was at its `in_flight`.";
     GATEWAY_MIRRORED = "biplane_gateway_mirrored_requests_total", Counter, "requests", "route, plane, result",
         "Copies of requests for the standby plane, compared with the original: `alike`, `different`, `worse`, `better`, or `skipped` at a limit.";
     GATEWAY_MIRROR_DURATION = "biplane_gateway_mirror_duration_seconds", Histogram, "seconds", "route, plane",

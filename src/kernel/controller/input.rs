@@ -15,7 +15,7 @@ use super::credential_report::CredentialReport;
 use super::ids::RequestId;
 use super::paths::report::{CarrierReport, ControllerReport};
 use super::upkeep_report::UpkeepReport;
-use crate::drill::{DrillKind, FaultRequest};
+use crate::drill::{CrossingReport, DrillKind, FaultRequest, SiteDrillWish};
 use crate::experiment::Observation;
 use crate::lease::{DatabaseReport, Holder, OrderWish, Renewal, Run, Unwell};
 use crate::ledger::{Cluster, MemberWish, ShiftControl, TokenChange};
@@ -93,6 +93,8 @@ pub enum Input {
     GatewayWithUsers(#[serde(with = "as_text")] GatewayReport),
     /// Several probes finished, in this order. They share one turn.
     ProbedMany(Vec<ProbeResult>),
+    /// An agent reports its host's connections to the other plane.
+    Crossings(#[serde(with = "as_text")] Arc<CrossingReport>),
 }
 
 impl From<GatewayReport> for Input {
@@ -157,7 +159,7 @@ impl Input {
             Self::ClusterFile(_) => "cluster-file",
             Self::Credentials { .. } => "credentials",
             Self::Upkeep(_) => "upkeep",
-            Self::CarrierPaths(_) | Self::OwnPaths(_) => "paths",
+            Self::CarrierPaths(_) | Self::OwnPaths(_) | Self::Crossings(_) => "paths",
         }
     }
 }
@@ -315,6 +317,12 @@ pub enum Action {
     },
     /// Remove a holder, so that no process of this name gets leases any more.
     RemoveHolder { name: HolderName, reason: String },
+    /// Like `Evacuate`, but stop if users are served worse, until `watch_ms` after the last move.
+    EvacuateWatching { plane: PlaneName, at_once: u32, watch_ms: u64, reason: String },
+    /// Stop the last evacuation, and return the groups that it has moved.
+    ReturnEvacuation { reason: String },
+    /// Start an isolation drill or a site drill.
+    SiteDrill(SiteDrillWish),
 }
 
 /// A request to replace the cluster's configuration.

@@ -100,6 +100,9 @@ pub use upkeep_report::{BackupTrouble, UpkeepReport};
 pub use users::records::UserRates;
 pub use versions::{Raise, UpgradeShown};
 pub use view::database::{DatabaseSummary, OrderSummary, ServerSummary};
+pub use view::dependencies::{
+    CuttingAgent, Dependencies, Dependency, DependencyKind, SiteDrillPlan,
+};
 pub use view::distance::{RoundTrips, SiteRoundTrip};
 pub use view::gauges::FurtherGroups;
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};

@@ -11,7 +11,7 @@ use super::gateway::registry::of_known_groups;
 use super::member::distances::Distances;
 use super::observer::seen::seen_frame;
 use super::observer::unrunnable::UNASKED;
-use super::paths::registry::pass_on;
+use super::paths::registry::{pass_on, pass_on_crossings};
 use super::peer::{ObserverHeartbeat, PeerMessage};
 use super::users::records::GatewayRecords;
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
@@ -90,6 +90,10 @@ impl Controller {
             Input::OwnPaths(report) => {
                 pass_on(&self.cx, &mut self.out, &self.soft.peers, &report, PeerMessage::OwnPaths);
                 self.soft.paths.on_controller(&self.cx, &mut self.out, self.cx.me, report);
+            }
+            Input::Crossings(report) => {
+                pass_on_crossings(&self.cx, &mut self.out, &self.soft.peers, &report);
+                self.soft.paths.on_agent(&self.cx, &mut self.out, Arc::unwrap_or_clone(report));
             }
             Input::WallClock(wall) => {
                 if self.cx.on_own_clock(wall) {
@@ -200,6 +204,11 @@ impl Controller {
                 read_json(&json).ok().and_then(|report| self.on_carrier_paths(report));
             }
             PeerMessage::OwnPaths(json) => self.on_controller_paths(from, &json),
+            PeerMessage::Crossings(json) => {
+                if let Ok(report) = read_json(&json) {
+                    self.soft.paths.on_agent(&self.cx, &mut self.out, report);
+                }
+            }
             PeerMessage::RoundTrips(row) => self.on_round_trips(from, row),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Only standalone observers send `Present` (their heartbeat), and only they receive
@@ -379,6 +388,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             Command::Intervene(intervene) => intervene.request.member == from,
             Command::Drill(drill) => drill.request.member == from,
             Command::Shift(shift) => shift.request.member == from,
+            Command::SiteDrill(it) => it.request.member == from,
             Command::Evacuate(it) => it.request.member == from,
             Command::AbortEvacuation(it) => it.request.member == from,
             Command::Steer(steer) => steer.request.member == from,
@@ -418,6 +428,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::TrialFailed { .. }
             | Command::WayIn { .. }
             | Command::Relieve(_)
+            | Command::Standby(_)
             | Command::Lost { .. }
             | Command::CutShort { .. }
             | Command::Compared { .. }

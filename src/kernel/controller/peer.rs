@@ -91,6 +91,8 @@ pub(super) enum PeerMessage {
     Slow(#[serde(with = "serde_bytes")] Vec<u8>),
     /// A gateway's records of what users got, as JSON. Sent to controllers that support ruleset 13.
     Served(#[serde(with = "serde_bytes")] Vec<u8>),
+    /// An agent's report of crossings, as JSON. Sent to controllers that support ruleset 13.
+    Crossings(#[serde(with = "serde_bytes")] Vec<u8>),
 }
 
 /// The part of a [`GatewayReport`] that controllers relay in one message. Loss and traffic counters

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::peer::PeerMessage;
 use super::{Context, Effect, EffectId, EffectOrder, Event, Level, Output, Traffic, limits};
-use crate::ledger::{Command, ConfigCommand};
+use crate::ledger::{Command, ConfigCommand, StandbyNews};
 
 /// The location of the leader, to which commands must be sent.
 #[derive(Clone, Copy, Debug)]
@@ -186,6 +186,11 @@ fn weight_of(command: &Command) -> usize {
         Command::Return { fences, after, resigns, .. } => {
             4 + fences.len() + after.len() + resigns.len()
         }
+        Command::Standby(StandbyNews::Peaks(groups)) => 4 + groups.len(),
+        Command::Standby(StandbyNews::Carried { load, .. }) => 4 + load.per_minute.len(),
+        Command::Standby(StandbyNews::Seen { pages, crossings, .. }) => {
+            4 + crossings.len() + pages.values().map(|pages| pages.len()).sum::<usize>()
+        }
         Command::Database { .. } => 32,
         Command::ForgetSeats { seats, .. } => seats.len(),
         Command::AskDevice { fences, .. }
@@ -225,6 +230,8 @@ fn weight_of(command: &Command) -> usize {
         | Command::AbortDrill { .. }
         | Command::Shift(_)
         | Command::Evacuate(_)
+        | Command::SiteDrill(_)
+        | Command::Standby(_)
         | Command::AbortEvacuation(_)
         | Command::Compared { .. }
         | Command::Steer(_)

@@ -2,17 +2,31 @@
 //! and their record.
 
 mod abort;
+mod agent;
+mod cut;
 mod data;
 mod fault;
+mod peak;
 mod record;
 mod regular;
+mod site;
 mod table;
 
 pub use abort::AbortRule;
+pub use agent::{CrossingReport, CutOrder, SeenCrossing};
+pub use cut::{
+    Crossing, Cut, CutScope, Exception, NamedCrossing, PageCopies, PageResult, RoundCopies,
+    Transport,
+};
 pub use data::{DrillData, TestRow};
 pub use fault::{DrillFault, FaultRequest};
+pub use peak::Peaks;
 pub use record::{Drill, DrillKind};
 pub use regular::RegularDrill;
+pub use site::{
+    BrokenPage, CarriedLoad, DrillFinding, Pages, RegularSiteDrill, SiteDrill, SiteDrillKind,
+    SiteDrillState, SiteDrillWish,
+};
 pub use table::{Event, State, TABLE, picture};
 
 /// Time and retry limits of drills.
@@ -52,6 +66,40 @@ pub mod limits {
     pub const REJOIN_GRACE: Duration = Duration::from_secs(30);
     /// Time after its stay for which a drill waits until the old primary is a standby with the data.
     pub const STANDBY_WITHIN: Duration = Duration::from_secs(10 * 60);
+    /// Default time for which a site drill keeps all groups on one plane.
+    pub const SITE_STAY: Duration = Duration::from_secs(10 * 60);
+    /// Shortest stay of a site drill or an isolation drill. Less would leave no time to see a failure.
+    pub const SITE_STAY_MIN: Duration = Duration::from_secs(10);
+    /// Default time for which a site drill keeps each share of the users.
+    pub const SITE_STEP: Duration = Duration::from_secs(15);
+    /// Longest such time.
+    pub const SITE_STEP_MAX: Duration = Duration::from_secs(3_600);
+    /// A site drill returns unless both planes are healthy this long after the last group has arrived.
+    pub const SETTLED_WITHIN: Duration = Duration::from_secs(120);
+    /// Longest time for which a drill cuts a plane off wholly.
+    pub const CUT_MAX: Duration = Duration::from_secs(3_600);
+    /// A drill ends unless all agents confirm its cut within this time.
+    pub const CUT_WITHIN: Duration = Duration::from_secs(15);
+    /// A cut ends in the operating system unless its agent renews it within this time.
+    pub const CUT_LEASE: Duration = Duration::from_secs(5);
+    /// Longest round of the search for what broken pages need.
+    pub const SEARCH_ROUND: Duration = Duration::from_secs(20);
+    /// Maximum number of crossings that a drill records, and cuts one at a time.
+    pub const CROSSINGS_SEARCHED: usize = 32;
+    /// Maximum number of crossings in an agent's report. The latest are kept.
+    pub const CROSSINGS_REPORTED: usize = 256;
+    /// Time for which an agent remembers a crossing.
+    pub const CROSSING_KEPT: Duration = Duration::from_secs(24 * 3_600);
+    /// Maximum number of pages that an isolation drill judges, over all groups.
+    pub const PAGES_JUDGED: usize = 512;
+    /// Number of days over which the peak of a group's load is taken.
+    pub const PEAK_DAYS: u64 = 28;
+    /// Time over which a load is averaged.
+    pub const LOAD_OVER: Duration = Duration::from_secs(30);
+    /// Fewest requests in a minute that count as a peak.
+    pub const LEAST_PEAK: u64 = 60;
+    /// Percentage of each group's peak from which a plane's capacity counts as shown. Peaks vary by chance.
+    pub const PEAK_SHOWN_PERCENT: u64 = 90;
 }
 
 biplane_model::text_fields!(DrillKind);

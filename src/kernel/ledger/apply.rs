@@ -20,6 +20,7 @@ use super::round::apply::close_rounds;
 use super::round::changes::note_verdicts;
 use super::shift::apply::follow_shifts;
 use super::split::comeback::follow_splits;
+use super::standby::apply::follow_site_drill;
 use super::state::{Entry, Ledger};
 use super::switchover::failback::start_due_failbacks;
 use super::switchover::follows::follow_leaders;
@@ -96,6 +97,7 @@ fn apply_envelope(
         // A group whose shift has just rolled back may thereby have left the evacuated plane.
         follow_evacuation(ledger, entry);
     }
+    follow_site_drill(ledger, entry);
     follow_splits(ledger, entry);
     look_at_planes(ledger, entry);
     update_failover_alarms(ledger, entry);

@@ -17,6 +17,7 @@ use super::drill::command::DrillCommand;
 use super::lease::proof::FenceProof;
 use super::member::command::MemberCommand;
 use super::outage::state::SharedFault;
+use super::standby::command::{SiteDrillCommand, StandbyNews};
 use super::switchover::command::{HookReceipt, InterveneCommand};
 use crate::experiment::Observation;
 use crate::lease::{DatabaseReport, Holder, OrderWish, RegisteredHolder, Run, Unwell};
@@ -404,6 +405,10 @@ pub enum Command {
     Evacuate(EvacuateCommand),
     /// Stops an evacuation from moving any more groups. Since ruleset 5.
     AbortEvacuation(AbortEvacuationCommand),
+    /// Starts an isolation drill or a site drill. Since ruleset 13.
+    SiteDrill(SiteDrillCommand),
+    /// The leader's news for such a drill, or for an evacuation. Since ruleset 13.
+    Standby(StandbyNews),
     /// Starts a gradual shift. Since ruleset 5.
     Shift(ShiftCommand),
     /// Records the leader's comparison of the planes during a gradual shift. Since ruleset 5.

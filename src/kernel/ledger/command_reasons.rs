@@ -69,6 +69,8 @@ impl Command {
             | Self::AbortDrill { .. }
             | Self::Evacuate(_)
             | Self::AbortEvacuation(_)
+            | Self::SiteDrill(_)
+            | Self::Standby(_)
             | Self::Shift(_)
             | Self::Steer(_)
             | Self::AskDevice { .. }

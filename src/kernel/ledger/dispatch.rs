@@ -30,6 +30,7 @@ use super::settings::apply::{configure, keep_text, reconfigure};
 use super::shift::apply::{begin_shift, shift_compared, steer_shift};
 use super::shift::relief::relieve;
 use super::since::WAKE_SINCE;
+use super::standby::apply::{on_news, start_site_drill};
 use super::state::{Entry, Ledger};
 use super::switchover::apply::advance_switchover;
 use super::switchover::hooks::{hook_ended, note_lag};
@@ -118,7 +119,9 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Relieve(it) => relieve(l, e, it),
         Command::Steer(it) => once(l, e, it.request, |l, e| steer_shift(l, e, it)),
         Command::Evacuate(it) => once(l, e, it.request, |l, e| begin_evacuation(l, e, it).map(Outcome::Evacuation)),
-        Command::AbortEvacuation(it) => once(l, e, it.request, |l, _| abort_evacuation(l, it)),
+        Command::AbortEvacuation(it) => once(l, e, it.request, |l, e| abort_evacuation(l, e, it)),
+        Command::SiteDrill(it) => once(l, e, it.request, |l, e| start_site_drill(l, e, it)),
+        Command::Standby(news) => on_news(l, e, news),
 
         Command::Register { request, holder, host, planes, groups, after, gateway } =>
             once(l, e, request, |l, e| register(l, e, &holder, RegisteringProcess { host, after, gateway }, &planes, groups)),
@@ -174,6 +177,8 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::Database { .. } => (DATABASES_SINCE, "unknown variant `database`"),
         Command::Rejoin { .. } => (DATABASES_SINCE, "unknown variant `rejoin`"),
         Command::Order { .. } => (super::CONCERNS_SINCE, "unknown variant `order`"),
+        Command::SiteDrill(_) => (super::STANDBY_SINCE, "unknown variant `site-drill`"),
+        Command::Standby(_) => (super::STANDBY_SINCE, "unknown variant `standby`"),
         Command::WakeEnded { .. } => (WAKE_SINCE, "unknown variant `wake-ended`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {

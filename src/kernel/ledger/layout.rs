@@ -25,6 +25,7 @@ use super::round::state::VoteStore;
 use super::routing::RouteStore;
 use super::settings::kept::SettingsStore;
 use super::shift::state::ShiftStore;
+use super::standby::state::StandbyStore;
 use super::switchover::state::SwitchoverStore;
 
 /// Implements `Serialize` and `Deserialize` as the derives would for a struct with these fields.
@@ -99,6 +100,8 @@ layout! {
     optional asks = ledger.approvals.asks(), unless asks.is_empty();
     optional drills = ledger.drills.drills(), unless drills.kept.is_empty();
     optional evacuations = ledger.evacuations.evacuations(), unless evacuations.is_empty();
+    optional standby = ledger.standby.records(), unless standby.is_empty();
+    optional peaks = ledger.standby.peaks(), unless peaks.is_empty();
     optional months = ledger.outages.months(), unless months.is_empty();
     optional outages = ledger.outages.records(), unless outages.is_empty();
     optional faults = ledger.outages.faults(), unless faults.is_empty();
@@ -136,6 +139,7 @@ layout! {
         drills: DrillStore::restore(drills),
         shifts: ShiftStore::restore(shifts),
         evacuations: EvacuationStore::restore(evacuations),
+        standby: StandbyStore::restore(standby, peaks),
         outages: OutageStore::restore(months, outages, faults),
         alarms: AlarmStore::restore(alarms),
         freezes: FreezeStore::restore(freeze_windows, drains, drained),

@@ -45,6 +45,7 @@ mod shift;
 mod since;
 mod snapshot;
 mod split;
+mod standby;
 mod state;
 mod state_digest;
 mod store;
@@ -74,7 +75,10 @@ pub(crate) use drill::data::awaited_row;
 pub use drill::schedule::SCHEDULE;
 pub use drill::state::Drills;
 pub use envelope::{Envelope, FORMAT, RULESET};
-pub use evacuation::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation, Evacuations};
+pub use evacuation::command::{
+    AbortEvacuationCommand, EvacuateCommand, Evacuation, EvacuationDrill, EvacuationWatch,
+    Evacuations, WayBack,
+};
 pub use event::{EventKind, Events, LoggedEvent};
 pub use event_about::About;
 pub use freeze::restriction::{CALENDAR, Restriction, RestrictionAuthor};
@@ -112,13 +116,15 @@ pub use since::{
     HEALTH_SINCE, INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE,
     MEMBERS_SINCE, MONTHS_SINCE, OPERATIONS_SINCE, PERSONS_SINCE, PROPOSER_SINCE, REASONS_SINCE,
     RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE, SERVED_SINCE, SITES_SINCE, SPLITS_SINCE,
-    TOKENS_SINCE, USERS_SINCE, WATCHED_SINCE,
+    STANDBY_SINCE, TOKENS_SINCE, USERS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use split::comeback::{SPLIT, SplitReturn};
 pub(crate) use split::comeback::{SplitWait, is_automatic_return};
 pub(crate) use split::course::Course;
 pub use split::{SplitStatus, percentages};
+pub use standby::command::{SiteDrillCommand, StandbyNews};
+pub use standby::proof::{OpenFinding, Passed, PeakShare, Proofs};
 pub use state::Ledger;
 pub use state_digest::StateVisitor;
 pub use switchover::admit::Authorization;
@@ -275,6 +281,14 @@ pub mod limits {
     pub const FAILED_CHECKS_KEPT: usize = 3;
     /// Maximum number of evacuations that are retained. The oldest are removed first.
     pub const EVACUATIONS_KEPT: usize = 20;
+    /// Default time for which an evacuation watches the users after its last move.
+    pub const EVACUATION_WATCH: Duration = Duration::from_secs(30);
+    /// Longest such time.
+    pub const EVACUATION_WATCH_MAX: Duration = Duration::from_secs(24 * 3_600);
+    /// Maximum number of drills of whole planes that are retained. The oldest are removed first.
+    pub const SITE_DRILLS_KEPT: usize = 100;
+    /// Maximum number of obstacles or findings in the reason for the verdict of such a drill.
+    pub const SITE_OBSTACLES: usize = 10;
     /// Maximum number of concurrent gradual shifts. Further ones are refused.
     pub const SHIFTS_AT_ONCE: usize = 16;
     /// Maximum number of ended gradual shifts that are retained. The oldest are removed first.

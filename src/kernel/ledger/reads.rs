@@ -205,7 +205,7 @@ impl Ledger {
     }
 
     /// Returns the time of the last entry as ledger time and as cluster time.
-    pub(super) const fn stamp(&self) -> Stamp {
+    pub(crate) const fn stamp(&self) -> Stamp {
         Stamp { at: self.time, wall: self.wall }
     }
 

@@ -139,3 +139,7 @@ pub const SERVED_SINCE: u32 = 13;
 /// First ruleset in which a database has concerns and orders, and a move returns from a standby that
 /// was never promoted.
 pub const CONCERNS_SINCE: u32 = 13;
+
+/// First ruleset with drills of a whole plane, and in which an evacuation watches its users and has a
+/// way back.
+pub const STANDBY_SINCE: u32 = 13;

@@ -27,6 +27,7 @@ use super::settings::kept::SettingsStore;
 use super::shift::state::ShiftStore;
 use super::since::EVENTS_SINCE;
 use super::since::REASONS_SINCE;
+use super::standby::state::StandbyStore;
 use super::switchover::state::SwitchoverStore;
 use super::{Applied, Audit, RefusalReason, Refused};
 
@@ -51,6 +52,7 @@ pub struct Ledger {
     pub(super) drills: DrillStore,
     pub(super) shifts: ShiftStore,
     pub(super) evacuations: EvacuationStore,
+    pub(super) standby: StandbyStore,
     pub(super) outages: OutageStore,
     pub(super) alarms: AlarmStore,
     pub(super) freezes: FreezeStore,

@@ -33,6 +33,7 @@ impl Ledger {
         let (drills,) = self.drills.parts();
         let (shifts,) = self.shifts.parts();
         let (evacuations,) = self.evacuations.parts();
+        let (standby, peaks) = self.standby.parts();
         let (months, outages, faults) = self.outages.parts();
         let (alarms,) = self.alarms.parts();
         let (freeze_windows, drains, excluded) = self.freezes.parts();
@@ -83,6 +84,12 @@ impl Ledger {
         }
         if !unproven.is_empty() {
             at.shared(25, unproven);
+        }
+        if !standby.is_empty() {
+            at.shared(26, standby);
+        }
+        if !peaks.is_empty() {
+            at.shared(27, peaks);
         }
     }
 }

@@ -25,6 +25,8 @@ impl Ledger {
         let shifts = self.shifts.next_timer(self.time);
         let all =
             groups.chain(drains).chain(certificates).chain(proposals).chain(drills).chain(shifts);
-        self.next_timer = all.chain(reliefs).chain(self.end_of_standby_wait()).min();
+        let site_drill = self.site_drill().and_then(|it| it.until);
+        let evacuation = [self.end_of_standby_wait(), self.way_back_timer(), site_drill];
+        self.next_timer = all.chain(reliefs).chain(evacuation.into_iter().flatten()).min();
     }
 }

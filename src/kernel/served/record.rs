@@ -320,6 +320,10 @@ impl Record {
         let failure = on_plane.and_then(Answer::failure).or(for_user);
         let totals = &mut self.totals;
         totals.users.count(for_user.is_some());
+        if let Some(first) = request.attempts[0].filter(|_| !request.is_connection) {
+            let waited_us = u64::try_from(first.wait.as_micros()).unwrap_or(u64::MAX);
+            totals.waited_us = totals.waited_us.saturating_add(waited_us);
+        }
         totals.saved += u64::from(failure.is_some() && for_user.is_none());
         // A sample that the other plane has served says nothing about the user's own.
         if !is_evidence || (on_plane.is_none() && failure.is_none()) {

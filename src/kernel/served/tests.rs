@@ -33,6 +33,7 @@ fn route_to(plane: usize, counter: u64) -> RouteEntry {
         excluded: Vec::new(),
         max_errors: Some(5),
         fault: None,
+        isolation: None,
         share: 0,
         home: None,
         affinity: Affinity::default(),

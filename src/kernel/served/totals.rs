@@ -110,6 +110,14 @@ pub struct UserTotals {
     pub paths: Share,
     /// The failures of `plane`: server errors, no response, timeouts, cut and unusual responses.
     pub kinds: [u64; FailureKind::ALL.len()],
+    /// The time that planes took to begin their HTTP responses, summed, in microseconds.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub waited_us: u64,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl UserTotals {
@@ -155,6 +163,7 @@ impl UserTotals {
             writes: self.writes.zip(other.writes, join),
             paths: self.paths.zip(other.paths, join),
             kinds: std::array::from_fn(|kind| join(self.kinds[kind], other.kinds[kind])),
+            waited_us: join(self.waited_us, other.waited_us),
         }
     }
 }

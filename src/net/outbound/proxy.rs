@@ -15,8 +15,8 @@ use tokio::time::{Instant, timeout_at};
 use super::connect_directly;
 use crate::headers::{HeaderError, RequestHeaders};
 use crate::names::{Names, Unconnected};
-use crate::network::Network;
 use crate::stream::Stream;
+use biplane_model::Network;
 
 /// Maximum size of the head of a proxy's response, in bytes.
 const HEAD_BYTES: usize = 16 << 10;

@@ -19,7 +19,7 @@ use biplane_model::{Address, GroupName, HolderName, HostName, PlaneName, labelle
 
 pub use self::databases::AgentDatabase;
 use super::files::{LogSettings, read_controllers, read_log};
-use super::packet_filter::read_kernel_gate;
+use super::packet_filter::{read_kernel_gate, read_nft};
 
 /// The settings in `agent.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +51,8 @@ pub struct AgentSettings {
     pub watchdog: Option<(PathBuf, Duration)>,
     /// The packet-filter fence: traffic that passes this host only while the agent holds a lease.
     pub kernel_gate: Option<GateSettings>,
+    /// Present if the agent watches crossings, and makes the cut of a drill.
+    pub isolation: Option<IsolationSettings>,
     /// The hooks of each group. They are empty if a built-in engine runs the group.
     pub groups: BTreeMap<GroupName, Hooks>,
     /// The databases, each under the name of its group.
@@ -70,6 +72,18 @@ labelled! {
         /// By its process group.
         ProcessGroup = "process-group",
     }
+}
+
+/// The table `isolation`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IsolationSettings {
+    /// The path of `nft`.
+    pub nft: PathBuf,
+    /// The users who run Biplane on this host. If present, only they and the database reach the other
+    /// plane's services under a cut.
+    pub own_users: Option<Vec<String>>,
+    /// The program that makes the cut instead of nftables, with its arguments. Empty if there is none.
+    pub hook: Vec<String>,
 }
 
 /// The hooks of one group, each a program followed by its arguments.
@@ -118,6 +132,7 @@ pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
         let listen = listen.or_else(|| (!databases.is_empty()).then_some(usual));
         let kernel_gate = read_kernel_gate(top, Some(plane.as_ref()));
         check_pass_groups(top, kernel_gate.as_ref(), &groups);
+        let isolation = top.section("isolation").map(|section| read_isolation(&section));
         let log = read_log(top);
         let own = || name.as_ref().and_then(|name| HostName::new(name.as_str()).ok());
         Some(AgentSettings {
@@ -134,11 +149,30 @@ pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
             kill_hooks_by,
             watchdog,
             kernel_gate,
+            isolation,
             groups,
             databases,
             log,
         })
     })
+}
+
+fn read_isolation(section: &Section<'_>) -> IsolationSettings {
+    let hook = program(section, "hook", false);
+    let users = section.list("own_users", "a list of users, for example [\"biplane\"]");
+    let own_users =
+        section.has("own_users").then(|| users.into_iter().map(|it| it.value).collect());
+    for key in ["nft", "own_users"].into_iter().filter(|key| section.has(key) && !hook.is_empty()) {
+        section.fault(
+            &section.place_of(key),
+            key,
+            "has no effect with `hook`".to_owned(),
+            "remove one of them",
+        );
+    }
+    let nft = read_nft(section);
+    section.finish();
+    IsolationSettings { nft, own_users, hook }
 }
 
 fn read_watchdog(file: &Path, top: &Section<'_>) -> Option<(PathBuf, Duration)> {
@@ -203,9 +237,10 @@ fn read_groups(top: &Section<'_>) -> BTreeMap<GroupName, Hooks> {
         section.finish();
         groups.insert(name.value, hooks);
     }
-    if !top.has("groups") && !top.has("databases") {
+    if !top.has("groups") && !top.has("databases") && !top.has("isolation") {
         let what = "is missing: the agent has no group to run".to_owned();
-        let write = "write [groups.NAME] with activate and fence, or [databases.NAME]";
+        let write =
+            "write [groups.NAME] with activate and fence, or [databases.NAME], or [isolation]";
         top.fault(&top.place, "groups", what, write);
     }
     groups

@@ -147,6 +147,8 @@ pub struct GatewaySettings {
     pub token: PathBuf,
     /// The listeners, each with its routes.
     pub listen: Vec<Listen>,
+    /// The limits on requests in flight.
+    pub limits: Vec<biplane_gateway::LimitSettings>,
     /// The address at which the gateway serves its health, routes and metrics.
     pub admin: SocketAddr,
     /// Timeout for connecting to a plane, after which the gateway tries the other plane.
@@ -336,6 +338,7 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
         let admin = top.parsed_or_none("admin", "ADDRESS:PORT", biplane_config::cluster::socket);
         let admin = admin.unwrap_or(GATEWAY_ADMIN);
         let listen = read_listen(file, top, admin);
+        let in_flight = super::in_flight::read_limits(top, &listen);
         let connect_timeout = top.time("connect_timeout", &limits::CONNECT_TIMEOUT);
         let connections = top.number("connections", &limits::GATEWAY_CONNECTIONS);
         let stop_timeout = top.time("stop_timeout", &limits::STOP_TIMEOUT);
@@ -353,6 +356,7 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
             ca: ca?,
             token: token?,
             listen,
+            limits: in_flight,
             admin,
             connect_timeout,
             connections: usize::try_from(connections?).ok()?,

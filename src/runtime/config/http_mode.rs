@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU16;
 use std::path::Path;
 
+use biplane_config::cluster::read_networks;
 use biplane_config::host::{in_ascii, request_host};
 use biplane_config::limits::{self, NumberLimit};
 use biplane_config::reader::{Section, path};
 use biplane_gateway::{HostPattern, HttpMode, Rule, RuleSettings};
 use biplane_model::ServiceName;
 use biplane_net::identity::CompanyFiles;
-use biplane_net::network::Network;
 
 pub(super) use self::upstreams::Upstreams;
 use super::files::path_or_none;
@@ -81,28 +81,6 @@ pub(super) fn read_http(
     })
 }
 
-/// Reads a list of IP addresses and networks.
-pub(super) fn read_networks(
-    listen: &Section<'_>,
-    key: &'static str,
-    limit: &NumberLimit,
-) -> Vec<Network> {
-    let write = "a list of addresses or networks, for example [\"192.0.2.0/24\"]";
-    let list = listen.list(key, write);
-    if list.len() as u64 > limit.max {
-        let what = format!("names {} networks; the limit is {}", list.len(), limit.max);
-        listen.fault(&listen.place_of(key), key, what, "combine them into larger networks");
-    }
-    let mut networks = Vec::new();
-    for item in list {
-        match item.value.parse() {
-            Ok(network) => networks.push(network),
-            Err(why) => listen.fault(&item.place, key, why, &format!("write {write}")),
-        }
-    }
-    networks
-}
-
 /// Reads the port to which the listener redirects.
 fn read_redirect(listen: &Section<'_>) -> Option<u16> {
     const KEY: &str = "redirect_to_https";
@@ -157,6 +135,7 @@ fn read_rules(listen: &Section<'_>, upstreams: &Upstreams<'_>) -> Vec<Rule> {
         let inherited = route.as_ref().map(|route| upstreams.of(route)).unwrap_or_default();
         let settings = RuleSettings {
             headers: headers::read(&table),
+            priority: super::in_flight::read_priority(&table),
             ..upstreams::read_retries(&table, &inherited)
         };
         table.finish();

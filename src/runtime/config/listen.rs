@@ -3,15 +3,16 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use biplane_config::cluster::{PROXY_WORDS, proxy_protocol, socket};
+use biplane_config::cluster::{PROXY_WORDS, proxy_protocol, read_networks, socket};
 use biplane_config::limits;
 use biplane_config::reader::Section;
 use biplane_config::taken::ListenAddresses;
 use biplane_gateway::Listen;
+use biplane_model::Network;
 use biplane_model::ServiceName;
-use biplane_net::network::Network;
 
-use super::http_mode::{Upstreams, read_http, read_networks};
+use super::http_mode::{Upstreams, read_http};
+use super::in_flight::read_priority;
 
 /// Reads the listeners of a gateway, each with its address and routes.
 pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> Vec<Listen> {
@@ -27,13 +28,22 @@ pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> 
         let proxies = read_proxies(entry);
         let proxy_protocol = entry.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);
         let free_bind = entry.boolean("free_bind", false);
+        let priority = read_priority(entry).unwrap_or_default();
         let http = read_http(file, entry, &upstreams);
         entry.finish();
         if let Some(address) = address {
             taken.take(entry, "address", &format!(" of {}", entry.path), address.into());
         }
         if let (Some(address), Some(route)) = (address, route) {
-            listen.push(Listen { address, route, proxies, proxy_protocol, free_bind, http });
+            listen.push(Listen {
+                address,
+                route,
+                proxies,
+                proxy_protocol,
+                free_bind,
+                priority,
+                http,
+            });
         }
     }
     if !top.has("listen") {

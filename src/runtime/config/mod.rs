@@ -6,6 +6,7 @@ mod console;
 mod driver;
 mod files;
 mod http_mode;
+mod in_flight;
 mod lifecycle;
 mod listen;
 mod oidc;
@@ -16,7 +17,7 @@ mod secondaries;
 #[cfg(test)]
 mod tests;
 
-pub use agent::{AgentDatabase, AgentSettings, Hooks, KillHooksBy, parse_agent};
+pub use agent::{AgentDatabase, AgentSettings, Hooks, IsolationSettings, KillHooksBy, parse_agent};
 pub use client::{ClientSettings, Credential, parse_client};
 pub use driver::{DriverSettings, parse_driver};
 pub use files::{

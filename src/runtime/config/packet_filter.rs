@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use biplane_config::reader::Section;
 use biplane_io::packet_filter::limits::{ALLOWED_SOURCES, PASSES};
 use biplane_io::packet_filter::{GateSettings, Pass, Protocol};
+use biplane_model::Network;
 use biplane_model::{GroupName, PlaneName};
-use biplane_net::network::Network;
 
 /// The default path of `nft`, as on Debian and other distributions.
 const NFT: &str = "/usr/sbin/nft";
@@ -27,7 +27,7 @@ pub(super) fn read_kernel_gate(
     Some(GateSettings { nft, passes })
 }
 
-fn read_nft(section: &Section<'_>) -> PathBuf {
+pub(super) fn read_nft(section: &Section<'_>) -> PathBuf {
     let absolute = |text: &str| match Path::new(text) {
         path if path.is_absolute() => Ok(path.to_owned()),
         _ => Err(format!("`{text}` is not an absolute path")),

@@ -7,7 +7,7 @@ use biplane_config::cluster::socket;
 use biplane_config::limits;
 use biplane_config::reader::Section;
 use biplane_config::taken::ListenAddresses;
-use biplane_net::network::Network;
+use biplane_model::Network;
 
 /// The pull interfaces of one controller, which proxies poll for the active plane. At least one of
 /// the two listeners is set.

@@ -8,7 +8,7 @@ use biplane_config::cluster::{named_sections, socket};
 use biplane_config::limits;
 use biplane_config::reader::{Section, path};
 use biplane_model::HostName;
-use biplane_net::network::Network;
+use biplane_model::Network;
 
 use super::pull::read_allow;
 

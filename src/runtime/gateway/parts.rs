@@ -70,6 +70,7 @@ impl GatewayParts {
     ) -> Result<Self, GatewayStartError> {
         let carried = GatewaySettings {
             listeners: settings.listen.clone(),
+            limits: settings.limits.clone(),
             admin: Some(settings.admin),
             connect_timeout: settings.connect_timeout,
             connections: settings.connections,

@@ -175,6 +175,10 @@ impl Backend for NodeBackend {
         self.inbox.paths(report)
     }
 
+    fn crossings(&self, report: biplane_kernel::drill::CrossingReport) -> bool {
+        self.inbox.crossings(report)
+    }
+
     fn hint(&self, hint: DataPlaneHint) -> bool {
         self.inbox.hint(hint)
     }

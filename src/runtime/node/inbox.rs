@@ -10,8 +10,9 @@ use biplane_kernel::controller::{
     CarrierReport, ClientRequest, ControllerReport, CredentialReport, DataPlaneHint, GatewayReport,
     Input, Receipt, UpkeepReport,
 };
+use biplane_kernel::drill::CrossingReport;
 use biplane_kernel::ledger::Cluster;
-use biplane_model::{GatewayName, Incarnation, ProbeResult, WallTime};
+use biplane_model::{GatewayName, HolderName, Incarnation, ProbeResult, WallTime};
 use tokio::sync::Notify;
 
 use crate::limits::{
@@ -96,6 +97,8 @@ struct PendingInputs {
     /// processes with the same name do not overwrite each other's reports.
     gateways: BTreeMap<(GatewayName, Incarnation), GatewayReport>,
     paths: BTreeMap<GatewayName, Arc<CarrierReport>>,
+    /// The newest report of each agent. These share the lane of `paths`.
+    crossings: BTreeMap<HolderName, Arc<CrossingReport>>,
     turn: usize,
     /// Number of inputs taken from the lane whose turn it is.
     in_row: usize,
@@ -294,6 +297,18 @@ impl Inbox {
         })
     }
 
+    /// Like [`Self::paths`], for an agent's report of crossings.
+    pub fn crossings(&self, report: CrossingReport) -> bool {
+        self.offer(Lane::Paths, |waiting| {
+            let reports = &mut waiting.crossings;
+            let room = reports.contains_key(&report.agent) || reports.len() < GATEWAY_INPUTS;
+            if room {
+                reports.insert(report.agent.clone(), Arc::new(report));
+            }
+            room
+        })
+    }
+
     /// Closes the inbox. [`Self::take`] then returns `Closed` at once, and delivers no more inputs.
     pub fn close(&self) {
         self.put(|waiting| waiting.closed = true);
@@ -404,7 +419,7 @@ impl PendingInputs {
             Lane::Requests => self.requests.len(),
             Lane::Hints => self.hints.len(),
             Lane::Gateways => self.gateways.len(),
-            Lane::Paths => self.paths.len(),
+            Lane::Paths => self.paths.len() + self.crossings.len(),
         }
     }
 
@@ -472,7 +487,10 @@ impl PendingInputs {
             Lane::Requests => self.requests.pop_front().map(Input::Request),
             Lane::Hints => self.hints.pop_front().map(Input::Hint),
             Lane::Gateways => self.gateways.pop_first().map(|(_, report)| report.into()),
-            Lane::Paths => self.paths.pop_first().map(|(_, report)| Input::CarrierPaths(report)),
+            Lane::Paths => match self.crossings.pop_first() {
+                Some((_, report)) => Some(Input::Crossings(report)),
+                None => self.paths.pop_first().map(|(_, report)| Input::CarrierPaths(report)),
+            },
         }
     }
 }

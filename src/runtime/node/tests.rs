@@ -179,6 +179,7 @@ impl World {
             token: self.home.path().join("token"),
             listen: vec![Listen::new(self.front_door, ServiceName::new("web").unwrap())],
             admin: (Ipv4Addr::LOCALHOST, 0).into(),
+            limits: Vec::new(),
             connect_timeout: Duration::from_millis(250),
             connections: 100,
             stop_timeout: Duration::from_secs(2),

@@ -167,6 +167,7 @@ impl Carrier for GatewayCarrier {
             usual: self.gateway.usual_routes(),
             http_routes: self.gateway.http_routes(),
             mirrored: self.gateway.mirror_reports(),
+            under_cut: self.gateway.copies_under_cut(),
             certificates,
             rejected_files: rejected,
             listeners: self.listeners(&public_addresses, &host_addresses),

@@ -208,6 +208,6 @@ const fn name_of(input: &Input) -> &'static str {
         Input::ClusterFile(_) => "cluster file",
         Input::Credentials { .. } => "credentials",
         Input::Upkeep(_) => "upkeep",
-        Input::CarrierPaths(_) | Input::OwnPaths(_) => "paths",
+        Input::CarrierPaths(_) | Input::OwnPaths(_) | Input::Crossings(_) => "paths",
     }
 }

@@ -2,6 +2,7 @@
 //! `tests/kubernetes/run` has one.
 
 mod api_server;
+mod isolation;
 mod releases;
 mod scripts;
 mod values;

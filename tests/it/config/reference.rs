@@ -82,6 +82,9 @@ fn read_with(path: &str, value: Option<Value>) -> Result<String, Vec<String>> {
         // These keys need the mode `http`.
         table.retain(|key, _| !["certificates", "rules"].contains(&key));
     }
+    if ["cluster.site_drills[].step", "cluster.site_drills[].cut"].contains(&path.as_str()) {
+        table.insert("kind".to_owned(), "site".into());
+    }
     match value {
         Some(value) => table.insert(key, value),
         None => table.remove(&key),

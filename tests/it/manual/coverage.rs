@@ -16,6 +16,7 @@ const BY_HAND: &str = "run by hand, with tests/it/manual/readme.sh";
 const NOTATION: &str = "nothing to run: a diagram or a format";
 const DRIVERS: &str = "tests/it/drivers sets up the real server in this way";
 const KUBERNETES: &str = "run by tests/kubernetes/run";
+const STANDBY: &str = "run by tests/production/standby.py; the output is not compared";
 const PACKAGE: &str = "run by tests/package/run";
 
 /// The blocks that no tour runs: the page, a part of the block's text, and the reason.
@@ -53,6 +54,11 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("docs/quick-start/kubernetes", "-- biplane drill start", KUBERNETES),
     ("docs/quick-start/kubernetes", "scale deployment", KUBERNETES),
     ("docs/quick-start/kubernetes", "delete namespace", KUBERNETES),
+    ("isolation-drills", "# on a and b", STANDBY),
+    ("isolation-drills", "$ biplane drill isolate", STANDBY),
+    ("isolation-drills", "$ biplane dependencies", STANDBY),
+    ("site-drills", "$ biplane drill site", STANDBY),
+    ("site-drills", "report --audit", STANDBY),
     ("kubernetes", "init prod", KUBERNETES),
     ("kubernetes", "config check", KUBERNETES),
     ("kubernetes", "dnsService:", "tests/it/chart installs such values"),

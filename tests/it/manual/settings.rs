@@ -44,6 +44,8 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("health-checks", "kind =", "cluster/services/web/checks/added"),
     ("health-checks", "/secrets/", CHECK),
     ("gradual-shifts", "[upstreams.", "gateway"),
+    ("isolation-drills", "[isolation]", "agent"),
+    ("site-drills", "[[limits]]", "gateway"),
     ("monitoring", "[log]", "node"),
     ("mysql", "controllers =", "agent"),
     ("pull-interfaces", "[pull]", "node"),

@@ -12,6 +12,7 @@ use super::send::Notifying;
 use super::site::with_site;
 use crate::controller::compare::advice;
 use crate::controller::drill::report::{left_away, overdue_drills};
+use crate::controller::drill::site;
 use crate::controller::gateway::duplicates::conditions_of_twins;
 use crate::controller::gateway::newer::conditions_of_newer;
 use crate::controller::gateway::silent::conditions_of_silent;
@@ -138,6 +139,8 @@ impl AlarmSources<'_> {
             all.add(AlarmKind::Stuck, &subject, text).group = Some(group);
         }
         let known = self.cx.ledger.ruleset() >= KINDS_SINCE;
+        // A standby that fails under a cut ends the drill, and that has an alarm of its own.
+        let known = known && self.cx.ledger.site_drill().is_none_or(|it| it.cut.is_none());
         for group in self.standby.missing().iter().take(limits::HELD_LOOKED_AT) {
             if let Some(text) = standby_down_reason(&self.cx.ledger, group).filter(|_| known) {
                 all.add_of_group(AlarmKind::Standby, group, text);
@@ -333,6 +336,7 @@ impl AlarmSources<'_> {
             let subject = format!("{group} away");
             all.add(AlarmKind::Drill, &subject, text).group = Some(group);
         }
+        site::conditions(&self.cx.ledger, all);
         for (name, text) in self.notifying.failing(self.cx.now) {
             all.add(AlarmKind::Notify, name.as_str(), text);
         }

@@ -9,6 +9,7 @@ use biplane_model::{GroupName, JsonError, PlaneName, Reason, WallTime, read_json
 use serde::{Deserialize, Serialize};
 
 use super::group::GroupComparisonState;
+use crate::controller::paths::readiness::proof;
 use crate::drill::DrillKind;
 use crate::insight::Capacity;
 use crate::ledger::{Cluster, Ledger};
@@ -165,6 +166,10 @@ impl Learned {
         to: &PlaneName,
     ) -> Option<Reason> {
         ledger.routes().get(group).filter(|route| route.plane != *to || ledger.is_split(group))?;
+        // The forecast remains for a load that only a metrics query measures.
+        if ledger.peaks().contains_key(group) {
+            return proof::capacity_warning(ledger, to, self.at.max(ledger.stamp().wall));
+        }
         let (capacity, text) = self.capacity(ledger.config()?, group, to)?;
         matches!(capacity, Capacity::NotProven { needed: LEAST_LOAD.., .. }).then_some(text)
     }

@@ -4,4 +4,5 @@ pub(super) mod abort;
 pub(super) mod next;
 pub(super) mod report;
 pub(super) mod schedule;
+pub(crate) mod site;
 pub(crate) mod stay;

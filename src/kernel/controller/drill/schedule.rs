@@ -75,14 +75,15 @@ impl Schedules {
     }
 
     /// Returns whether a group tied to this one by a dependency has a running or just proposed
-    /// drill, which must finish first.
+    /// drill, or a whole plane has. It must finish first.
     fn waits_its_turn(&self, cx: &Context, group: &GroupName) -> bool {
         let proposed = |due: &NextOccurrence| {
             due.proposed.is_some_and(|at| cx.now.since(at) < REPROPOSE_AFTER)
         };
         let due = self.groups.iter().filter(|(_, due)| proposed(due));
         let mut live = cx.ledger.drills().live.keys().chain(due.map(|(name, _)| name));
-        live.any(|other| other != group && cx.ledger.depend(group, other))
+        cx.ledger.site_drill().is_some()
+            || live.any(|other| other != group && cx.ledger.depend(group, other))
     }
 
     fn freeze_due(

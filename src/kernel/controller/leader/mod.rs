@@ -22,6 +22,7 @@ use super::alarm::site::{Sites, clear_sites_last};
 use super::alarm::watch::AlarmSources;
 use super::drill::abort::DrillAborts;
 use super::drill::schedule::Schedules;
+use super::drill::site::SiteWatch;
 use super::drill::stay::Stays;
 use super::gateway::newer::outrank_newer;
 use super::lease::devices::Devices;
@@ -91,6 +92,8 @@ pub(crate) struct Leader {
     path_alarms: PathAlarms,
     #[serde(default)]
     user_outages: UserOutages,
+    #[serde(default)]
+    site_watch: SiteWatch,
 }
 
 impl Leader {
@@ -210,6 +213,7 @@ impl Leader {
         self.office.tick_if_timer_due(cx, out);
         self.rewinding.watch(cx, out);
         self.schedules.watch(cx, out);
+        self.site_watch.watch(cx, out, soft);
         soft.losses.propose(cx, out, &soft.gateways);
         self.user_outages.watch(cx, out, &soft.served, &soft.users);
         soft.shifting.watch(cx, out, self.office.ledger_now(cx));

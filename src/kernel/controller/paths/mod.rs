@@ -14,6 +14,7 @@
 //! | `survey` | the findings about one group and plane; `carriers` and `dns` judge each kind of path |
 //! | `way_in` | whether the addresses that DNS gives to users answer |
 //! | `sites` | the site of each host, gateway and driver, and what is lost with a site |
+//! | `crossings` | the connections from one plane to the other, and what a cut must let pass |
 //! | `required` | the drivers' targets without which a switchover is not done |
 //! | `mirrored` | the standby plane's responses to copies of users' requests |
 //! | `faults` | whether gateways could inject the fault of a drill, and notice it |
@@ -24,6 +25,7 @@
 
 pub(crate) mod alarms;
 mod carriers;
+pub(crate) mod crossings;
 mod dns;
 mod faults;
 pub(crate) mod finding;

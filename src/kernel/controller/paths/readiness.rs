@@ -26,6 +26,7 @@ use crate::ledger::{AlarmKind, Evidence, Group, Mode};
 use crate::policy::{Hold, holds_in_outage};
 use crate::switchover::FailedCheck;
 
+pub(crate) mod proof;
 mod site;
 mod split;
 mod users;
@@ -95,6 +96,8 @@ pub(crate) struct Inspector<'a> {
     /// The findings that are the same for every group.
     of_cluster: Vec<Finding>,
     name_servers: Vec<Finding>,
+    /// What drills have shown about each plane, for all groups alike.
+    of_planes: [Vec<Finding>; 2],
 }
 
 /// The group being judged.
@@ -119,7 +122,16 @@ impl<'a> Inspector<'a> {
     ) -> Self {
         let mut of_cluster = receivers(&survey);
         of_cluster.extend(strays(&survey));
-        Self { name_servers: survey.name_servers(), survey, agents, wall, in_quorum, of_cluster }
+        let of_planes = [0, 1].map(|plane| proof::of_plane(&survey, plane, wall));
+        Self {
+            name_servers: survey.name_servers(),
+            survey,
+            agents,
+            wall,
+            in_quorum,
+            of_cluster,
+            of_planes,
+        }
     }
 
     pub(crate) fn readiness(&self, name: &GroupName) -> Option<Readiness> {
@@ -211,6 +223,7 @@ impl<'a> Inspector<'a> {
         all.extend(self.quorum(group, healthy));
         all.extend(self.policy(group));
         all.extend(self.users(group));
+        all.extend(self.proof(group));
         all.extend(self.exclusive(group));
         match self.survey.target(name, group.standby) {
             None => {

@@ -5,13 +5,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_model::{GatewayName, GroupName, MemberId, Moment, PlaneName, WallTime, whole_ms};
+use biplane_model::{
+    GatewayName, GroupName, HolderName, MemberId, Moment, PlaneName, WallTime, whole_ms,
+};
 use serde::{Deserialize, Serialize};
 
 use super::report::{CarrierKind, CarrierReport, ControllerReport};
 use crate::controller::gateway::shown::GatewaysShown;
 use crate::controller::limits;
 use crate::controller::users::records::UsersShown;
+use crate::drill::CrossingReport;
 use crate::served::UsualRoute;
 use crate::served::limits::ROUTES_SHARED;
 
@@ -32,6 +35,9 @@ pub struct PathReports {
     /// The current rates of each group's requests and failures.
     #[serde(default)]
     pub(super) users: BTreeMap<GroupName, UsersShown>,
+    /// The last report of each agent that can make a cut.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) agents: BTreeMap<HolderName, Received<CrossingReport>>,
 }
 
 impl PathReports {

@@ -15,7 +15,8 @@ use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::users::records::UsersShown;
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::{Cluster, EVIDENCE_SINCE, Ledger};
+use crate::drill::{self, CrossingReport};
+use crate::ledger::{Cluster, EVIDENCE_SINCE, Ledger, STANDBY_SINCE};
 use crate::served::limits::ROUTES_SHARED;
 
 /// Receives path reports, and passes them on to the other controllers.
@@ -112,6 +113,26 @@ impl Paths {
         Some(report)
     }
 
+    /// Stores an agent's report, cut to the limits.
+    pub(crate) fn on_agent(&mut self, cx: &Context, out: &mut Sink, mut report: CrossingReport) {
+        let agents = &mut Arc::make_mut(&mut self.reports).agents;
+        agents.retain(|_, it| it.current(cx.now).is_some());
+        let known = agents.get(&report.agent);
+        if known.is_none() && agents.len() >= limits::GATEWAYS {
+            return;
+        }
+        report.addresses.truncate(limits::LISTENERS_REPORTED);
+        report.crossings.truncate(drill::limits::CROSSINGS_REPORTED);
+        report.fault.iter_mut().for_each(|fault| shorten_to(fault, limits::TARGET_FAULT_CHARS));
+        let is_news = |it: &CrossingReport| {
+            it.fault != report.fault || it.crossings.len() != report.crossings.len()
+        };
+        if known.is_none_or(|it| is_news(&it.report)) {
+            out.view_changed();
+        }
+        agents.insert(report.agent.clone(), Received { report: Arc::new(report), at: cx.now });
+    }
+
     /// Stores what the users of some groups get. New rates wait for the next regular snapshot.
     pub(crate) fn show_users(&mut self, out: &mut Sink, users: Vec<(GroupName, UsersShown)>) {
         for (group, shown) in users {
@@ -154,6 +175,16 @@ pub(in super::super) fn pass_on(
 ) {
     let bytes = serde_json::to_vec(report).expect("reports hold only text keys: all JSON");
     peers.broadcast_since(cx, out, EVIDENCE_SINCE, &message(bytes).encode());
+}
+
+pub(in super::super) fn pass_on_crossings(
+    cx: &Context,
+    out: &mut Sink,
+    peers: &Peers,
+    report: &CrossingReport,
+) {
+    let json = serde_json::to_vec(report).expect("reports hold only text keys: all JSON");
+    peers.broadcast_since(cx, out, STANDBY_SINCE, &PeerMessage::Crossings(json).encode());
 }
 
 /// Returns whether `known` supersedes `report`. Reports arrive directly and through other
@@ -200,6 +231,18 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
             (path, seen)
         });
         mirrored.paths = paths.collect();
+    }
+    if let Some(copies) = &mut report.under_cut {
+        let mut room = drill::limits::PAGES_JUDGED;
+        copies.pages.retain(|group, _| config.groups.contains_key(group));
+        for pages in copies.pages.values_mut() {
+            let kept = std::mem::take(pages).into_iter().take(room);
+            pages.extend(kept.map(|(mut path, counts)| {
+                shorten(&mut path);
+                (path, counts)
+            }));
+            room -= pages.len();
+        }
     }
     WatchedCertificate::keep_most_urgent(&mut report.certificates);
     for WatchedCertificate { used_by, file, expiry } in &mut report.certificates {

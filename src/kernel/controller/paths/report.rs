@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::compare::mirror::MirrorReport;
 use crate::controller::identity_report::IdentityReport;
+use crate::drill::RoundCopies;
 use crate::served::{PagesToCheck, UsualRoute};
 
 /// An HTTP health check as it is run along a path. It has no secrets and does not judge
@@ -220,6 +221,9 @@ pub struct CarrierReport {
     /// Only another driver with this target can take over. Absent for a proxy beside the driver.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lasting_target: Option<String>,
+    /// The standby plane's responses to a gateway's copies during an isolation drill.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub under_cut: Option<RoundCopies>,
 }
 
 /// A driver's target with `required = true`.
@@ -259,6 +263,7 @@ impl CarrierReport {
             host_addresses: Vec::new(),
             ports: BTreeMap::new(),
             lasting_target: None,
+            under_cut: None,
         }
     }
 }

@@ -176,10 +176,17 @@ impl Survey<'_> {
     }
 
     /// Returns the site of a host, if the cluster file shows it.
-    pub(super) fn site_of_host(&self, host: &str) -> Option<SiteName> {
+    pub(crate) fn site_of_host(&self, host: &str) -> Option<SiteName> {
         let ips = self.resolved.iter().filter_map(|names| names.get(host)).flatten();
         let hosts: Vec<String> = ips.map(ToString::to_string).chain([host.to_owned()]).collect();
         self.clue(&self.placements().resolved, &hosts)?.site().cloned()
+    }
+
+    /// Returns the addresses that the cluster file shows to be at a site.
+    pub(super) fn addresses_at(&self, site: &SiteName) -> impl Iterator<Item = IpAddr> {
+        let hosts = self.wiring.host_sites.0.keys().chain(self.placements().resolved.0.keys());
+        let there = hosts.filter(move |host| self.site_of_host(host).as_ref() == Some(site));
+        there.filter_map(|host| host.parse().ok())
     }
 
     pub(super) fn site_of_receiver(&self, receiver: &Notify) -> Option<SiteName> {

@@ -4,7 +4,7 @@ use crate::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
 use crate::ledger::{
     ALARMS_SINCE, CONCERNS_SINCE, DATABASES_SINCE, DRILLS_SINCE, DrillCommand, EVIDENCE_SINCE,
     KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE, RequestKey,
-    ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
+    STANDBY_SINCE, ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
 };
 
 /// Returns the ruleset that every controller must support before this action can be logged.
@@ -35,6 +35,9 @@ pub(crate) fn required_ruleset(action: &Action) -> u32 {
         | Action::Certify { .. }
         | Action::RemoveHolder { .. } => LEASES_SINCE,
         Action::Database { .. } | Action::Rejoin { .. } => DATABASES_SINCE,
+        Action::EvacuateWatching { .. }
+        | Action::ReturnEvacuation { .. }
+        | Action::SiteDrill(_) => STANDBY_SINCE,
         Action::Order { .. } => CONCERNS_SINCE,
         Action::RemoveGateway { .. } => WATCHED_SINCE,
         Action::Members { .. } => MEMBERS_SINCE,
@@ -58,7 +61,11 @@ impl Action {
             Self::Acknowledge { .. } => "/v1/alarms".to_owned(),
             Self::Drill(_) => "/v1/drills".to_owned(),
             Self::Shift(_) => "/v1/shifts".to_owned(),
-            Self::Evacuate { .. } | Self::AbortEvacuation { .. } => "/v1/evacuations".to_owned(),
+            Self::SiteDrill(_) => "/v1/site-drills".to_owned(),
+            Self::Evacuate { .. }
+            | Self::EvacuateWatching { .. }
+            | Self::ReturnEvacuation { .. }
+            | Self::AbortEvacuation { .. } => "/v1/evacuations".to_owned(),
             Self::Steer { shift, .. } => format!("/v1/shifts/{shift}"),
             Self::AbortDrill { drill, .. } => format!("/v1/drills/{drill}"),
             Self::Certify { .. } => "/v1/asks".to_owned(),

@@ -23,7 +23,7 @@ use crate::controller::{
 use crate::ledger::{
     AbortEvacuationCommand, Authorization, ClientKey, Command, EvacuateCommand, Evidence,
     InterveneCommand, KEYS_SINCE, Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey,
-    SteerCommand, SwitchCommand, UpgradeCommand,
+    SiteDrillCommand, SteerCommand, SwitchCommand, UpgradeCommand,
 };
 use crate::switchover::{Intervention, Kind};
 
@@ -355,11 +355,24 @@ fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Co
         }
         Action::Drill(drill) => Command::Drill(drill.command(request, by)),
         Action::Shift(shift) => Command::Shift(shift.command(request, by)),
-        Action::Evacuate { plane, at_once, reason } => {
-            Command::Evacuate(EvacuateCommand { request, by, plane, at_once, reason })
+        Action::Evacuate { plane, at_once, reason } => Command::Evacuate(EvacuateCommand {
+            request,
+            by,
+            plane,
+            at_once,
+            watch_ms: None,
+            reason,
+        }),
+        Action::EvacuateWatching { plane, at_once, watch_ms, reason } => {
+            let watch_ms = Some(watch_ms);
+            Command::Evacuate(EvacuateCommand { request, by, plane, at_once, watch_ms, reason })
         }
+        Action::ReturnEvacuation { reason } => {
+            Command::AbortEvacuation(AbortEvacuationCommand { request, by, back: true, reason })
+        }
+        Action::SiteDrill(wish) => Command::SiteDrill(SiteDrillCommand { request, by, wish }),
         Action::AbortEvacuation { reason } => {
-            Command::AbortEvacuation(AbortEvacuationCommand { request, by, reason })
+            Command::AbortEvacuation(AbortEvacuationCommand { request, by, back: false, reason })
         }
         Action::Steer { shift, what, reason } => {
             Command::Steer(SteerCommand { request, by, shift, what, reason })

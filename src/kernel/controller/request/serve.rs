@@ -68,6 +68,15 @@ impl Controller {
             })
             .or_else(|| self.standby_unreachable(action))
             .or_else(|| self.fault_unnoticeable(action))
+            .or_else(|| self.cut_impossible(action))
+    }
+
+    /// Refuses a drill whose cut no agent can make. The ledger does not know these agents.
+    fn cut_impossible(&self, action: &Action) -> Option<Refusal> {
+        let Action::SiteDrill(wish) = action else { return None };
+        let why = self.soft.survey(&self.cx)?.against_cut(wish)?;
+        let next = "`biplane dependencies` shows the agents that can make a cut".to_owned();
+        Some(Refusal { kind: RefusalKind::Conflict, why, next })
     }
 
     /// Refuses a drill whose fault the gateways could not inject or notice. The ledger does not
@@ -158,6 +167,9 @@ impl Controller {
                 | Action::AbortDrill { .. }
                 | Action::Shift(_)
                 | Action::Evacuate { .. }
+                | Action::EvacuateWatching { .. }
+                | Action::ReturnEvacuation { .. }
+                | Action::SiteDrill(_)
                 | Action::AbortEvacuation { .. }
                 | Action::Steer { .. }
                 | Action::Answer { .. }

@@ -42,7 +42,7 @@ impl View {
     /// Describes the running evacuation, if any.
     pub(crate) fn evacuating(&self) -> Option<String> {
         let id = self.ledger.evacuating()?;
-        let it = self.ledger.evacuations().get(&id)?;
+        let it = self.ledger.evacuations().get(&id).filter(|it| it.drill.is_none())?;
         let there = it.moved.len();
         let all = it.waiting.len() + it.moving.len() + it.moved.len();
         Some(format!("{id}: {there} of {} groups have left {}", all + it.left.len(), it.plane))

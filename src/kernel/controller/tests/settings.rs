@@ -61,10 +61,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
     let web = ServiceName::new("web").expect("a good name");
     Cluster {
         name: MemberName::new("test").expect("a good name"),
-        planes: [
-            Plane { name: plane("east"), site: site("east") },
-            Plane { name: plane("west"), site: site("west") },
-        ],
+        planes: [Plane::new(plane("east"), site("east")), Plane::new(plane("west"), site("west"))],
         members: controllers.into_iter().map(|m| (m.id, m)).collect(),
         observers: BTreeMap::new(),
         services: BTreeMap::from([(web.clone(), service)]),
@@ -75,6 +72,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
         notify: BTreeMap::new(),
         devices: BTreeMap::new(),
         freezes: BTreeMap::new(),
+        site_drills: Vec::new(),
         goals: crate::ledger::Goals::default(),
         comparison: Default::default(),
         rules: BTreeMap::new(),

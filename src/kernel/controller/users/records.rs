@@ -2,6 +2,7 @@
 //! lead next.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use biplane_model::{
     GatewayName, GroupName, Incarnation, Moment, PlaneName, Reason, Route, WallTime, legible,
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, GatewayReport, Sink, limits};
+use crate::drill::CarriedLoad;
 use crate::ledger::{ErrorContext, Ledger, SERVED_SINCE};
 use crate::served::{
     self, Failing, History, PagesToCheck, ServedReport, Share, Stretch, UserTotals,
@@ -168,6 +170,47 @@ impl UserRecords {
         let stretch = record.since_move(cx, group, cx.ledger.settled_at(group))?;
         Some(reasons::users_fail_after_move(&record.describe(cx, stretch).reason()))
     }
+
+    /// Describes the failures since `since`, if they clearly exceed those before a move `began`.
+    pub(crate) fn worse_than_before(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+        began: WallTime,
+        since: WallTime,
+    ) -> Option<Reason> {
+        let record = self.groups.get(group)?;
+        let stretch = record.since_move(cx, group, since)?;
+        let before = record.history.sum(WallTime(began.0.saturating_sub(BEFORE_TRIAL_MS)), began);
+        let before = before.of(stretch.scope);
+        // The counts from before the move may be forgotten, although users failed then.
+        let outage = cx.ledger.last_outage(group).filter(|it| it.detected.wall <= began);
+        let was_failing =
+            outage.is_some_and(|it| it.end.as_ref().is_none_or(|end| end.when.wall >= began));
+        let is_worse = stretch.share.is_worse_than(before) && (before.requests > 0 || !was_failing);
+        is_worse.then(|| record.describe(cx, stretch).reason())
+    }
+
+    /// Returns the load that was served `over` the latest time with complete counts, or `None` if that
+    /// time began before `since`.
+    pub(crate) fn load(
+        &self,
+        now: WallTime,
+        over: Duration,
+        since: WallTime,
+    ) -> Option<CarriedLoad> {
+        let until = WallTime(now.0.saturating_sub(REPORT_LAG_MS));
+        let over_ms = over.as_secs().max(1) * 1_000;
+        let after = until.0.checked_sub(over_ms).map(WallTime).filter(|after| *after >= since)?;
+        let mut load = CarriedLoad::default();
+        for (group, record) in &self.groups {
+            let UserTotals { users, saved, waited_us, .. } = record.history.sum(after, until);
+            let served = users.requests.saturating_sub(users.failed.saturating_add(saved));
+            load.per_minute.insert(group.clone(), served.saturating_mul(60_000) / over_ms);
+            load.in_flight_milli = load.in_flight_milli.saturating_add(waited_us / over_ms);
+        }
+        Some(load)
+    }
 }
 
 impl GroupRecord {
@@ -221,8 +264,7 @@ impl GroupRecord {
 
     /// Returns the latest counts of the failures that go on.
     fn before_trial(&self, percent: u8, settled: WallTime, now: WallTime) -> UserTotals {
-        let Some(stretch) = self.history.failing(percent, std::time::Duration::ZERO, settled, now)
-        else {
+        let Some(stretch) = self.history.failing(percent, Duration::ZERO, settled, now) else {
             return self.history.latest(served::limits::SERVED_AFTER, now);
         };
         // The first second may have begun before the failures.

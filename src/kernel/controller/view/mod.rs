@@ -3,6 +3,7 @@
 pub(super) mod agent_problems;
 pub(super) mod conditions;
 pub(super) mod database;
+pub(super) mod dependencies;
 pub(super) mod distance;
 pub(super) mod explain;
 pub(super) mod gauges;

@@ -6,8 +6,8 @@ mod records;
 use std::collections::BTreeMap;
 
 use biplane_model::{
-    Field as _, GroupName, HealthState, MemberId, MemberName, Moment, OnSwitch, PlaneName,
-    QuestionId, Reason, Reasons, RouteEntry, ServiceName, WallTime, reasons, whole_ms,
+    Field as _, GroupName, HealthState, Isolation, MemberId, MemberName, Moment, OnSwitch,
+    PlaneName, QuestionId, Reason, Reasons, RouteEntry, ServiceName, WallTime, reasons, whole_ms,
 };
 
 use super::database::DatabaseView;
@@ -25,6 +25,7 @@ use crate::controller::member::expiries::Expiries;
 use crate::controller::member::health::{CardWarnings, card_warnings, days_left};
 use crate::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::controller::paths::readiness::Inspector;
+use crate::drill::SiteDrillKind;
 use crate::lease::GroupLease;
 use crate::ledger::{
     self, AlarmKind, ApprovalRequest, Attribution, Cluster, Evidence, GoesHome, GroupState,
@@ -49,6 +50,7 @@ impl View {
         status.warnings.extend(self.stuck());
         status.warnings.extend(self.waiting());
         status.warnings.extend(self.drilling());
+        status.warnings.extend(crate::controller::drill::site::describe_running(&self.ledger));
         status.warnings.extend(self.shifting());
         status.warnings.extend(self.evacuating());
         status.warnings.extend(self.obstacles(now));
@@ -492,6 +494,9 @@ impl View {
         let revision = self.ledger.revision();
         let mut table = RouteTable { revision, routes: BTreeMap::new(), leases };
         let Some(config) = &self.cluster else { return table };
+        let drill = self.ledger.site_drill().filter(|it| it.kind == SiteDrillKind::Isolation);
+        let isolation =
+            drill.and_then(|it| it.cut).map(|cut| Isolation { round: cut.made.map(|_| cut.round) });
         for (name, settings) in &config.routes {
             let (Some(route), Some(group), Some(state)) = (
                 self.routes.get(&settings.group),
@@ -514,6 +519,7 @@ impl View {
                 excluded: self.ledger.planes_excluded(),
                 max_errors: group.policy.max_errors,
                 fault: self.ledger.injected_fault(&settings.group),
+                isolation,
                 share: route.share,
                 home: route.home.clone(),
                 affinity: group.affinity.clone(),

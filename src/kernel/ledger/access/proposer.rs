@@ -47,6 +47,7 @@ fn author(command: &Command) -> Option<(RequestKey, &str)> {
         Command::Upgrade(it) => Some((it.request, &it.by)),
         Command::Intervene(it) => Some((it.request, &it.by)),
         Command::Drill(it) => Some((it.request, &it.by)),
+        Command::SiteDrill(it) => Some((it.request, &it.by)),
         Command::Shift(it) => Some((it.request, &it.by)),
         Command::Steer(it) => Some((it.request, &it.by)),
         Command::Evacuate(it) => Some((it.request, &it.by)),
@@ -85,6 +86,7 @@ fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::TrialFailed { .. }
         | Command::WayIn { .. }
         | Command::Relieve(_)
+        | Command::Standby(_)
         | Command::Lost { .. }
         | Command::FreezeWindow { .. }
         | Command::Ask { .. }

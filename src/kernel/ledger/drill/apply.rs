@@ -16,6 +16,7 @@ use crate::drill::{self, Drill, DrillKind, Event, State};
 use crate::ledger::approval::apply::{close_request, unlink_request};
 use crate::ledger::author::shortened;
 use crate::ledger::conditions::rules::known_rules;
+use crate::ledger::standby::apply::abort_site_drill;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::{admit_return, keep_rules};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
@@ -65,6 +66,9 @@ pub(super) fn begin_drill(
         None => ledger.against_drill((&group, kind), &overrides, stay_ms),
         Some(_) => ledger.drill_obstacles(&group, kind, &overrides),
     };
+    if scheduled.is_some() {
+        obstacles.extend(ledger.site_drill().map(|it| reasons::in_progress(&it.id)));
+    }
     let fault = ledger.fault_of(&group, kind, fault, goal_ms);
     obstacles.extend(fault.as_ref().and_then(|fault| ledger.too_small(&group, fault)));
     let fault = fault.filter(|_| obstacles.is_empty());
@@ -221,11 +225,8 @@ pub(crate) fn end_drill(
         drill.why.clone_from(&why);
     });
     Arc::make_mut(&mut ledger.drills.drills).live.retain(|_, live| *live != id);
-    if drill.kind.moves_users()
-        && verdict == Verdict::Succeeded
-        && let Some(state) = ledger.groups.drill_mut(&drill.group, DrillKey(()))
-    {
-        *state.drilled = Some(stamp.wall);
+    if drill.kind.moves_users() && verdict == Verdict::Succeeded {
+        note_drilled(ledger, &drill.group);
     }
     let group = Some(drill.group.clone());
     let text = if verdict == Verdict::Succeeded && drill.is_unverified() {
@@ -235,6 +236,14 @@ pub(crate) fn end_drill(
     };
     ledger.emit(entry, EventKind::Drill, group, text);
     ledger.drills.forget_old(id);
+}
+
+/// Records that a drill has moved the group's users to the other plane and back.
+pub(crate) fn note_drilled(ledger: &mut Ledger, group: &GroupName) {
+    let wall = ledger.wall;
+    if let Some(state) = ledger.groups.drill_mut(group, DrillKey(())) {
+        *state.drilled = Some(wall);
+    }
 }
 
 /// Closes the approval request of a drill that simulates an outage, so that neither the request nor
@@ -258,11 +267,12 @@ pub(crate) fn abort_drill(
     id: DrillId,
     reason: String,
 ) -> Outcome {
+    let by = reasons::author(&by, &shortened(reason));
     match ledger.drills().kept.get(&id).map(|drill| drill.state) {
-        None => Outcome::Refused(RefusalReason::NoSuchDrill(id)),
+        None => abort_site_drill(ledger, entry, id, &by)
+            .unwrap_or(Outcome::Refused(RefusalReason::NoSuchDrill(id))),
         Some(State::Ended) => Outcome::Refused(RefusalReason::DrillEnded(id)),
         Some(_) => {
-            let by = reasons::author(&by, &shortened(reason));
             turn_drill_back(ledger, entry, id, &by);
             Outcome::Done {}
         }

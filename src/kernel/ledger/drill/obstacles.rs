@@ -24,6 +24,7 @@ impl Ledger {
             return vec![unknown.reason()];
         }
         let mut obstacles = self.drill_obstacles(group, kind, overrides);
+        obstacles.extend(self.site_drill().map(|it| reasons::in_progress(&it.id)));
         if kind != DrillKind::Controllers {
             obstacles.extend(too_long_alone(self, group, stay_ms));
         }

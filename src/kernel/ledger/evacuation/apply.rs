@@ -5,10 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{EvacuationId, Form, GroupName, LedgerTime, Reasons, SwitchoverId, reasons};
+use biplane_model::{
+    EvacuationId, Form, GroupName, LedgerTime, Reason, Reasons, SwitchoverId, reasons,
+};
 
-use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
-use super::leaving::{EvacuationProgress, groups_of, has_guests, keeps_guests, leaves};
+use super::back::{end_way_back, follow_way_back, go_back};
+use super::command::{
+    AbortEvacuationCommand, EvacuateCommand, Evacuation, EvacuationDrill, EvacuationWatch,
+};
+use super::leaving::{EvacuationProgress, Purpose, groups_of, has_guests, keeps_guests, leaves};
+use super::steps::{begin_steps, follow_steps};
 use crate::ledger::author::{OperatorChange, shortened};
 use crate::ledger::conditions::rules::{gives_way, goes_before};
 use crate::ledger::facts::is_out;
@@ -16,7 +22,7 @@ use crate::ledger::freeze::exclusion::place_drain;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::fail_on_first;
 use crate::ledger::switchover::apply::begin_switchover;
-use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, STANDBY_SINCE, limits};
 use crate::switchover::{State, Switchover};
 
 pub(crate) fn begin_evacuation(
@@ -24,15 +30,36 @@ pub(crate) fn begin_evacuation(
     entry: &mut Entry,
     command: EvacuateCommand,
 ) -> Result<EvacuationId, RefusalReason> {
-    let EvacuateCommand { by, plane, at_once, reason, .. } = command;
-    fail_on_first(ledger.against_evacuation(&plane))?;
+    fail_on_first(ledger.against_evacuation(&command.plane))?;
+    Ok(start_evacuation(ledger, entry, command, None))
+}
+
+/// Starts an evacuation that nothing is against.
+pub(crate) fn start_evacuation(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    command: EvacuateCommand,
+    drill: Option<EvacuationDrill>,
+) -> EvacuationId {
+    let EvacuateCommand { by, plane, at_once, watch_ms, reason, .. } = command;
     // An entry starts at most one evacuation: it stays in progress until the end of the entry, and
     // blocks any other.
     let id = EvacuationId { index: entry.index, nth: 0 };
+    end_way_back(ledger, entry, &reasons::evacuation_superseded(&id));
+    // Only a site drill's evacuation can still be running. Its moves go on by themselves.
+    if let Some(superseded) = ledger.evacuating() {
+        let ended = ledger.stamp();
+        stop_moving(ledger, superseded, reasons::evacuation_superseded(&id));
+        ledger.evacuations.change(superseded, |it| {
+            (it.moving, it.shifting, it.ended) = (BTreeMap::new(), BTreeMap::new(), Some(ended));
+        });
+    }
+    let watch_ms = watch_ms.filter(|_| ledger.ruleset() >= STANDBY_SINCE);
     let reason = shortened(reason);
     let text = reasons::evacuation_started(&id, &plane, &by, &reason);
     ledger.emit(entry, EventKind::Evacuation, None, text);
-    if !ledger.drained().contains_key(&plane) {
+    let owns_exclusion = drill.is_none() && !ledger.drained().contains_key(&plane);
+    if owns_exclusion {
         let why = reasons::on_behalf_of(&id, &reason);
         let drain = OperatorChange { on: true, reason: why, for_ms: None };
         place_drain(ledger, entry, &by, &plane, drain);
@@ -50,6 +77,13 @@ pub(crate) fn begin_evacuation(
         moving: BTreeMap::new(),
         moved: BTreeSet::new(),
         left: BTreeMap::new(),
+        drill,
+        shifting: BTreeMap::new(),
+        watch: watch_ms.map(|for_ms| EvacuationWatch { for_ms, until: None, owns_exclusion }),
+        stopped: None,
+        returning: BTreeMap::new(),
+        returned: BTreeSet::new(),
+        not_returned: BTreeMap::new(),
         reasons: Reasons::default(),
     };
     let kept = Arc::make_mut(&mut ledger.evacuations.evacuations);
@@ -58,27 +92,35 @@ pub(crate) fn begin_evacuation(
         kept.pop_first();
     }
     entry.applied.push(Applied::Evacuation(id));
-    Ok(id)
+    id
 }
 
 pub(crate) fn abort_evacuation(
     ledger: &mut Ledger,
-    AbortEvacuationCommand { by, reason, .. }: AbortEvacuationCommand,
+    entry: &mut Entry,
+    AbortEvacuationCommand { by, back, reason, .. }: AbortEvacuationCommand,
 ) -> Outcome {
-    match ledger.evacuating() {
-        None => Outcome::Refused(RefusalReason::NoEvacuation),
-        Some(id) => {
-            let by = reasons::author(&by, &shortened(reason));
-            let why = ledger.form().of(reasons::aborted_by(&by));
-            let by = ledger.form().of(by);
-            ledger.evacuations.change(id, |it| {
-                let waiting = std::mem::take(&mut it.waiting);
-                it.left.extend(waiting.into_iter().map(|group| (group, why.clone())));
-                it.aborted = Some(by.clone());
-            });
-            Outcome::Done {}
-        }
+    let back = back && ledger.ruleset() >= STANDBY_SINCE;
+    let can_return = |it: &Evacuation| back && it.departed().next().is_some();
+    let last = ledger.last_evacuation().filter(|it| it.ended.is_none() || can_return(it));
+    let Some(last) = last.cloned() else { return Outcome::Refused(RefusalReason::NoEvacuation) };
+    let author = reasons::author(&by, &shortened(reason));
+    stop_moving(ledger, last.id, reasons::aborted_by(&author));
+    let author = ledger.form().of(author);
+    ledger.evacuations.change(last.id, |it| it.aborted = Some(author));
+    if back {
+        go_back(ledger, entry, &last, &by);
     }
+    Outcome::Done {}
+}
+
+/// Lets no further group start to move.
+pub(super) fn stop_moving(ledger: &mut Ledger, id: EvacuationId, why: Reason) {
+    let why = ledger.form().of(why);
+    ledger.evacuations.change(id, |it| {
+        let waiting = std::mem::take(&mut it.waiting);
+        it.left.extend(waiting.into_iter().map(|group| (group, why.clone())));
+    });
 }
 
 /// Advances the running evacuation, if any, as far as the current state allows.
@@ -89,6 +131,7 @@ pub(crate) fn follow_evacuation(ledger: &mut Ledger, entry: &mut Entry) {
     {
         entry.applied.push(Applied::Evacuation(id));
     }
+    follow_way_back(ledger, entry);
     if ledger.end_of_standby_wait().is_some() {
         ledger.set_timers();
     }
@@ -104,12 +147,14 @@ fn step_evacuation(
     let over = evacuation.moving.iter().filter_map(|(group, switchover)| {
         Some((group.clone(), progress_after_switchover(ledger, evacuation, group, *switchover)?))
     });
-    let over: Vec<(GroupName, EvacuationProgress)> = over.collect();
+    let mut over: Vec<(GroupName, EvacuationProgress)> = over.collect();
+    over.extend(follow_steps(ledger, entry, evacuation));
     let free = usize::try_from(evacuation.at_once).unwrap_or(usize::MAX);
-    let free = (free + over.len()).saturating_sub(evacuation.moving.len());
+    let free =
+        (free + over.len()).saturating_sub(evacuation.moving.len() + evacuation.shifting.len());
     let next = next_to_leave(ledger, evacuation, free);
     let none = over.is_empty() && next.is_empty();
-    if none && !(evacuation.moving.is_empty() && evacuation.waiting.is_empty()) {
+    if none && evacuation.has_more_to_move() {
         return false;
     }
     let form = ledger.form();
@@ -130,9 +175,9 @@ fn step_evacuation(
 /// Returns up to `free` groups that may leave next. A group waits for those that a safety rule
 /// orders before it.
 fn next_to_leave(ledger: &Ledger, evacuation: &Evacuation, free: usize) -> Vec<GroupName> {
-    let Evacuation { waiting, moving, plane, .. } = evacuation;
+    let Evacuation { waiting, plane, .. } = evacuation;
     let to = ledger.settings.other_plane(plane);
-    let is_due = |group: &GroupName| waiting.contains(group) || moving.contains_key(group);
+    let is_due = |group: &GroupName| waiting.contains(group) || evacuation.is_under_way(group);
     let waits_for_leader = |group: &GroupName| ledger.leader_of(group).is_some_and(is_due);
     // No group waits for a waiting follower: its leader might in turn wait for that group.
     let goes = |first: &GroupName| is_due(first) && !waits_for_leader(first);
@@ -161,11 +206,20 @@ fn waits_for_standby(ledger: &Ledger, evacuation: &Evacuation, group: &GroupName
 
 fn end_evacuation(ledger: &mut Ledger, entry: &mut Entry, id: EvacuationId) {
     let Some(it) = ledger.evacuations().get(&id).cloned() else { return };
-    if !(it.waiting.is_empty() && it.moving.is_empty()) {
+    if it.has_more_to_move() {
         return;
     }
     let ended = ledger.stamp();
-    ledger.evacuations.change(id, |it| it.ended = Some(ended));
+    ledger.evacuations.change(id, |it| {
+        it.ended = Some(ended);
+        it.watch.take_if(|_| it.moved.is_empty());
+        if let Some(watch) = &mut it.watch {
+            watch.until = Some(LedgerTime(ended.at.0.saturating_add(watch.for_ms)));
+        }
+    });
+    if it.watch.is_some() {
+        ledger.set_timers();
+    }
     let text = reasons::evacuation_ended(&id, &it.moved.len(), &it.plane, &it.left.len());
     ledger.emit(entry, EventKind::Evacuation, None, text);
 }
@@ -178,8 +232,12 @@ fn leave(
     group: &GroupName,
 ) -> EvacuationProgress {
     let Evacuation { id, by, reason, plane, .. } = evacuation;
+    if let Some(shift) = begin_steps(ledger, entry, evacuation, group) {
+        return EvacuationProgress::Shifting(shift);
+    }
     let cause = reasons::on_behalf_of(&id, &reason);
-    match leaves(ledger, group, plane, by, cause) {
+    let purpose = if evacuation.drill.is_some() { Purpose::Drill } else { Purpose::Leave };
+    match leaves(ledger, group, plane, purpose, by, cause) {
         Ok(switchover) => {
             let switchover = Switchover { evacuation: Some(*id), ..switchover };
             EvacuationProgress::Moving(begin_switchover(ledger, entry, switchover))
@@ -211,7 +269,10 @@ fn progress_after_switchover(
     }
     // The switchover may be an unrelated one that was already running when the group's turn came.
     let own = switchover.evacuation == Some(evacuation.id);
-    if !own && there && evacuation.aborted.is_none() {
+    let goes_on = evacuation.aborted.is_none()
+        && evacuation.stopped.is_none()
+        && !evacuation.returning.contains_key(group);
+    if !own && there && goes_on {
         return Some(EvacuationProgress::Requeued);
     }
     let Switchover { id, state, outcome, .. } = switchover.as_ref();
@@ -235,7 +296,11 @@ impl Ledger {
 impl Evacuation {
     fn settle(&mut self, group: GroupName, moved: EvacuationProgress, form: Form) {
         self.moving.remove(&group);
+        self.shifting.remove(&group);
         match moved {
+            EvacuationProgress::Shifting(shift) => {
+                self.shifting.insert(group, shift);
+            }
             EvacuationProgress::Moving(switchover) => {
                 self.moving.insert(group, switchover);
             }

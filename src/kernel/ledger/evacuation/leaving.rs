@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_model::{Field, GroupName, PlaneName, Reason, SwitchoverId, reasons};
+use biplane_model::{Field, GroupName, PlaneName, Reason, ShiftId, SwitchoverId, reasons};
 
 use crate::ledger::conditions::rules::{gives_way, goes_before};
 use crate::ledger::facts::is_out;
@@ -18,12 +18,22 @@ use crate::switchover::{Kind, Switchover};
 pub(crate) enum EvacuationProgress {
     /// This switchover is moving the group.
     Moving(SwitchoverId),
+    /// This shift is moving the group.
+    Shifting(ShiftId),
     /// The other plane serves the group.
     Arrived,
     /// The group is queued again, because an unrelated switchover has left it on the plane.
     Requeued,
     /// The group stays, for this reason.
     Stays(Reason),
+}
+
+/// Why groups leave a plane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Leave,
+    /// They return soon, so a second person need not agree.
+    Drill,
 }
 
 impl Ledger {
@@ -36,7 +46,8 @@ impl Ledger {
         if self.config().is_none_or(|config| config.plane_index(plane).is_none()) {
             against.push(RefusalReason::NoSuchPlane(plane.clone()));
         }
-        against.extend(self.evacuating().map(RefusalReason::Evacuating));
+        let is_of_drill = self.last_evacuation().is_some_and(|it| it.drill.is_some());
+        against.extend(self.evacuating().filter(|_| !is_of_drill).map(RefusalReason::Evacuating));
         let other = self.settings.other_plane(plane);
         let excluded = other.and_then(|other| self.drained().get(other));
         if let Some(why) = excluded.filter(|_| self.ruleset() >= MONTHS_SINCE) {
@@ -48,6 +59,15 @@ impl Ledger {
     /// Simulates an evacuation in the current state. Returns each affected group with `None` if it
     /// would leave, or with the reason that it would stay.
     pub fn evacuation_plan(&self, plane: &PlaneName) -> BTreeMap<GroupName, Option<String>> {
+        let plan = self.departures(plane, Purpose::Leave).into_iter();
+        plan.map(|(group, why)| (group, why.map(|why| why.to_string()))).collect()
+    }
+
+    pub(crate) fn departures(
+        &self,
+        plane: &PlaneName,
+        purpose: Purpose,
+    ) -> BTreeMap<GroupName, Option<Reason>> {
         let to = self.settings.other_plane(plane).cloned();
         let Some(to) = to else { return BTreeMap::new() };
         let mut then = self.clone();
@@ -68,12 +88,12 @@ impl Ledger {
                 std::mem::swap(&mut later, &mut next);
             }
             for group in next {
-                let (begins, why) = why_it_stays(&then, &group, plane);
+                let (begins, why) = why_it_stays(&then, &group, plane, purpose);
                 // Safety rules count a group as gone as soon as it starts to move.
                 if let Some(route) = then.routing.route_mut(&group).filter(|_| begins) {
                     (route.plane, route.home) = (to.clone(), None);
                 }
-                plan.insert(group, why.map(|why| why.to_string()));
+                plan.insert(group, why);
             }
             there = later;
         }
@@ -97,6 +117,7 @@ pub(super) fn leaves(
     ledger: &Ledger,
     group: &GroupName,
     plane: &PlaneName,
+    purpose: Purpose,
     by: &str,
     cause: Reason,
 ) -> Result<Switchover, EvacuationProgress> {
@@ -115,7 +136,7 @@ pub(super) fn leaves(
         if let Some(id) = arriving(ledger, group, plane) {
             return Err(EvacuationProgress::Moving(id));
         }
-    } else if ledger.takes_two(group) {
+    } else if purpose == Purpose::Leave && ledger.takes_two(group) {
         return Err(EvacuationProgress::Stays(RefusalReason::TwoPersons(group.clone()).reason()));
     }
     let moved = Move { group: group.clone(), to, base: route.epoch };
@@ -133,12 +154,17 @@ pub(super) fn leaves(
 
 /// Returns whether a group would start to leave `plane`, and the reason if it would still be there
 /// in the end.
-fn why_it_stays(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> (bool, Option<Reason>) {
+fn why_it_stays(
+    ledger: &Ledger,
+    group: &GroupName,
+    plane: &PlaneName,
+    purpose: Purpose,
+) -> (bool, Option<Reason>) {
     if has_guests(ledger, group, plane) && !keeps_guests(ledger, group) {
         // The shift first returns its users, step by step.
         return (true, None);
     }
-    match leaves(ledger, group, plane, "", Reason::default()) {
+    match leaves(ledger, group, plane, purpose, "", Reason::default()) {
         // The switchover starts, but rolls back unless the health votes show the other plane as up.
         Ok(switchover) => {
             let facts = ledger.facts_toward(group, &switchover.to, Evidence::Reports);
@@ -150,6 +176,7 @@ fn why_it_stays(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> (bool,
         Err(EvacuationProgress::Stays(why)) => (false, Some(why)),
         Err(
             EvacuationProgress::Moving(_)
+            | EvacuationProgress::Shifting(_)
             | EvacuationProgress::Arrived
             | EvacuationProgress::Requeued,
         ) => (true, None),

@@ -39,6 +39,7 @@ pub(crate) fn place_drain(
         reasons::plane_undrained(&plane, &by, &reason)
     };
     ledger.emit(entry, EventKind::Drain, None, text);
+    crate::ledger::evacuation::back::disown_exclusion(ledger, plane);
     ledger.freezes.drains.remove(plane);
     if on {
         if ledger.ruleset() >= ALARMS_SINCE {

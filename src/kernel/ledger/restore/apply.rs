@@ -18,6 +18,7 @@ use crate::ledger::approval::apply::{close_request, unlink_request};
 use crate::ledger::author::{OperatorChange, shortened};
 use crate::ledger::drill::apply::end_drill;
 use crate::ledger::evacuation::apply::{abort_evacuation, follow_evacuation};
+use crate::ledger::evacuation::back::end_way_back;
 use crate::ledger::freeze::apply::freeze;
 use crate::ledger::lease::restore::close_leases;
 use crate::ledger::member::state::MemberStore;
@@ -27,6 +28,7 @@ use crate::ledger::round::apply::close_rounds;
 use crate::ledger::round::state::VoteStore;
 use crate::ledger::shift::apply::end_shift;
 use crate::ledger::split::comeback::expect_return;
+use crate::ledger::standby::apply::end_site_drill_now;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::restore::end_switchovers;
 use crate::ledger::{
@@ -233,8 +235,11 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
     let by = RESTORE.to_owned();
     let reason = String::new();
     // The refusal when there is no evacuation is harmless.
-    abort_evacuation(ledger, AbortEvacuationCommand { request, by, reason });
+    abort_evacuation(ledger, entry, AbortEvacuationCommand { request, by, back: false, reason });
+    end_way_back(ledger, entry, &why());
     follow_evacuation(ledger, entry);
+    end_way_back(ledger, entry, &why());
+    end_site_drill_now(ledger, entry, why());
     for (id, ask) in Arc::clone(ledger.asks()).iter() {
         if ask.state.live() {
             close_request(ledger, entry, *id, AskState::Over { why: why() });

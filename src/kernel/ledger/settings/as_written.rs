@@ -6,6 +6,7 @@ mod values;
 mod zones;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use biplane_model::{
     BasicAuth, Decimal, Endpoint, OnSwitch, PlaneName, ProbeKind, ProbeTarget, RequestFields,
@@ -14,11 +15,11 @@ use serde_json::{Map, Value, json};
 use values::{filled, named, put, span, table};
 
 use super::cluster::{
-    Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind,
+    Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind, Plane,
     PublicEndpointCheck, Timing,
 };
 use super::comparison::{ComparisonSettings, MetricSource};
-use crate::drill::{AbortRule, RegularDrill};
+use crate::drill::{AbortRule, RegularDrill, RegularSiteDrill, SiteDrillKind};
 use crate::health::{Check, Require, Service};
 use crate::lease::{Exclusive, Terms};
 use crate::ledger::alarm::format::Format;
@@ -33,7 +34,7 @@ pub fn as_written(cluster: &Cluster) -> Map<String, Value> {
     let controllers = cluster.members.values();
     let observers = cluster.observers.values();
     let tables = [
-        ("planes", table(planes.map(|p| (p.name.to_string(), json!({ "site": p.site }))))),
+        ("planes", table(planes.map(|p| (p.name.to_string(), plane(p))))),
         ("members", table(controllers.map(|m| (m.name.to_string(), member(m))))),
         (
             "observers",
@@ -57,7 +58,29 @@ pub fn as_written(cluster: &Cluster) -> Map<String, Value> {
     top.insert("cluster".to_owned(), json!(cluster.name));
     let filled = |(_, value): &(&str, Value)| value.as_object().is_some_and(|t| !t.is_empty());
     top.extend(tables.into_iter().filter(filled).map(|(key, value)| (key.to_owned(), value)));
+    if !cluster.site_drills.is_empty() {
+        top.insert("site_drills".to_owned(), cluster.site_drills.iter().map(site_drill).collect());
+    }
     top
+}
+
+fn plane(Plane { site, networks, may_cross, name: _ }: &Plane) -> Value {
+    let mut words = json!({ "site": site });
+    let exceptions = may_cross.iter().map(|(to, why)| (to.to_string(), json!(why)));
+    put(&mut words, "networks", (!networks.is_empty()).then(|| json!(networks)));
+    put(&mut words, "may_cross", (!may_cross.is_empty()).then(|| table(exceptions)));
+    words
+}
+
+fn site_drill(RegularSiteDrill { when: schedule, wish }: &RegularSiteDrill) -> Value {
+    let mut words = when(schedule);
+    let moves = wish.kind == SiteDrillKind::Site;
+    put(&mut words, "kind", Some(json!(wish.kind)));
+    put(&mut words, "plane", wish.plane.as_ref().map(|plane| json!(plane)));
+    put(&mut words, "stay", Some(span(Duration::from_millis(wish.stay_ms))));
+    put(&mut words, "step", moves.then(|| span(Duration::from_millis(wish.step_ms))));
+    put(&mut words, "cut", moves.then(|| json!(wish.cuts)));
+    words
 }
 
 /// Returns a key in the syntax of the cluster file, quoted if necessary.

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use biplane_model::{
     Address, Affinity, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
-    NotifyName, OnSwitch, PlaneName, ProbeKind, ProxyProtocol, Quorum, RuleName, ServiceName,
-    SiteName, named,
+    Network, NotifyName, OnSwitch, PlaneName, ProbeKind, ProxyProtocol, Quorum, RuleName,
+    ServiceName, SiteName, named,
 };
 use serde::{Deserialize, Serialize};
 
 use super::comparison::ComparisonSettings;
-use crate::drill::{AbortRule, RegularDrill};
+use crate::drill::{AbortRule, Exception, RegularDrill, RegularSiteDrill};
 use crate::health::Service;
 use crate::lease::{Database, Exclusive};
 use crate::ledger::alarm::format::Format;
@@ -33,6 +33,19 @@ pub struct PublicEndpointCheck {
 pub struct Plane {
     pub name: PlaneName,
     pub site: SiteName,
+    /// The addresses that are lost with the plane. If empty, those of its hosts in the cluster file
+    /// count. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub networks: Vec<Network>,
+    /// The plane's servers that the other plane may use, each with the reason. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub may_cross: Vec<(Exception, String)>,
+}
+
+impl Plane {
+    pub const fn new(name: PlaneName, site: SiteName) -> Self {
+        Self { name, site, networks: Vec::new(), may_cross: Vec::new() }
+    }
 }
 
 named! {
@@ -318,6 +331,9 @@ pub struct Cluster {
     /// The safety rules: how many groups may or must be on a plane, and in which order they move.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub rules: BTreeMap<RuleName, Rule>,
+    /// The scheduled drills of a whole plane. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub site_drills: Vec<RegularSiteDrill>,
     #[serde(default, skip_serializing_if = "Goals::are_usual")]
     pub goals: Goals,
     #[serde(default, skip_serializing_if = "ComparisonSettings::is_default")]

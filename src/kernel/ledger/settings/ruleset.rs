@@ -23,7 +23,7 @@ use crate::ledger::alarm::format::Format;
 use crate::ledger::since::{
     ALARMS_SINCE, CHATS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE,
     KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, SERVERS_SINCE, SITES_SINCE,
-    SPLITS_SINCE, USERS_SINCE, WAKE_SINCE, WATCHED_SINCE, WITNESS_SINCE,
+    SPLITS_SINCE, STANDBY_SINCE, USERS_SINCE, WAKE_SINCE, WATCHED_SINCE, WITNESS_SINCE,
 };
 use crate::policy::{
     ASK_EXPIRES, Budget, Demand, FlapLimit, Mode, OutWhen, Policy, Rule, WhenBothDown, WhenSlow,
@@ -92,6 +92,7 @@ fields! {
         devices: devices.ruleset(),
         freezes: freezes.ruleset(),
         rules: rules.ruleset(),
+        site_drills: since(STANDBY_SINCE, !site_drills.is_empty()),
         goals: goals.ruleset().max(since(KINDS_SINCE, *goals != Goals::default())),
         comparison: comparison.ruleset().max(since(INSIGHT_SINCE, !comparison.is_default())),
         timing: timing.ruleset(),
@@ -99,6 +100,8 @@ fields! {
     Plane {
         name: ORIGINAL,
         site: ORIGINAL,
+        networks: since(STANDBY_SINCE, !networks.is_empty()),
+        may_cross: since(STANDBY_SINCE, !may_cross.is_empty()),
     }
     Member {
         id: ORIGINAL,

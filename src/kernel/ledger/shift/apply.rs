@@ -153,6 +153,7 @@ pub(crate) fn shift_compared(
     let frozen = ledger.groups().get(&shift.group).is_some_and(|state| state.frozen.is_some());
     if shift.state != State::Comparing
         || frozen
+        || ledger.is_shift_of_drill(&shift.group, id)
         || route.is_none_or(|route| route.epoch != epoch)
         || !ledger.is_active(&shift.group, &shift.home)
     {
@@ -195,7 +196,7 @@ pub(crate) fn shift_compared(
 
 /// Moves more users to the other plane. After the last step, a planned switchover moves the rest,
 /// unless the shift is a trial or ends at a split.
-fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId) {
+pub(crate) fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId) {
     let Some(shift) = ledger.shifts().kept.get(&id).cloned() else { return };
     if let Some(share) = shift.higher() {
         ledger.shifts.advance(id, Event::Raise);

@@ -193,6 +193,7 @@ fn evacuation(book: &mut TestLedger, dice: &mut Dice, round: usize) {
         by: "ann".to_owned(),
         plane: left,
         at_once: 10,
+        watch_ms: None,
         reason: String::new(),
     };
     let outcome = book.settle(Command::Evacuate(command));

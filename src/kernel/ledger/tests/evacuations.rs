@@ -8,11 +8,18 @@ use super::*;
 use crate::ledger::MONTHS_SINCE;
 use crate::shift::StepComparisonResult;
 
-fn evacuate_command(book: &mut TestLedger, at_once: u32) -> EvacuateCommand {
+pub(super) fn evacuate_command(book: &mut TestLedger, at_once: u32) -> EvacuateCommand {
     book.counter += 1;
     let request = key(1, book.counter);
     let by = "ann".to_owned();
-    EvacuateCommand { request, by, plane: plane("east"), at_once, reason: "fire".to_owned() }
+    EvacuateCommand {
+        request,
+        by,
+        plane: plane("east"),
+        at_once,
+        watch_ms: None,
+        reason: "fire".to_owned(),
+    }
 }
 
 fn evacuate(book: &mut TestLedger, at_once: u32) -> EvacuationId {
@@ -28,7 +35,7 @@ fn abort_evacuation_command(book: &mut TestLedger) -> Command {
     let request = key(1, book.counter);
     let by = "bob".to_owned();
     let reason = "no fire".to_owned();
-    Command::AbortEvacuation(AbortEvacuationCommand { request, by, reason })
+    Command::AbortEvacuation(AbortEvacuationCommand { request, by, back: false, reason })
 }
 
 fn evacuation_of(book: &TestLedger, id: EvacuationId) -> &Evacuation {
@@ -36,7 +43,7 @@ fn evacuation_of(book: &TestLedger, id: EvacuationId) -> &Evacuation {
 }
 
 /// Drives a group's switchover to its end, as a leader would.
-fn complete_switchover(book: &mut TestLedger, name: &str, output: &str) {
+pub(super) fn complete_switchover(book: &mut TestLedger, name: &str, output: &str) {
     let id = book.last(name).expect("a switchover");
     let round = book.ask(name);
     book.all_vote(round, output);
@@ -45,7 +52,7 @@ fn complete_switchover(book: &mut TestLedger, name: &str, output: &str) {
     book.advance(id, Event::Verified);
 }
 
-fn names<'a>(groups: impl IntoIterator<Item = &'a GroupName>) -> Vec<&'a str> {
+pub(super) fn names<'a>(groups: impl IntoIterator<Item = &'a GroupName>) -> Vec<&'a str> {
     groups.into_iter().map(GroupName::as_str).collect()
 }
 

@@ -102,7 +102,14 @@ fn evacuation_ends_whether_the_leader_leaves_or_stays() {
         assert!(book.ledger.evacuation_plan(&plane("east")).values().all(Option::is_none));
         let (by, reason) = ("ann".to_owned(), "fire".to_owned());
         let request = key(1, 1_000);
-        let command = EvacuateCommand { request, by, plane: plane("east"), at_once: 1, reason };
+        let command = EvacuateCommand {
+            request,
+            by,
+            plane: plane("east"),
+            at_once: 1,
+            watch_ms: None,
+            reason,
+        };
         let Outcome::Evacuation(id) = book.settle(Command::Evacuate(command)) else { panic!() };
         let leader = book.last("shop").expect("the leader goes first");
         if leaves {

@@ -283,6 +283,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     trials::story_of_trials(&mut each);
     wakings::story_of_wakings(&mut each);
     ways_in::story_of_ways_in(&mut each);
+    standby::story_of_site_drills(&mut each);
 }
 
 #[test]
@@ -352,6 +353,8 @@ fn there_is_a_golden_file_for_each_command() {
         Command::RemoveGateway { .. } => "remove-gateway",
         Command::Outrank { .. } => "outrank",
         Command::Members(_) => "members",
+        Command::SiteDrill(_) => "site-drill",
+        Command::Standby(_) => "standby",
     };
     let first = [story(), story_2()].concat().into_iter();
     let mut all: Vec<_> = first.map(|(file, command)| (file.to_owned(), command)).collect();
@@ -363,7 +366,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let reported: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(reported.len(), 62);
+    assert_eq!(reported.len(), 64);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

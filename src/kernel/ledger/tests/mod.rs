@@ -44,6 +44,7 @@ mod schedules;
 mod settings;
 mod shifts;
 mod splits;
+mod standby;
 mod succession;
 mod switchovers;
 mod trials;
@@ -437,7 +438,7 @@ fn cluster() -> Cluster {
     };
     Cluster {
         name: MemberName::new("test").expect("a good name"),
-        planes: ["east", "west"].map(|name| Plane { name: plane(name), site: site(name) }),
+        planes: ["east", "west"].map(|name| Plane::new(plane(name), site(name))),
         members: [(1, "east"), (2, "west"), (3, "third")].map(controller).into(),
         observers: BTreeMap::new(),
         services: [("web", true), ("stats", false), ("imap", true)]
@@ -453,6 +454,7 @@ fn cluster() -> Cluster {
         notify: BTreeMap::new(),
         devices: BTreeMap::new(),
         freezes: BTreeMap::new(),
+        site_drills: Vec::new(),
         goals: Goals::default(),
         comparison: Default::default(),
         rules: BTreeMap::new(),

@@ -143,7 +143,8 @@ fn evacuation_does_not_use_budget() {
     let by = "ann".to_owned();
     let at_once = 10;
     let reason = String::new();
-    let command = EvacuateCommand { request, by, plane: plane("east"), at_once, reason };
+    let command =
+        EvacuateCommand { request, by, plane: plane("east"), at_once, watch_ms: None, reason };
     book.log(vec![Command::Evacuate(command)]);
     for name in ["shop", "mail"] {
         assert!(book.last(name).is_some(), "{name} leaves");

@@ -134,7 +134,8 @@ fn restore_ends_drills_shifts_evacuations_and_approval_requests() {
     let request = key(1, 99);
     let by = "ann".to_owned();
     let reason = String::new();
-    let evacuate = EvacuateCommand { request, by, plane: plane("east"), at_once: 1, reason };
+    let evacuate =
+        EvacuateCommand { request, by, plane: plane("east"), at_once: 1, watch_ms: None, reason };
     evacuating.settle(Command::Evacuate(evacuate));
     assert!(evacuating.ledger.evacuating().is_some());
     for mut book in [arranged, evacuating, TestLedger::asked().0] {

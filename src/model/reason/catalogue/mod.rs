@@ -32,6 +32,7 @@ mod restore;
 mod settings;
 mod shift;
 mod split;
+mod standby;
 mod step;
 mod switchover;
 mod upgrade;
@@ -65,6 +66,7 @@ pub use restore::*;
 pub use settings::*;
 pub use shift::*;
 pub use split::*;
+pub use standby::*;
 pub use step::*;
 pub use switchover::*;
 pub use upgrade::*;
@@ -100,6 +102,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     settings::ENTRIES,
     shift::ENTRIES,
     split::ENTRIES,
+    standby::ENTRIES,
     step::ENTRIES,
     switchover::ENTRIES,
     upgrade::ENTRIES,

@@ -195,6 +195,7 @@ fn evacuation_waits_for_the_standby_for_a_limited_time() {
             by: "ann".to_owned(),
             plane: plane("east"),
             at_once: 10,
+            watch_ms: None,
             reason: String::new(),
         })) else {
             panic!("an evacuation")

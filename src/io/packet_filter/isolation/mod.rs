@@ -1,0 +1,138 @@
+//! Watches a host's connections to the other plane with nftables, and drops their replies in a drill.
+//!
+//! Dropping replies looks like the loss of a site: requests leave, and hang. The other plane can still
+//! connect to this host. The rule that drops depends on a set whose elements expire, so the cut ends
+//! even if the agent is killed.
+
+mod rules;
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use biplane_kernel::drill::{Crossing, CutOrder, CutScope, SeenCrossing, Transport};
+use biplane_model::HolderName;
+pub use rules::Users;
+use rules::{Rules, SEEN_FOR, SEEN_SETS};
+use serde_json::Value;
+
+use super::program::Nft;
+
+/// The nftables table of one agent.
+#[derive(Debug)]
+pub struct CutTable {
+    nft: Nft,
+    name: String,
+}
+
+impl CutTable {
+    pub fn new(nft: PathBuf, agent: &HolderName) -> Self {
+        // The packet-filter fence deletes the tables that begin with `biplane-NAME-`.
+        Self { nft: Nft(nft), name: format!("biplane_cut_{agent}") }
+    }
+
+    /// Replaces the rules, and cuts off `scope` for `lease`.
+    ///
+    /// # Errors
+    /// Returns the message of `nft`.
+    pub async fn apply(
+        &self,
+        order: &CutOrder,
+        users: Option<&Users>,
+        scope: CutScope,
+        lease: Duration,
+    ) -> Result<(), String> {
+        let listening = listening_ports();
+        let rules = Rules { table: &self.name, order, users, listening: &listening, scope, lease };
+        self.nft.apply(&rules.to_string()).await
+    }
+
+    /// Deletes the table, if there is one.
+    ///
+    /// # Errors
+    /// Returns the message of `nft`.
+    pub async fn remove(&self) -> Result<(), String> {
+        self.nft.apply(&format!("add table inet {0}\ndelete table inet {0}\n", self.name)).await
+    }
+
+    /// Returns the servers that have replied in the last minute.
+    pub async fn seen(&self) -> Vec<SeenCrossing> {
+        let mut all = Vec::new();
+        for set in SEEN_SETS {
+            all.extend(read_set(&self.nft.set(&self.name, set).await.unwrap_or_default()));
+        }
+        all
+    }
+}
+
+/// Returns the id of a user, who may be given by that id.
+pub fn user_id(name: &str) -> Option<u32> {
+    let by_name = || Some(nix::unistd::User::from_name(name).ok()??.uid.as_raw());
+    name.parse().ok().or_else(by_name)
+}
+
+fn read_set(json: &str) -> Vec<SeenCrossing> {
+    let listed: Value = serde_json::from_str(json).unwrap_or_default();
+    let objects = listed["nftables"].as_array().into_iter().flatten();
+    let elements = objects.filter_map(|it| it["set"]["elem"].as_array()).flatten();
+    let read = |element: &Value| {
+        let [address, protocol, port] = element["elem"]["val"]["concat"].as_array()?.as_slice()
+        else {
+            return None;
+        };
+        // Without /etc/protocols, `nft` prints numbers.
+        let is_udp = protocol == "udp" || protocol == 17;
+        let address: IpAddr = address.as_str()?.parse().ok()?;
+        let server = SocketAddr::new(address, port.as_u64()?.try_into().ok()?);
+        let crossing =
+            Crossing { server, protocol: if is_udp { Transport::Udp } else { Transport::Tcp } };
+        // `expires` is rounded down.
+        let left = element["elem"]["expires"].as_u64()?.saturating_add(1);
+        Some(SeenCrossing { crossing, age_ms: SEEN_FOR.as_secs().saturating_sub(left) * 1_000 })
+    };
+    elements.filter_map(read).collect()
+}
+
+/// Returns the TCP ports on which this host accepts connections.
+fn listening_ports() -> BTreeSet<u16> {
+    use std::io::{BufRead as _, BufReader};
+    const LISTEN: &str = "0A";
+    let port = |line: String| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, local, _, LISTEN, ..] => u16::from_str_radix(local.rsplit(':').next()?, 16).ok(),
+        _ => None,
+    };
+    let files = ["/proc/net/tcp", "/proc/net/tcp6"]
+        .into_iter()
+        .filter_map(|it| std::fs::File::open(it).ok());
+    // Linux lists the listening sockets first.
+    files
+        .flat_map(|file| BufReader::new(file).lines().skip(1).map_while(Result::ok).map_while(port))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn set_is_read_with_protocols_as_names_or_numbers_and_junk_is_skipped() {
+        let json = r#"{"nftables": [{"metainfo": {}}, {"set": {"elem": [
+            {"elem": {"val": {"concat": ["192.0.2.7", "tcp", 389]}, "expires": 59}},
+            {"elem": {"val": {"concat": ["2001:db8::7", 17, 53]}, "expires": 49}},
+            {"elem": {"val": {"concat": ["192.0.2.7", "tcp", 70000]}, "expires": 1}}, 5]}}]}"#;
+        let seen: Vec<_> =
+            read_set(json).iter().map(|it| format!("{} {}", it.crossing, it.age_ms)).collect();
+        assert_eq!(seen, ["192.0.2.7:389 0", "[2001:db8::7]:53/udp 10000"]);
+        assert_eq!(read_set(&json[..60]), []);
+    }
+
+    #[test]
+    fn port_of_a_listener_is_found_and_that_of_its_client_is_not() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let found = [listener.local_addr(), client.local_addr()]
+            .map(|it| listening_ports().contains(&it.unwrap().port()));
+        assert_eq!(found, [true, false]);
+    }
+}
