@@ -267,12 +267,12 @@ pub(super) fn drills() -> Vec<Route> {
             .about("One isolation drill or site drill; `last` is the newest")
             .gives::<SiteDrill>(200, "The drill."),
         get("/v1/dependencies", READ, site_drill::dependencies)
-            .about("What each group needs, from the cluster file and from the agents")
+            .about("The dependencies of the groups, from the cluster file and from the agents")
             .gives::<Dependencies>(200, "The graph."),
         put("/v1/agents/{name}/crossings", REPORT, site_drill::report)
             .about("An agent reports its host's connections to the other plane, and the cut that it has made")
             .takes::<CrossingReport>()
-            .gives::<CutOrder>(200, "What the agent watches, and cuts off."),
+            .gives::<CutOrder>(200, "The addresses that the agent watches, and the cut to make."),
         post("/v1/planes/{name}/evacuate", OPERATE, evacuation::begin)
             .dry_run_for(&[Viewer, Proposer])
             .about("Exclude a plane and switch all its groups to the other one, a limited number at a time")

@@ -90,7 +90,7 @@ pub(super) fn enter_namespace() -> Result<(), Failure> {
 #[derive(Debug, Default, Serialize)]
 struct Summary {
     steps: Vec<Step>,
-    /// What the first isolation drill has found.
+    /// The findings of the first isolation drill.
     findings: Vec<String>,
     /// The users' requests from the start of that drill on.
     requests: u64,
@@ -190,7 +190,7 @@ impl IsolationStory {
         })
         .await?;
         Ok(format!(
-            "both planes are healthy. Nobody knows that {CART} on west asks {hidden}, at east"
+            "both planes are healthy. No file says that {CART} on west asks {hidden}, at east"
         ))
     }
 

@@ -34,7 +34,7 @@ pub enum DrillCommand {
     Start(StartArgs),
     /// Cut the standby off from the active plane, and find the pages that need it. No user moves
     Isolate(site::IsolateArgs),
-    /// Move all groups to one plane and back, to show that it can carry everybody
+    /// Move all groups to one plane and back, to show that it can carry all users
     Site(site::SiteArgs),
     /// Show a drill
     Status(WhichArgs),
