@@ -18,7 +18,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// The same for a page that works. It may still fail when a cache expires.
 const LONG_PAUSE: Duration = Duration::from_secs(3);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Page {
     copies: PageCopies,
     copied: Option<Instant>,
@@ -56,8 +56,7 @@ impl UnderCut {
         {
             return false;
         }
-        let page =
-            latest.pages.entry(key).or_insert(Page { copies: PageCopies::default(), copied: None });
+        let page = latest.pages.entry(key).or_default();
         let pause = if page.copies.in_a_row >= PageCopies::ENOUGH { LONG_PAUSE } else { PAUSE };
         let is_due = page.copied.is_none_or(|at| at + pause <= now);
         if is_due {

@@ -407,7 +407,7 @@ async fn one(reach: &Reach, args: &WhichArgs) -> Result<DrillReport, Failure> {
 
 async fn abort(reach: &Reach, args: AbortArgs, json: bool) -> Result<Exit, Failure> {
     let AbortArgs { which, reason } = args;
-    let is_meant = |it: &SiteDrill| which.map_or(it.ended.is_none(), |id| it.id == id);
+    let is_meant = |it: &SiteDrill| which.map_or_else(|| it.ended.is_none(), |id| it.id == id);
     let of_plane = site::all(reach).await.into_iter().find(is_meant).map(|it| it.id);
     let id = match which.or(of_plane) {
         Some(id) => id,

@@ -66,7 +66,7 @@ fn read_with(path: &str, value: Option<Value>) -> Result<String, Vec<String>> {
     let file = tables.next().unwrap();
     let mut content = MINIMAL[file].clone();
     if path == "gateway.listen[].mode" {
-        content.as_table_mut().unwrap().remove("upstreams");
+        content.as_table_mut().unwrap().retain(|key, _| !["upstreams", "limits"].contains(&key));
     }
     let table = tables.fold(&mut content, |outer, name| {
         // In the minimal files, a check has the name of its kind. Other names are `x`.
