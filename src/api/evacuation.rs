@@ -181,7 +181,12 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
     });
     let capacity: BTreeSet<_> =
         leave.iter().filter_map(|group| view.capacity_warning(group, to?)).collect();
-    let warnings = warnings.map(|it| it.to_string()).chain(capacity).take(WARNINGS).collect();
+    let warnings = warnings
+        .map(|it| it.to_string())
+        .chain(to.into_iter().flat_map(|to| view.open_findings(to)))
+        .chain(capacity)
+        .take(WARNINGS)
+        .collect();
     Ok(EvacuationPlan { plane, leave, stay, obstacles, warnings })
 }
 

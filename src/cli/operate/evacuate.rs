@@ -43,13 +43,13 @@ pub struct EvacuateArgs {
     #[arg(long)]
     no_wait: bool,
     /// Start no further switchover. Running ones finish
-    #[arg(long, conflicts_with_all = ["plane", "at_once", "no_wait"])]
+    #[arg(long, conflicts_with_all = ["plane", "at_once", "no_wait", "dry_run", "watch"])]
     abort: bool,
     /// Stop if users are served worse, until this long after the last switchover. 0s never stops [default: 30s]
     #[arg(long, value_name = "TIME", value_parser = span_or_zero, requires = "plane")]
     watch: Option<Duration>,
     /// Return all groups of the last evacuation, and allow its plane again
-    #[arg(long, conflicts_with_all = ["plane", "at_once", "abort"])]
+    #[arg(long, conflicts_with_all = ["plane", "at_once", "abort", "dry_run", "watch"])]
     back: bool,
 }
 
@@ -127,6 +127,11 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
 }
 
 async fn go_back(reach: &Reach, reason: &str, no_wait: bool, json: bool) -> Result<Exit, Failure> {
+    let kept: Vec<Evacuation> = reach.client.get_json("/v1/evacuations").await?;
+    if kept.first().is_none_or(|last| last.departed().next().is_none() && last.ended.is_some()) {
+        let next = "`biplane switch GROUP` moves a single group";
+        return Err(Failure::failed("no evacuation has left a group to return", next));
+    }
     reach.order("/v1/evacuations/back", reason, CHECK).await?;
     let mut last: Evacuation = reach.client.get_json("/v1/evacuations/last").await?;
     if !no_wait {
@@ -219,7 +224,7 @@ fn advice_words(MoveOrder { order, together, unprotected }: &MoveOrder) -> Strin
         let steps: Vec<_> = order.iter().map(listed).collect();
         text += &labelled(
             "proposed order",
-            &format!("{}; a rule with `after` sets it", steps.join(", then ")),
+            &format!("{} (to enforce it, write a rule with `after`)", steps.join(", then ")),
         );
     }
     text.extend(together.iter().map(|it| labelled("move together", &listed(it))));
@@ -270,6 +275,14 @@ fn words(it: &Evacuation) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn dry_run_is_refused_beside_options_that_would_act() {
+        for act in ["--back", "--abort"] {
+            let words = ["biplane", "evacuate", act, "--dry-run"].map(std::ffi::OsString::from);
+            assert!(crate::parse(words).is_err(), "{act}");
+        }
+    }
 
     #[test]
     fn summary_lists_remaining_groups_and_the_include_command() {

@@ -5,11 +5,15 @@ mod write;
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_api::client::ApiError;
-use biplane_kernel::controller::{Readiness, ReadinessResult, Status, SwitchoverRecord};
+use biplane_kernel::controller::{
+    Readiness, ReadinessCheck, ReadinessResult, Status, SwitchoverRecord,
+};
 use biplane_kernel::drill::{Drill, DrillKind, SiteDrill, SiteDrillKind};
 use biplane_kernel::ledger::{Goals, Outage, limits};
 use biplane_kernel::switchover::DataLoss;
-use biplane_model::{DrillId, GroupName, MaxLoss, OutageId, Verdict, WallTime, whole_ms};
+use biplane_model::{
+    DrillId, GroupName, MaxLoss, OutageId, ReasonKind, Verdict, WallTime, whole_ms,
+};
 use serde::Serialize;
 
 use super::Format;
@@ -150,7 +154,17 @@ impl Records {
                     .filter(move |it| it.result == result)
                     .map(|it| it.text.as_str())
             };
-            group.open_findings = with(ReadinessResult::No).collect();
+            // The findings of drills about the active plane are notes.
+            let is_of_drill = |it: &&ReadinessCheck| {
+                it.reasons.get("text").is_some_and(|it| it.is_kind(ReasonKind::DrillFound))
+            };
+            let on_active = readiness
+                .checks
+                .iter()
+                .filter(|it| it.result == ReadinessResult::Note)
+                .filter(is_of_drill);
+            group.open_findings =
+                with(ReadinessResult::No).chain(on_active.map(|it| it.text.as_str())).collect();
             group.unproven = with(ReadinessResult::Unproven).collect();
         }
         let spans =

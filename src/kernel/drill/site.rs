@@ -178,6 +178,9 @@ pub struct SiteDrill {
     /// The agents that made the cut.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub agents: BTreeSet<HolderName>,
+    /// Whether one of them ran a hook, whose effect Biplane cannot see.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_hook: bool,
     /// The plane's hosts in the cluster file on which none of these agents runs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub hosts_without_agent: BTreeSet<String>,

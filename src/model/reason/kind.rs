@@ -14,6 +14,7 @@ labelled! {
         ApprovedAuthor = "approved_author",
         CatchUpTimedOut = "catch_up_timed_out",
         DatabaseCatchUpTimedOut = "database_catch_up_timed_out",
+        DrillFound = "drill_found",
         GroupHeldByPolicy = "group_held_by_policy",
         HoldRule = "hold_rule",
         HoldTargetLacksData = "hold_target_lacks_data",

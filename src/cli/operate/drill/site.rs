@@ -6,8 +6,9 @@ use biplane_api::{DrillBegun, SiteDrillBody};
 use biplane_kernel::controller::SiteDrillPlan;
 use biplane_kernel::drill::{
     CarriedLoad, CutScope, PageResult, SiteDrill, SiteDrillKind as Kind, SiteDrillState as State,
+    limits,
 };
-use biplane_model::{DrillId, Field as _, PlaneName, Verdict, whole_ms};
+use biplane_model::{DrillId, Field as _, PlaneName, Verdict, span_words, whole_ms};
 
 use super::POLL_INTERVAL;
 use crate::client::reach::Reach;
@@ -67,6 +68,15 @@ pub(super) async fn start(
 ) -> Result<Exit, Failure> {
     let SiteArgs { common: IsolateArgs { plane, stay, reason, dry_run, no_wait }, step, cut } =
         args;
+    let longest = if cut || kind == Kind::Isolation { limits::CUT_MAX } else { limits::STAY_MAX };
+    if stay.is_some_and(|stay| !(limits::SITE_STAY_MIN..=longest).contains(&stay)) {
+        let next = format!(
+            "write a time from {} to {}",
+            span_words(limits::SITE_STAY_MIN),
+            span_words(longest)
+        );
+        return Err(Failure::usage("--stay is out of range for this drill", next));
+    }
     let body = SiteDrillBody {
         kind,
         plane,
@@ -143,7 +153,9 @@ fn news(drill: &SiteDrill) -> Option<String> {
     let SiteDrill { plane, home, .. } = drill;
     let stay = millis(drill.stay_ms);
     Some(match (drill.state, drill.cut) {
-        (State::Moving, _) => format!("the groups move from {home} to {plane}"),
+        (State::Moving, _) => {
+            format!("the groups move to {plane}; `biplane status` shows their steps")
+        }
         (State::Settling, _) => {
             "all groups have arrived; waiting until both planes are healthy".to_owned()
         }
@@ -161,7 +173,7 @@ fn news(drill: &SiteDrill) -> Option<String> {
                 "waiting for the failed pages to recover".to_owned()
             }
         },
-        (State::Returning, _) => format!("the groups return to {home}"),
+        (State::Returning, _) => format!("the groups return to {home}, if that is healthy"),
         (State::Searching | State::Ended, _) => return None,
     })
 }
@@ -241,6 +253,14 @@ pub(super) fn facts(drill: &SiteDrill) -> Vec<(&'static str, String)> {
         ("some copies failed", pages(PageResult::Doubtful)),
         ("too few copies", pages(PageResult::Unsure)),
         ("cut off", listed(drill.crossings.iter().map(|it| it.reason()))),
+        (
+            "not verified",
+            if drill.by_hook {
+                "that the hook has really cut anything".to_owned()
+            } else {
+                String::new()
+            },
+        ),
         ("hosts without an agent", listed(&drill.hosts_without_agent)),
         ("asleep, so left out", listed(&drill.asleep)),
         ("not tested", if was_copied { NOT_COPIED.to_owned() } else { String::new() }),

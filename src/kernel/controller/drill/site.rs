@@ -74,17 +74,13 @@ fn about_cut(
         agents.iter().filter(confirms).map(|it| &it.report.agent).collect();
     let Some(made) = cut.made else {
         let mut expected = agents.iter().map(|it| &it.report.agent).chain(&drill.agents);
-        let is_overdue =
-            drill.until.is_some_and(|it| it <= cx.ledger.time() + Duration::from_secs(3));
-        return match expected.find(|it| !confirming.contains(it)) {
-            Some(agent) if is_overdue => failed(reasons::cut_agent_silent(agent)),
-            None if !confirming.is_empty() => Some(StandbyNews::CutMade {
-                round: cut.round,
-                agents: confirming.into_iter().cloned().collect(),
-                hosts_without_agent: survey.hosts_without_agent(&drill.plane),
-            }),
-            _ => None,
-        };
+        let is_made = !confirming.is_empty() && expected.all(|it| confirming.contains(it));
+        return is_made.then(|| StandbyNews::CutMade {
+            round: cut.round,
+            agents: confirming.into_iter().cloned().collect(),
+            by_hook: agents.iter().any(|it| !it.report.watches),
+            hosts_without_agent: survey.hosts_without_agent(&drill.plane),
+        });
     };
     if let Some(agent) = drill.agents.iter().find(|it| !confirming.contains(it)) {
         return failed(reasons::cut_agent_silent(agent));
@@ -251,7 +247,7 @@ fn scheduled_failure(ledger: &Ledger, kind: SiteDrillKind) -> Option<Reason> {
 pub(crate) fn describe_running(ledger: &Ledger) -> Option<String> {
     let SiteDrill { id, kind, plane, home, state, cut, .. } = &**ledger.site_drill()?;
     let what = match kind {
-        SiteDrillKind::Isolation => format!("cuts {plane} off from {home}, where all users stay"),
+        SiteDrillKind::Isolation => format!("cuts {plane} off from {home}"),
         SiteDrillKind::Site if cut.is_some() => {
             format!("runs all groups on {plane}, without {home}")
         }

@@ -26,6 +26,14 @@ pub(super) const REPORT_LAG_MS: u64 = 2_000;
 const BEFORE_TRIAL_MS: u64 = 30_000;
 /// An earlier part is added if that one has fewer requests than this.
 const BEFORE_TRIAL_REQUESTS: u64 = 100;
+/// After a move, the mean response time is taken over this time.
+const SLOWDOWN_OVER: Duration = Duration::from_secs(2);
+/// Fewest requests that give such a mean.
+const SLOWDOWN_REQUESTS: u64 = 10;
+/// Users are served worse if the mean is at least this long.
+const SLOWDOWN_MS: u64 = 1_000;
+/// It must also be this many times the mean before the move.
+const SLOWDOWN_FACTOR: u64 = 5;
 
 /// One gateway process's records, as controllers relay them.
 #[derive(Debug, Serialize, Deserialize)]
@@ -171,7 +179,7 @@ impl UserRecords {
         Some(reasons::users_fail_after_move(&record.describe(cx, stretch).reason()))
     }
 
-    /// Describes the failures since `since`, if they clearly exceed those before a move `began`.
+    /// Describes the failures or delays since `since`, if they clearly exceed those before a move `began`.
     pub(crate) fn worse_than_before(
         &self,
         cx: &Context,
@@ -180,8 +188,12 @@ impl UserRecords {
         since: WallTime,
     ) -> Option<Reason> {
         let record = self.groups.get(group)?;
-        let stretch = record.since_move(cx, group, since)?;
         let before = record.history.sum(WallTime(began.0.saturating_sub(BEFORE_TRIAL_MS)), began);
+        let Some(stretch) = record.since_move(cx, group, since) else {
+            let is_settled = cx.wall_now().0 >= since.0 + whole_ms(SLOWDOWN_OVER) + REPORT_LAG_MS;
+            return slowdown(&before, &record.history.latest(SLOWDOWN_OVER, cx.wall_now()))
+                .filter(|_| is_settled);
+        };
         let before = before.of(stretch.scope);
         // The counts from before the move may be forgotten, although users failed then.
         let outage = cx.ledger.last_outage(group).filter(|it| it.detected.wall <= began);
@@ -320,6 +332,17 @@ impl GroupRecord {
     }
 }
 
+/// Describes response times that have grown as in an overloaded plane's queue. They do so some seconds
+/// before requests time out.
+fn slowdown(before: &UserTotals, now: &UserTotals) -> Option<Reason> {
+    let mean_ms = |it: &UserTotals| {
+        (it.users.requests >= SLOWDOWN_REQUESTS).then(|| it.waited_us / it.users.requests / 1_000)
+    };
+    let (before_ms, now_ms) = (mean_ms(before)?, mean_ms(now)?);
+    (now_ms >= SLOWDOWN_MS.max(SLOWDOWN_FACTOR * before_ms))
+        .then(|| reasons::served_slowly(&now_ms, &before_ms))
+}
+
 /// Rounds to two digits, so that steady traffic seldom changes what is published.
 fn two_digits(number: u64) -> u64 {
     let unit = 10_u64.pow(number.checked_ilog10().unwrap_or(0).saturating_sub(1));
@@ -338,4 +361,30 @@ fn bounded(mut report: ServedReport) -> ServedReport {
         failing.pages.retain(|page| page.host.len() <= 255 && page.path.len() <= ROUTE_CHARS);
     }
     report
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slowdown_needs_a_long_wait_that_is_new_and_enough_requests() {
+        let totals = |requests: u64, ms: u64| UserTotals {
+            users: Share { requests, failed: 0 },
+            waited_us: requests * ms * 1_000,
+            ..UserTotals::default()
+        };
+        for (before_ms, requests, now_ms, expected) in [
+            (100, 20, 1_000, true),
+            (10, 20, 900, false),
+            (400, 20, 1_900, false),
+            (100, 9, 5_000, false),
+        ] {
+            assert_eq!(
+                slowdown(&totals(500, before_ms), &totals(requests, now_ms)).is_some(),
+                expected,
+                "{before_ms} {now_ms}"
+            );
+        }
+    }
 }

@@ -153,6 +153,13 @@ impl View {
         Some(CutOrder { cut: order.cut.filter(|_| self.in_quorum), ..order })
     }
 
+    /// Describes the failures that drills have found on a plane, and that none has refuted.
+    pub fn open_findings(&self, plane: &PlaneName) -> impl Iterator<Item = String> {
+        let open = self.ledger.proofs(plane).into_iter().flat_map(|it| &it.open);
+        open.take(crate::ledger::limits::SITE_OBSTACLES)
+            .map(|it| format!("{} has found: {}", it.drill, it.finding.text))
+    }
+
     /// Returns what would happen if the drill were started now.
     pub fn site_drill_plan(&self, wish: &SiteDrillWish) -> Result<SiteDrillPlan, RefusalReason> {
         let [plane, home] = self.ledger.planes_of(wish)?.map(Clone::clone);
@@ -169,13 +176,16 @@ impl View {
                 )
             })
             .collect();
-        warnings.extend(agents().filter(|it| it.spares_services).map(|it| {
+        warnings.extend(agents().filter(|it| it.watches && it.spares_services).map(|it| {
             format!("agent {} has no `own_users`, so every program on its host still reaches the services that the cluster file lists for {home}", it.agent)
         }));
         if wish.kind == SiteDrillKind::Isolation
             && self.paths.carriers(self.made).all(|it| it.mirrored.is_empty())
         {
             warnings.push(format!("no gateway has `mirror`, so only health checks judge {plane}"));
+        }
+        if wish.kind == SiteDrillKind::Site {
+            warnings.extend(self.open_findings(&plane));
         }
         Ok(SiteDrillPlan {
             agents: agents().map(|it| it.agent.clone()).collect(),

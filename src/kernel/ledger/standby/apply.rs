@@ -68,6 +68,7 @@ fn begin(
         evacuation: None,
         cut: None,
         agents: BTreeSet::new(),
+        by_hook: false,
         hosts_without_agent: BTreeSet::new(),
         crossings: Vec::new(),
         searched: 0,
@@ -154,11 +155,12 @@ pub(crate) fn on_news(ledger: &mut Ledger, entry: &mut Entry, news: StandbyNews)
                 let _ = begin(ledger, entry, SCHEDULE.to_owned(), wish, Some(at), &obstacles);
             }
         }
-        StandbyNews::CutMade { round, agents, hosts_without_agent } => {
+        StandbyNews::CutMade { round, agents, by_hook, hosts_without_agent } => {
             let Some(drill) = in_round(round) else { return };
             if drill.cut.is_some_and(|cut| cut.made.is_none()) {
                 ledger.standby.change(drill.id, |it| {
                     (it.agents, it.hosts_without_agent) = (agents, hosts_without_agent);
+                    it.by_hook = by_hook;
                 });
                 begin_wait(ledger, entry, &drill);
             }
@@ -324,9 +326,9 @@ fn end(ledger: &mut Ledger, entry: &mut Entry, id: DrillId) {
     let Some(drill) = ledger.site_drills().get(&id).cloned() else { return };
     let evacuation = drill.evacuation.and_then(|id| ledger.evacuations().get(&id)).cloned();
     let (mut verdict, mut why) = (drill.verdict.unwrap_or(Verdict::Interrupted), drill.why.clone());
-    let away = evacuation.iter().flat_map(|it| &it.not_returned).take(SITE_OBSTACLES);
-    for (group, cause) in away {
-        why = reasons::drill_ended_away(&why, group, &drill.plane).with_detail(cause.clone());
+    let away = evacuation.iter().flat_map(|it| it.not_returned.keys()).take(SITE_OBSTACLES);
+    if let away @ [_, ..] = &Vec::from_iter(away)[..] {
+        why = reasons::site_drill_left(&why, &drill.plane, &away.to_vec());
         verdict = if verdict == Verdict::Succeeded { Verdict::Failed } else { verdict };
     }
     for group in evacuation.iter().flat_map(|it| &it.returned) {

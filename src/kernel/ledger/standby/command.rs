@@ -23,7 +23,12 @@ pub enum StandbyNews {
     /// A scheduled drill is due. With `against`, its agents are not ready.
     Due { wish: SiteDrillWish, at: WallTime, against: Option<Reason> },
     /// All agents of the plane have confirmed a round.
-    CutMade { round: CutRound, agents: BTreeSet<HolderName>, hosts_without_agent: BTreeSet<String> },
+    CutMade {
+        round: CutRound,
+        agents: BTreeSet<HolderName>,
+        by_hook: bool,
+        hosts_without_agent: BTreeSet<String>,
+    },
     /// An agent cannot make the cut, or no longer confirms it.
     CutFailed { drill: DrillId, why: Reason },
     /// The pages whose result has changed in a round, and the new crossings.

@@ -44,7 +44,7 @@ pub(super) fn next_step(ledger: &Ledger, drill: &SiteDrill) -> Option<Step> {
     }
     let is_due = drill.until.is_some_and(|until| until <= ledger.time);
     if drill.cut.is_some_and(|cut| cut.made.is_none()) {
-        return is_due.then(|| unmade(drill, reasons::cut_without_agent(&drill.plane)));
+        return is_due.then(|| unmade(drill, reasons::cut_unconfirmed(&drill.plane)));
     }
     match drill.state {
         State::Moving => evacuation?.ended.map(|_| Step::Settle),

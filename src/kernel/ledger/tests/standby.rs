@@ -58,6 +58,7 @@ fn cut_made(book: &TestLedger) -> StandbyNews {
     StandbyNews::CutMade {
         round: newest(book).cut.unwrap().round,
         agents,
+        by_hook: false,
         hosts_without_agent: BTreeSet::new(),
     }
 }

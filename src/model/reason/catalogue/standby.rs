@@ -15,6 +15,7 @@ catalogue! {
     cut_agent_fails(agent, why) = "agent {agent} cannot make the cut: {why}";
     cut_agent_silent(agent) = "agent {agent} does not confirm the cut";
     cut_needs_controllers(name) = "a cut needs all controllers, and {name} is unreachable";
+    cut_unconfirmed(plane) = "not all agents of {plane} have confirmed the cut in time: see their logs";
     cut_without_agent(plane) = "no agent on {plane} has the table `isolation` in its agent.toml";
     cut_without_networks(plane) = "the cluster file shows no address that belongs only to {plane}: give the plane `networks`";
     drill_found(what, id, when) = "{what} ({id}, {when})";
@@ -23,6 +24,7 @@ catalogue! {
     evacuation_stays_away(id, group, why) = "{id}: {group} does not return: {why}";
     evacuation_stopped(id, why) = "{id} has stopped: {why}";
     evacuation_superseded(id) = "{id} has begun";
+    isolation_by_hook(shown) = "{shown}, if the hook has really cut it off";
     isolation_doubts(pages, plane, id) = "some copies of {pages} failed on {plane} during {id}, but too few to name a cause";
     isolation_expired(plane, home, when) = "{plane} was last tested without {home} {when}";
     isolation_left_out(group, plane, id) = "{id} did not test {group} on {plane}, where it was asleep or not yet set up";
@@ -32,12 +34,14 @@ catalogue! {
         "{plane} {what} for {stay_ms:spoken} without {home}, {when} ({id})[; no agent ran on {uncut}]";
     pages_counted(count) = "{count} of its pages";
     scheduled_site_drill_failed(id, drill_kind, result, why) = "the scheduled {drill_kind} drill {id} ended as {result}: {why}";
+    served_slowly(now_ms, before_ms) = "responses took {now_ms:spoken}, against {before_ms:spoken} before";
     served_worse(group, plane, what) = "users of {group} were served worse on {plane}: {what}";
     site_drill_carried(plane, stay_ms, home, per_minute) =
         "{plane} carried all groups for {stay_ms:spoken}[ without {home}][, with up to {per_minute} requests a minute]";
     site_drill_config_changed() = "the configuration has changed";
     site_drill_group(group, why) = "{group}: {why}";
     site_drill_has_users(group, plane) = "{group} has users on {plane}, or is about to";
+    site_drill_left(why, plane, groups) = "{why}; still on {plane}: {groups}";
     site_drill_moves_nothing(plane) = "all groups are on {plane} already";
     site_drill_plane_excluded(plane) = "{plane} is excluded as a target";
     site_drill_started(id, drill_kind, plane, by, reason) = "{id} started: {drill_kind} drill of {plane}, by {by}[: {reason}]";

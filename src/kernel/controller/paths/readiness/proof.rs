@@ -19,9 +19,13 @@ impl Inspector<'_> {
     pub(super) fn proof(&self, group: Subject<'_>) -> Vec<Finding> {
         let ledger = self.survey.ledger;
         let proofs = ledger.proofs(group.standby);
-        let open = proofs.into_iter().flat_map(|it| &it.open);
-        let own = open.filter(|it| ledger.is_or_was(group.name, &it.finding.group));
-        let mut findings: Vec<Finding> = own.map(|it| still_open(it, self.wall)).collect();
+        let open_on = |plane| {
+            let open = ledger.proofs(plane).into_iter().flat_map(|it| &it.open);
+            open.filter(|it| ledger.is_or_was(group.name, &it.finding.group))
+                .map(|it| still_open(it, self.wall))
+        };
+        let on_active = open_on(group.active).map(|it| Finding::note(it.topic, it.text));
+        let mut findings: Vec<Finding> = open_on(group.standby).chain(on_active).collect();
         if let Some(passed) = proofs.and_then(|it| it.isolated.as_ref()) {
             findings.push(self.isolated(group, passed));
         }
@@ -73,7 +77,9 @@ impl Inspector<'_> {
             &drill.id,
             uncut,
         );
-        if uncut.is_empty() {
+        if drill.by_hook {
+            Finding::note(ReadinessTopic::Standby, reasons::isolation_by_hook(&text))
+        } else if uncut.is_empty() {
             Finding::ok(ReadinessTopic::Standby, text.to_string())
         } else {
             Finding::note(ReadinessTopic::Standby, text)
