@@ -55,6 +55,7 @@ fn listed() -> BTreeSet<String> {
         "biplane_gateway_interrupted",
         "biplane_gateway_error_responses",
         "biplane_gateway_mirror",
+        "biplane_gateway_shed",
         "biplane_gateway_request",
         "biplane_gateway_retries",
         "biplane_kernel_gate_",

@@ -49,6 +49,12 @@ fn outage(reworded: bool) -> World {
         let is_held = because.starts_with(if reworded { "RULE_`small`" } else { "rule `small`" });
         if shop["ask"].is_string() && is_held { Ok(()) } else { Err(format!("{shop} {pay}")) }
     });
+    // Each alarm has a button, and opens a moment after its cause.
+    until(LIMIT, || {
+        let alarms = world.api().get("/v1/alarms")?;
+        let is_open = |kind| alarms.as_array().into_iter().flatten().any(|it| it["kind"] == kind);
+        if is_open("held") && is_open("standby") { Ok(()) } else { Err(alarms.to_string()) }
+    });
     world
 }
 

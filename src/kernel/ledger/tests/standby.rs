@@ -302,6 +302,8 @@ fn real_evacuation_takes_over_from_a_site_drill() {
 fn evacuation_takes_back_the_group_that_fails_and_the_others_on_request() {
     let mut book = healthy();
     let id = evacuate_watching(&mut book);
+    // The way back needs a new confirmation round, so the last one must close.
+    book.pass(secs(20));
     served_worse(&mut book, "shop");
     let evacuation = &book.ledger.evacuations()[&id];
     assert!(evacuation.returning[&group("shop")].switchover.is_some(), "{evacuation:?}");

@@ -67,9 +67,12 @@ fn viewer_changes_nothing_and_proposer_only_requests_approval() {
         let line =
             format!("{} {}", row.method, row.path.replace("{name}", name).replace("{id}", &ask));
         let of_group = ["/v1/drills", "/v1/shifts"].contains(&row.path);
-        let with = |fields: &str| {
-            format!("{{{}{fields}}}", if of_group { r#""group":"shop","# } else { "" })
+        let required = match row.path {
+            "/v1/site-drills" => r#""kind":"site","#,
+            _ if of_group => r#""group":"shop","#,
+            _ => "",
         };
+        let with = |fields: &str| format!("{{{required}{fields}}}");
         for token in [&viewer, &proposer] {
             let proposes = *token == proposer && row.path == PROPOSE;
             let mut bodies = vec![with(r#""kind":"forced""#), with(r#""override":["rule"]"#)];
@@ -99,7 +102,14 @@ fn viewer_changes_nothing_and_proposer_only_requests_approval() {
             }
         }
     }
-    let expected = [SWITCH, PROPOSE, "/v1/drills", "/v1/planes/{name}/evacuate", "/v1/shifts"];
+    let expected = [
+        SWITCH,
+        PROPOSE,
+        "/v1/drills",
+        "/v1/site-drills",
+        "/v1/planes/{name}/evacuate",
+        "/v1/shifts",
+    ];
     assert_eq!(dry_runs, expected.map(|path| [path; 2]).concat());
 
     // Once this command appears, the audit log is complete up to it.
