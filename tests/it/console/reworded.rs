@@ -53,7 +53,7 @@ fn outage(reworded: bool) -> World {
     until(LIMIT, || {
         let alarms = world.api().get("/v1/alarms")?;
         let is_open = |kind| alarms.as_array().into_iter().flatten().any(|it| it["kind"] == kind);
-        if is_open("held") && is_open("standby") { Ok(()) } else { Err(alarms.to_string()) }
+        if is_open("ask") && is_open("held") { Ok(()) } else { Err(alarms.to_string()) }
     });
     world
 }
@@ -83,7 +83,10 @@ fn offered(reworded: bool) -> Offered {
         [("", "Your decision is needed"), ("group/pay", "Freeze"), ("group/shop", "Freeze")];
     let buttons = views.map(|(address, text)| {
         page.view(address, text);
-        page.enabled_actions()
+        // On a slow machine, the alarms that wait longer open too, each with the same button.
+        let mut actions = page.enabled_actions();
+        actions.dedup();
+        actions
     });
     restart(&mut world, false);
     Offered { advice, buttons: buttons.into() }
