@@ -1,4 +1,4 @@
-//! What an agent with the table `isolation` reports, and what the controllers answer.
+//! The report of an agent with the table `isolation`, and the controllers' response.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -156,7 +156,7 @@ pub struct RoundCopies {
     pub pages: super::Pages<PageCopies>,
 }
 
-/// What the copies of a page show.
+/// The result of the copies of a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case", tag = "result")]

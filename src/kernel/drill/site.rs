@@ -14,7 +14,7 @@ use super::limits;
 use crate::schedule::ScheduleSpec;
 
 named! {
-    /// What a drill of a whole plane does with the users.
+    /// The kind of a drill of a whole plane.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum SiteDrillKind {
@@ -205,7 +205,7 @@ pub struct SiteDrill {
     /// The reason for the verdict.
     #[serde(default, skip_serializing_if = "Reason::is_empty")]
     pub why: Reason,
-    /// What has failed.
+    /// The failures that the drill has found.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<DrillFinding>,
     /// The structured form of the text fields.

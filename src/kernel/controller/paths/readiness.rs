@@ -96,7 +96,7 @@ pub(crate) struct Inspector<'a> {
     /// The findings that are the same for every group.
     of_cluster: Vec<Finding>,
     name_servers: Vec<Finding>,
-    /// What drills have shown about each plane, for all groups alike.
+    /// The findings of drills about each plane, which are the same for every group.
     of_planes: [Vec<Finding>; 2],
 }
 

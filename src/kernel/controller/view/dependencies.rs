@@ -99,7 +99,7 @@ pub struct SiteDrillPlan {
     pub cut: Option<CutOrder>,
     /// The reasons why the drill cannot begin.
     pub obstacles: Vec<String>,
-    /// What the drill would not test.
+    /// The gaps in the test, and the open findings of earlier drills.
     pub warnings: Vec<String>,
 }
 

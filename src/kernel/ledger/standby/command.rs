@@ -16,7 +16,7 @@ pub struct SiteDrillCommand {
     pub wish: SiteDrillWish,
 }
 
-/// What the leader has learned from clocks, agents and gateways.
+/// The facts that the leader has learned from clocks, agents and gateways.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StandbyNews {

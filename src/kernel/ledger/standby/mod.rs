@@ -1,4 +1,4 @@
-//! The proof that a plane can live alone and carry everybody: isolation drills, site drills, and what
+//! The proof that a plane can live alone and carry all users: isolation drills, site drills, and what
 //! they leave on record. Since ruleset 13.
 
 pub(super) mod apply;
