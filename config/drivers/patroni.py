@@ -72,7 +72,7 @@ def is_primary(plane):
 
 
 def streams(standby, source):
-    """Whether the leader of `standby` receives WAL from `source`. A server whose history has forked cannot."""
+    """Whether the leader of `standby` receives WAL from `source`."""
 
     def names(plane, leads):
         members = read(plane, "/cluster").get("members", [])
@@ -87,7 +87,7 @@ def streams(standby, source):
 def caught_up(new, old):
     # WAL locations can be compared only within one history.
     one_history = streams(new, old) or streams(old, new)
-    return one_history and 0 < (xlog(old).get("replayed_location") or 0) <= (xlog(new).get("replayed_location") or 0)
+    return one_history and 0 < replayed(old) <= replayed(new)
 
 
 def promotion(plane):
@@ -113,10 +113,27 @@ def wait(what, holds):
         time.sleep(0.1)
 
 
+def replayed(plane):
+    return xlog(plane).get("replayed_location") or 0
+
+
+def is_ahead(standby, primary):
+    # The primary is read last, so that it has had more time to advance.
+    return replayed(standby) > xlog(primary).get("location", float("inf"))
+
+
 def require_streaming(standby, primary):
-    if not streams(standby, primary):
+    # Two promotions can choose the same timeline number. A forked server then streams, but cannot replay what it gets.
+    if not streams(standby, primary) or is_ahead(standby, primary):
         fail(INVALID, f"{standby} does not stream from {primary}, which stays the primary. If {standby} was the primary before a "
              f"failover, its history may have forked: save the rows that only {standby} has, then rebuild it from {primary}")
+
+
+def require_one_history(standby, primary):
+    """Waits until a former primary has replayed the present WAL of `primary`, which a forked one never does."""
+    location = xlog(primary).get("location") or fail(UNKNOWN, f"no answer from {URLS[primary]}")
+    require_streaming(standby, primary)
+    wait(f"{standby} has replayed the WAL of {primary}; if it never does, rebuild it", lambda: replayed(standby) >= location)
 
 
 def as_standby(plane, source):
@@ -158,13 +175,14 @@ def rejoin(old, new):
              f"Switch to {old}, or set standby_cluster on the plane whose data you give up")
     if not streams(old, new):
         demote(old, new, stale=True)
-        require_streaming(old, new)
+    if is_stale(old):
+        require_one_history(old, new)
     configure(old, {STALE: None})
 
 
 def switch_over(new, old):
     if is_primary(old):
-        require_streaming(new, old)
+        (require_one_history if is_stale(new) else require_streaming)(new, old)
     elif is_stale(new) and not streams(new, old):
         fail(INVALID, f"{new} has not streamed since {old} replaced it as the primary, so it is not promoted. Switch to {old}")
     demote(old, new, stale=is_stale(old))

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 from pathlib import Path
 
 EXAMPLES = Path(__file__).resolve().parents[3] / "config/drivers"
@@ -156,14 +157,17 @@ def patroni():
     switch_database(call, sql, urls)
     config = json.loads(sh(f"curl -fs http://{HOSTS['west']}:8008/config"))
     assert config["standby_cluster"]["create_replica_methods"] == ["basebackup"], "a switch there and back keeps the settings"
+    # West must not get this change, so that the forked east can connect to it later, on a timeline with the same number.
+    sender = int(sql("east", "SELECT pid FROM pg_stat_replication"))
+    os.kill(sender, signal.SIGSTOP)
     sql("east", "ALTER ROLE replicator NOLOGIN")
-    sql("east", "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_replication")
+    os.kill(sender, signal.SIGTERM)
+    os.kill(sender, signal.SIGCONT)
     until(lambda: "west does not stream" in call("check", "east", 14))
     assert "west does not stream" in call("apply", "west", 14)
     # Give east's diverging history a higher WAL location than west will reach.
     sql("east", "CREATE TABLE filler AS SELECT generate_series(1, 100000)")
     fork_database(call, sql, kill, launch)
-    sql("west", "ALTER ROLE replicator LOGIN")
     call("apply", "east", 14)
     kill("east")
     shutil.rmtree(DIR / "east")
@@ -288,7 +292,10 @@ collect_orphans()
 try:
     {"patroni": patroni, "mysql": mysql, "windows-dns": windows_dns}[NAME]()
     print("passed")
-except AssertionError:
+except AssertionError as error:
+    # The summary of a test run shows only the first lines.
+    lines = [str(frame.lineno) for frame in traceback.extract_tb(error.__traceback__)]
+    sys.stderr.write(f"at lines {', '.join(lines)}: …{str(error)[-170:]}\n")
     sys.stderr.write((DIR / "log").read_text()[-3000:] if started else "")
     raise
 finally:

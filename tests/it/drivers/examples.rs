@@ -1,7 +1,7 @@
 //! Tests the example programs in `config/drivers` against real servers. `examples.py` sets up the
 //! servers, and calls the programs as a driver does.
 
-use super::server::{find, output, run, shipped};
+use super::server::{find, run, shell, shipped};
 use crate::room::in_own_namespaces;
 
 /// Each example, and the programs that its servers need.
@@ -23,8 +23,12 @@ fn example_programs_switch_real_servers() {
                 for program in programs.iter() {
                     assert!(find(program).is_some(), "the example for {name} needs {program}");
                 }
-                let command = format!("/usr/bin/python3 {script} {name}");
-                scope.spawn(move || assert_eq!(output(&command).unwrap(), "passed\n"));
+                let mut command = shell(&format!("/usr/bin/python3 {script} {name}"));
+                scope.spawn(move || {
+                    let ended = command.output().unwrap();
+                    let errors = String::from_utf8_lossy(&ended.stderr);
+                    assert!(ended.stdout == b"passed\n", "{name}: {errors}");
+                });
             }
         });
     });

@@ -101,7 +101,7 @@ pub(super) fn find(program: &str) -> Option<PathBuf> {
 
 /// Returns a shell command without the user's environment, so that no server picks up credentials
 /// or proxies from it.
-fn shell(line: &str) -> Command {
+pub(super) fn shell(line: &str) -> Command {
     let mut shell = Command::new("sh");
     shell.args(["-ec", line]).env_clear().env("PATH", search_path()).env("HOME", "/run");
     shell.env("TMPDIR", std::env::temp_dir());
