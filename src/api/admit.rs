@@ -25,8 +25,8 @@ use super::oidc;
 use super::parties::Visit;
 use super::problem::{Problem, ProblemKind};
 use super::reauthorize::StreamCredentials;
-use super::roles;
 use super::site::refuse_foreign;
+use super::{roles, scope};
 
 /// The response header that names the responding node.
 pub(super) const NODE: &str = "biplane-node";
@@ -189,7 +189,7 @@ async fn enter(
         }
         *request.body_mut() = body.into();
     }
-    request.extensions_mut().insert(principal);
+    request.extensions_mut().insert(scope::resolved(state, principal));
     Ok(permit)
 }
 
@@ -337,8 +337,8 @@ pub(super) fn owner_of(state: &ApiState, token: &str) -> Result<Principal, Strin
         }
         let name = name.clone();
         let role = token.role;
-        let groups = token.groups.clone();
-        return Ok(Principal { name, role, groups });
+        let (groups, teams) = (token.groups.clone(), token.teams.clone());
+        return Ok(Principal { name, role, groups, teams });
     }
     unless_revoked(state, (state.check_token)(token, now).map_err(|error| error.to_string())?)
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
-use super::command::{check_scope_of, command, out_of_scope, reaches};
+use super::command::command;
 use super::extract::{Named, Payload, reason};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
@@ -77,9 +77,7 @@ async fn answer(
     approve: bool,
 ) -> Result<Response, Problem> {
     let body: ReasonBody = payload.json(BODY_BYTES).await?;
-    let none = || no_such("ask", id, "/v1/asks");
-    let ask: AskId = id.parse().map_err(|_| none())?;
-    check_scope_of(state, principal, none, |ledger| Some(ledger.asks().get(&ask)?.group.clone()))?;
+    let ask: AskId = id.parse().map_err(|_| no_such("ask", id, "/v1/asks"))?;
     let action = Action::Answer { ask, approve, reason: reason(body.reason)? };
     command(state, principal, action).await
 }
@@ -93,15 +91,6 @@ pub(super) async fn acknowledge(
 ) -> Result<Response, Problem> {
     let body: ReasonBody = payload.json(BODY_BYTES).await?;
     let alarm: AlarmId = id.parse().map_err(|_| no_such("alarm", &id, "/v1/alarms"))?;
-    if !principal.groups.is_empty() {
-        let view = state.backend.view().borrow().clone();
-        let known = view.and_then(|view| view.ledger.alarms_kept().open.get(&alarm).cloned());
-        let known = known.ok_or_else(|| no_such("alarm", &id, "/v1/alarms"))?;
-        match &known.condition.group {
-            Some(group) => reaches(&principal, group)?,
-            None => return Err(out_of_scope(&principal, "this alarm is not about a group")),
-        }
-    }
     let action = Action::Acknowledge { alarm, reason: reason(body.reason)? };
     command(&state, &principal, action).await
 }

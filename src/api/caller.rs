@@ -9,10 +9,10 @@ use biplane_kernel::controller::{Action, Response as Reply, SwitchKind};
 use biplane_kernel::ledger::TokenChange;
 use biplane_model::{AccessRole, PersonId, Principal, reasons};
 
-use super::ApiState;
 use super::extract::idempotency_key;
 use super::problem::{Problem, ProblemKind};
 use super::read::internal;
+use super::{ApiState, scope};
 
 /// The authenticated sender of a command.
 #[derive(Clone, Debug)]
@@ -84,6 +84,7 @@ pub(super) async fn reply(
     action: Action,
 ) -> Result<Reply, Problem> {
     principal.may(&action)?;
+    scope::check(state, principal, &action)?;
     let settle = action.settled_by();
     let asked = state.backend.command(principal.name.to_string(), action, principal.key.clone());
     Ok(match tokio::time::timeout(state.limits.ask, asked).await {

@@ -1,6 +1,4 @@
 //! Write endpoints: operators' commands, and gateways' reports and hints.
-//!
-//! A token's scope is the set of groups that it may act on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +10,7 @@ use biplane_kernel::controller::{
     Action, DataPlaneHint, GatewayReport, Response as Reply, SwitchKind, SwitchRequest, View,
 };
 use biplane_kernel::experiment::Observation;
-use biplane_kernel::ledger::{Cluster, Ledger};
+use biplane_kernel::ledger::Cluster;
 use biplane_kernel::shift::Traffic;
 use biplane_kernel::switchover::AcceptedLoss;
 use biplane_model::{
@@ -196,7 +194,6 @@ async fn read_switch(
     payload: Payload,
 ) -> Result<SwitchRequest, Problem> {
     let group = group_name(state, name)?;
-    reaches(principal, &group)?;
     let condition = if_match(&payload.headers)?;
     let body: SwitchBody = payload.json(BODY_BYTES).await?;
     let epoch = match condition {
@@ -257,7 +254,6 @@ pub(super) async fn certify(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let group = group_name(&state, &name)?;
-    reaches(&principal, &group)?;
     let CertifyBody { plane, fence, reason: why } = payload.json(BODY_BYTES).await?;
     let action = Action::Certify { group, plane, fence, reason: reason(why)? };
     command(&state, &principal, action).await
@@ -271,7 +267,6 @@ pub(super) async fn freeze_group(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let group = group_name(&state, &name)?;
-    reaches(&principal, &group)?;
     let groups = vec![group];
     let body: FreezeBody = payload.json(BODY_BYTES).await?;
     let action = freeze(groups, body)?;
@@ -284,7 +279,6 @@ pub(super) async fn freeze_all(
     principal: Caller,
     payload: Payload,
 ) -> Result<Response, Problem> {
-    unscoped(&principal)?;
     let body: FreezeBody = payload.json(BODY_BYTES).await?;
     let action = freeze(Vec::new(), body)?;
     command(&state, &principal, action).await
@@ -328,7 +322,6 @@ pub(super) async fn drain(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let DrainBody { on, reason: why, for_ms } = payload.json(BODY_BYTES).await?;
-    unscoped(&principal)?;
     let plane = plane_name(&state, &name)?;
     let for_ms = span(on, for_ms)?;
     let action = Action::Drain { plane, on, reason: reason(why)?, for_ms };
@@ -363,6 +356,7 @@ pub(super) async fn report(
         traffic,
         users,
         served,
+        credential: None,
     };
     let view = local_view(&state)?;
     report_scope::check_name(&principal, &view, &report.gateway)?;
@@ -378,7 +372,6 @@ pub(super) async fn remove_gateway(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
-    unscoped(&principal)?;
     let name = GatewayName::new(&name)
         .map_err(|_| super::read::no_such("gateway", &name, "/v1/gateways"))?;
     command(&state, &principal, Action::RemoveGateway { name, reason: reason(why)? }).await
@@ -395,48 +388,6 @@ pub(super) async fn hint(
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     queued_or_busy(state.backend.hint(DataPlaneHint { gateway, route, plane }))
-}
-
-/// Checks that the group is in the token's scope.
-pub(super) fn reaches(principal: &Caller, group: &GroupName) -> Result<(), Problem> {
-    if principal.reaches(group) {
-        return Ok(());
-    }
-    Err(out_of_scope(principal, &format!("group `{group}` is not one of them")))
-}
-
-/// Checks that the group of an object, such as a switchover, is in the token's scope. `group_of`
-/// looks the group up in the ledger. If the token is scoped and this node does not know the object
-/// yet, the check fails with `unknown`.
-pub(super) fn check_scope_of(
-    state: &ApiState,
-    principal: &Caller,
-    unknown: impl FnOnce() -> Problem,
-    group_of: impl FnOnce(&Ledger) -> Option<GroupName>,
-) -> Result<(), Problem> {
-    if principal.groups.is_empty() {
-        return Ok(());
-    }
-    let view = state.backend.view().borrow().clone();
-    let group = view.and_then(|view| group_of(&view.ledger)).ok_or_else(unknown)?;
-    reaches(principal, &group)
-}
-
-/// Checks that the token may act on all groups.
-pub(super) fn unscoped(principal: &Caller) -> Result<(), Problem> {
-    if principal.groups.is_empty() {
-        return Ok(());
-    }
-    Err(out_of_scope(principal, "this request affects all groups"))
-}
-
-pub(super) fn out_of_scope(principal: &Caller, why: &str) -> Problem {
-    let groups: Vec<&str> = principal.groups.iter().map(GroupName::as_str).collect();
-    Problem::new(
-        ProblemKind::Forbidden,
-        format!("`{}` may act on {} only: {why}", principal.name, groups.join(", ")),
-        "use a token with a wider scope; an admin creates one with `biplane token create`",
-    )
 }
 
 /// Refuses a report whose path and body name different gateways.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
-use super::command::{command, group_name, plane_name, reaches};
+use super::command::{command, group_name, plane_name};
 use super::extract::{Named, Payload, reason};
 use super::limits::{BODY_BYTES, MAINTENANCE_MAX_MS};
 use super::problem::{Problem, ProblemKind};
@@ -37,7 +37,6 @@ pub(super) async fn rejoin(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let group = group_name(&state, &name)?;
-    reaches(&principal, &group)?;
     let RejoinBody { fork, reason: why } = payload.json(BODY_BYTES).await?;
     if fork.len() > DATABASE_TEXT {
         return Err(Problem::new(
@@ -88,7 +87,6 @@ pub(super) async fn maintain(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let group = group_name(&state, &name)?;
-    reaches(&principal, &group)?;
     let MaintenanceBody { on, plane, for_ms, reason: why } = payload.json(BODY_BYTES).await?;
     let plane = plane.map(|it| plane_name(&state, it.as_str())).transpose()?;
     let wish = match (on, for_ms) {
@@ -136,7 +134,6 @@ async fn order(
     wish: OrderWish,
 ) -> Result<Response, Problem> {
     let group = group_name(state, name)?;
-    reaches(principal, &group)?;
     let StandbyBody { reason: why } = payload.json(BODY_BYTES).await?;
     command(state, principal, Action::Order { group, wish, reason: reason(why)? }).await
 }

@@ -11,15 +11,15 @@ use biplane_kernel::drill::{DrillKind, FaultRequest, limits};
 use biplane_model::{DrillId, GroupName, RuleName, whole_ms};
 use serde::{Deserialize, Serialize};
 
-use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
-use super::command::{accepted_at, check_scope_of, command, reaches, rendered};
+use super::command::{accepted_at, command, rendered};
 use super::extract::{Named, Payload, reason, within};
 use super::limits::{BODY_BYTES, SPAN_MAX_MS};
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
 use super::read::{LAST, ReadState, confirmed, no_such, no_such_group};
+use super::{ApiState, scope};
 
 /// Body of `POST /v1/drills`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,7 +97,8 @@ pub struct DrillBegun {
 /// `GET /v1/drills`.
 pub(super) async fn drills(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
-    seen.answer(move |_, _| Ok(Vec::from_iter(newest.of(view.drills(), |it| &it.group)))).await
+    seen.answer(move |_, _| Ok(Vec::from_iter(newest.of(&view, view.drills(), |it| &it.group))))
+        .await
 }
 
 /// `GET /v1/drills/{id}`; `last` is the newest.
@@ -120,7 +121,6 @@ pub(super) async fn begin(
     let body: DrillBody = payload.json(BODY_BYTES).await?;
     let fault = fault_of(&body)?;
     let DrillBody { group, kind, goal_ms, stay_ms, overrides, dry_run, reason: why, .. } = body;
-    reaches(&principal, &group)?;
     let usual = whole_ms(limits::STAY);
     let longest = whole_ms(limits::STAY_MAX);
     let stay_ms = stay_ms.unwrap_or(usual);
@@ -129,6 +129,7 @@ pub(super) async fn begin(
     let reason = reason(why)?;
     let request = DrillRequest { group, kind, goal_ms, stay_ms, overrides, fault, reason };
     if dry_run {
+        scope::check(&state, &principal, &Action::Drill(request.clone()))?;
         let view = confirmed(&state, principal.name.to_string(), Action::Read).await?;
         let unknown = || no_such_group(request.group.as_str(), view.cluster.as_deref());
         let plan = view.plan_of(&request).ok_or_else(unknown)?;
@@ -169,8 +170,5 @@ pub(super) async fn abort(
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     let none = || no_such("drill", &id, "/v1/drills");
     let drill: DrillId = id.parse().map_err(|_| none())?;
-    check_scope_of(&state, &principal, none, |ledger| {
-        Some(ledger.drills().kept.get(&drill)?.group.clone())
-    })?;
     command(&state, &principal, Action::AbortDrill { drill, reason: reason(why)? }).await
 }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
-use super::command::{accepted_at, command, local_view, plane_name, rendered, unscoped};
+use super::command::{accepted_at, command, local_view, plane_name, rendered};
 use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
 use super::move_order::MoveOrder;
@@ -136,7 +136,6 @@ pub(super) async fn begin(
 ) -> Result<Response, Problem> {
     let WatchedEvacuateBody { at_once, watch_ms, dry_run, reason: why } =
         payload.json(BODY_BYTES).await?;
-    unscoped(&principal)?;
     let plane = plane_name(&state, &name)?;
     let at_once = at_once.unwrap_or(AT_ONCE);
     within("at_once", at_once.into(), 1, 500)?;
@@ -203,7 +202,6 @@ pub(super) async fn abort(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
-    unscoped(&principal)?;
     command(&state, &principal, Action::AbortEvacuation { reason: reason(why)? }).await
 }
 
@@ -214,6 +212,5 @@ pub(super) async fn back(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
-    unscoped(&principal)?;
     command(&state, &principal, Action::ReturnEvacuation { reason: reason(why)? }).await
 }

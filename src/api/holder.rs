@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
-use super::command::{command, reaches};
+use super::command::command;
 use super::extract::{Named, Payload, reason};
 use super::limits::{BODY_BYTES, REPORT_BYTES};
 use super::problem::{Problem, ProblemKind};
@@ -126,14 +126,8 @@ impl From<BTreeMap<GroupName, RefusalReason>> for LeasesBody {
     }
 }
 
-/// Checks that the path and the body name the same holder, and that the groups are in the token's
-/// scope.
-fn check_holder<'a>(
-    principal: &Caller,
-    name: &str,
-    holder: &Holder,
-    groups: impl IntoIterator<Item = &'a GroupName>,
-) -> Result<(), Problem> {
+/// Checks that the path and the body name the same holder.
+fn check_holder(name: &str, holder: &Holder) -> Result<(), Problem> {
     if holder.name.as_str() != name {
         return Err(Problem::new(
             ProblemKind::Unprocessable,
@@ -141,7 +135,7 @@ fn check_holder<'a>(
             "send the same name in both: an agent or gateway may only report for itself",
         ));
     }
-    groups.into_iter().try_for_each(|group| reaches(principal, group))
+    Ok(())
 }
 
 /// `PUT /v1/holders/{name}/register`.
@@ -153,7 +147,7 @@ pub(super) async fn register(
 ) -> Result<Response, Problem> {
     let RegisterBody { holder, host, planes, groups, after, gateway } =
         payload.json(REPORT_BYTES).await?;
-    check_holder(&principal, &name, &holder, &groups)?;
+    check_holder(&name, &holder)?;
     command(&state, &principal, Action::Register { holder, host, planes, groups, after, gateway })
         .await
 }
@@ -167,7 +161,7 @@ pub(super) async fn renew(
 ) -> Result<Response, Problem> {
     let RenewBody { renewals } = payload.json(REPORT_BYTES).await?;
     for renewal in &renewals {
-        check_holder(&principal, &name, &renewal.holder, [&renewal.group])?;
+        check_holder(&name, &renewal.holder)?;
     }
     command(&state, &principal, Action::Renew(renewals.into())).await
 }
@@ -180,7 +174,7 @@ pub(super) async fn started(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let StartedBody { holder, acts, unwell } = payload.json(REPORT_BYTES).await?;
-    check_holder(&principal, &name, &holder, acts.keys().chain(unwell.keys()))?;
+    check_holder(&name, &holder)?;
     command(&state, &principal, Action::Started { holder, acts, unwell }).await
 }
 
@@ -192,7 +186,7 @@ pub(super) async fn database(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let DatabaseReportBody { holder, group, report } = payload.json(BODY_BYTES).await?;
-    check_holder(&principal, &name, &holder, [&group])?;
+    check_holder(&name, &holder)?;
     command(&state, &principal, Action::Database { holder, group, report }).await
 }
 
@@ -204,7 +198,7 @@ pub(super) async fn give_back(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let ReturnBody { holder, fences, after, resigns } = payload.json(REPORT_BYTES).await?;
-    check_holder(&principal, &name, &holder, fences.keys().chain(&resigns))?;
+    check_holder(&name, &holder)?;
     command(&state, &principal, Action::Return { holder, fences, after, resigns }).await
 }
 
@@ -216,7 +210,6 @@ pub(super) async fn remove(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
-    super::command::unscoped(&principal)?;
     let name =
         HolderName::new(&name).map_err(|_| super::read::no_such("holder", &name, "/v1/groups"))?;
     command(&state, &principal, Action::RemoveHolder { name, reason: reason(why)? }).await

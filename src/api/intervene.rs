@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
-use super::command::{accepted_loss, check_scope_of, command};
+use super::command::{accepted_loss, command};
 use super::extract::{Named, Payload, reason};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
@@ -63,9 +63,6 @@ async fn intervene(
     let body: InterveneBody = payload.json(BODY_BYTES).await?;
     let none = || no_such("switchover", id, "/v1/switchovers");
     let switchover: SwitchoverId = id.parse().map_err(|_| none())?;
-    check_scope_of(state, principal, none, |ledger| {
-        Some(ledger.switchovers().get(&switchover)?.group.clone())
-    })?;
     let accept_loss = accepted_loss(body.accept_loss.as_deref())?;
     if accept_loss.is_some() && what != Intervention::Skip {
         return Err(Problem::new(

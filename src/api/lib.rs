@@ -57,6 +57,7 @@ mod roles;
 mod route;
 mod routes;
 mod schema;
+mod scope;
 mod server;
 mod shift;
 mod site;
@@ -116,7 +117,7 @@ pub use routes::ROUTES;
 pub use server::serve;
 pub use shift::{ShiftBegun, ShiftBody};
 pub use site_drill::SiteDrillBody;
-pub use token::{NewToken, TokenShown};
+pub use token::{NewTeamToken, NewToken, TokenShown};
 pub use watch::RouteChange;
 
 /// Checks a token against this node's configuration file at the given time. Returns its owner, or

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
-use biplane_model::GroupName;
+use biplane_kernel::controller::View;
+use biplane_model::{GroupName, TeamName};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -63,6 +64,7 @@ fn parse<T: DeserializeOwned>(words: &[&str]) -> Result<T, String> {
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Newest {
     group: Option<GroupName>,
+    team: Option<TeamName>,
     search: String,
     limit: Option<usize>,
 }
@@ -70,6 +72,7 @@ pub(super) struct Newest {
 impl Parameters for Newest {
     const ALL: &[Parameter] = &[
         ("group", NAME, "Only those of this group"),
+        ("team", NAME, "Only those of this team's groups"),
         ("search", r#"{"type": "string"}"#, "Only those of groups whose name contains this text"),
         ("limit", COUNT, "At most so many"),
     ];
@@ -79,13 +82,16 @@ impl Newest {
     /// Filters a list that has the newest item first.
     pub(super) fn of<T>(
         self,
+        view: &View,
         all: impl IntoIterator<Item = T>,
         group_of: impl Fn(&T) -> &GroupName,
     ) -> impl Iterator<Item = T> {
         let search = self.search.trim().to_lowercase();
         let wanted = move |it: &T| {
             let name = group_of(it);
-            self.group.as_ref().is_none_or(|group| group == name) && name.as_str().contains(&search)
+            view.is_of_team(name, self.team.as_ref())
+                && self.group.as_ref().is_none_or(|group| group == name)
+                && name.as_str().contains(&search)
         };
         all.into_iter().filter(wanted).take(self.limit.unwrap_or(usize::MAX))
     }

@@ -11,9 +11,9 @@ use super::problem::Problem;
 use super::read::{LAST, ReadState, no_such};
 
 pub(super) async fn all(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
-    let ledger = Arc::clone(&seen.view().ledger);
+    let view = Arc::clone(seen.view());
     seen.answer(move |_, _| {
-        Ok(newest.of(ledger.outages(), |it| &it.group).collect::<Vec<Outage>>())
+        Ok(newest.of(&view, view.ledger.outages(), |it| &it.group).collect::<Vec<Outage>>())
     })
     .await
 }

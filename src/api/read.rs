@@ -309,10 +309,11 @@ pub(super) async fn months(seen: ReadState) -> Result<Response, Problem> {
 pub(super) async fn switchovers(
     Listing(newest, seen): Listing<Newest>,
 ) -> Result<Response, Problem> {
-    seen.render(Box::new(|shows, _| {
+    let view = Arc::clone(seen.view());
+    seen.render(Box::new(move |shows, _| {
         let mut json = Vec::new();
         serde_json::Serializer::new(&mut json)
-            .collect_seq(newest.of(shows.switchovers(), |record| &record.group))
+            .collect_seq(newest.of(&view, shows.switchovers(), |record| &record.group))
             .map_err(unwritten)?;
         Ok((json, None))
     }))

@@ -56,7 +56,8 @@ impl StreamCredentials {
 
     fn holds(&self) -> bool {
         let is = authenticate(&self.state, &self.headers, self.peer.as_ref());
-        is.as_ref() == Ok(&self.principal)
+        // A stream only reads, so the groups of its principal may change.
+        is.is_ok_and(|is| is.name == self.principal.name && is.role == self.principal.role)
     }
 }
 
@@ -110,8 +111,7 @@ mod tests {
         let mut request = request.header("authorization", "Bearer b").body(Body::empty()).unwrap();
         let name = PrincipalName::new("ann").unwrap();
         let role = AccessRole::Admin;
-        let groups = [].into();
-        request.extensions_mut().insert(Principal { name, role, groups });
+        request.extensions_mut().insert(Principal::new(name, role));
         let leave = StreamCredentials::of(&Arc::new(state), &request).expect("it was let in");
         let kept: Vec<_> =
             leave.headers.iter().map(|(name, value)| (name.as_str(), value)).collect();

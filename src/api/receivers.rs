@@ -8,12 +8,12 @@ use axum::response::Response;
 use biplane_model::NotifyName;
 use serde::{Deserialize, Serialize};
 
-use super::ApiState;
 use super::caller::Caller;
-use super::command::{out_of_scope, rendered};
+use super::command::rendered;
 use super::extract::Named;
 use super::problem::Problem;
 use super::read::{ReadState, no_such};
+use super::{ApiState, scope};
 
 /// The result of `POST /v1/receivers/{name}/test`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,9 +35,7 @@ pub(super) async fn test(
     principal: Caller,
     Named(name): Named,
 ) -> Result<Response, Problem> {
-    if !principal.groups.is_empty() {
-        return Err(out_of_scope(&principal, "a receiver gets the alarms of all groups"));
-    }
+    scope::check_receiver(&state, &principal, &name)?;
     let unknown = || no_such("receiver", &name, "/v1/receivers");
     let receiver = NotifyName::new(&name).map_err(|_| unknown())?;
     let test = state.backend.test_receiver(receiver).ok_or_else(unknown)?;

@@ -1,4 +1,5 @@
-//! Limits what gateways and drivers report to the groups of their token.
+//! Limits what gateways and drivers report to the groups of their token, and names that token in
+//! their reports, because witnesses are counted by credential.
 //!
 //! Parts about other groups are dropped, not refused, because the rest of the report is still
 //! needed. Reports are destructured completely, so that a new field does not compile until its scope
@@ -37,6 +38,7 @@ pub(super) fn limit_report(principal: &Principal, report: &mut GatewayReport) {
         traffic,
         users,
         served,
+        credential,
         gateway: _,
         incarnation: _,
         connections_failed: _,
@@ -46,6 +48,7 @@ pub(super) fn limit_report(principal: &Principal, report: &mut GatewayReport) {
     served.retain(|group, _| principal.reaches(group));
     traffic.retain(|group, _| principal.reaches(group));
     users.retain(|group, _| principal.reaches(group));
+    *credential = (!users.is_empty() || !served.is_empty()).then(|| principal.name.clone());
 }
 
 pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut CarrierReport) {
@@ -57,6 +60,7 @@ pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut Carri
         mirrored,
         ports,
         under_cut,
+        credential,
         // These concern the sender itself, or only the routes above.
         gateway: _,
         incarnation: _,
@@ -76,6 +80,7 @@ pub(super) fn limit_paths(principal: &Principal, view: &View, report: &mut Carri
         host_addresses: _,
         lasting_target: _,
     } = report;
+    *credential = Some(principal.name.clone());
     routes.retain(|route, _| covers_route(principal, view, route));
     ports.retain(|route, _| covers_route(principal, view, route));
     http_routes.retain(|route| covers_route(principal, view, route));
@@ -94,6 +99,6 @@ pub(super) fn covers_route(principal: &Principal, view: &View, route: &ServiceNa
 /// Returns whether the token may relay the name table. A part of the table is of no use: with its
 /// serials, the controller would serve the other groups' old routes as if they were current.
 pub(super) fn covers_all_names(principal: &Principal, view: &View) -> bool {
-    let Some(cluster) = &view.cluster else { return principal.groups.is_empty() };
+    let Some(cluster) = &view.cluster else { return !principal.is_limited() };
     cluster.zones.values().flat_map(|zone| &zone.names).all(|name| principal.reaches(&name.group))
 }

@@ -21,8 +21,8 @@ pub(super) fn is_open(path: &str) -> bool {
 /// Renders the roles of all routes as a Markdown page.
 pub fn page() -> String {
     let mut page = String::from(
-        "# Roles\n\nThis page is generated from the routes of the API. A token that is limited to groups can switch and freeze only these\n\
-         groups. It cannot freeze all groups or exclude a plane. It can read everything that its role may read.\n\
+        "# Roles\n\nThis page is generated from the routes of the API. A token that is limited to groups or teams can read everything that\n\
+         its role may read, and [act only on these groups](../guides/access-control.md#what-a-limit-covers).\n\
          *Dry run* means only with `\"dry_run\": true` in the body.\n\n| method | path |",
     );
     for role in AccessRole::ALL {

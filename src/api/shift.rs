@@ -11,15 +11,15 @@ use biplane_kernel::shift::{SPLIT_STEP, limits};
 use biplane_model::{GroupName, ShiftId, whole_ms};
 use serde::{Deserialize, Serialize};
 
-use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
-use super::command::{accepted_at, check_scope_of, command, reaches, rendered};
+use super::command::{accepted_at, command, rendered};
 use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
 use super::read::{LAST, ReadState, confirmed, no_such, no_such_group};
+use super::{ApiState, scope};
 
 /// Body of `POST /v1/shifts`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,7 +93,8 @@ pub struct ShiftBegun {
 /// `GET /v1/shifts`.
 pub(super) async fn shifts(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
-    seen.answer(move |_, _| Ok(Vec::from_iter(newest.of(view.shifts(), |it| &it.group)))).await
+    seen.answer(move |_, _| Ok(Vec::from_iter(newest.of(&view, view.shifts(), |it| &it.group))))
+        .await
 }
 
 /// `GET /v1/shifts/{id}`; `last` is the newest.
@@ -130,7 +131,6 @@ pub(super) async fn begin(
         dry_run,
         reason: why,
     } = body;
-    reaches(&principal, &group)?;
     let mut steps = shares(steps)?;
     if to_split && trial {
         let why = "a trial brings all users back, and `to_split` leaves them at the split";
@@ -143,13 +143,15 @@ pub(super) async fn begin(
     within("admit_permille", admit_permille.unwrap_or(1).into(), 1, 1_000)?;
     within("answers", answers, limits::ANSWERS_LEAST, limits::ANSWERS_MOST)?;
     let reason = reason(why)?;
+    let shift = ShiftRequest { group, steps, bake_ms, answers, admit_permille, trial, reason };
     if dry_run {
+        scope::check(&state, &principal, &Action::Shift(shift.clone()))?;
         let view = confirmed(&state, principal.name.to_string(), Action::Read).await?;
-        let plan = view.shift_plan(&group, steps);
-        let plan = plan.ok_or_else(|| no_such_group(group.as_str(), view.cluster.as_deref()))?;
+        let plan = view.shift_plan(&shift.group, shift.steps);
+        let plan =
+            plan.ok_or_else(|| no_such_group(shift.group.as_str(), view.cluster.as_deref()))?;
         return rendered(StatusCode::OK, &plan);
     }
-    let shift = ShiftRequest { group, steps, bake_ms, answers, admit_permille, trial, reason };
     command(&state, &principal, Action::Shift(shift)).await
 }
 
@@ -205,11 +207,5 @@ async fn steer(
 ) -> Result<Response, Problem> {
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     let shift: ShiftId = id.parse().map_err(|_| none(id))?;
-    check_scope_of(
-        state,
-        principal,
-        || none(id),
-        |ledger| Some(ledger.shifts().kept.get(&shift)?.group.clone()),
-    )?;
     command(state, principal, Action::Steer { shift, what, reason: reason(why)? }).await
 }

@@ -14,7 +14,7 @@ use super::ApiState;
 use super::caller::{Caller, reply};
 use super::command::{
     accepted_at, answer, just_started, local_view, marked_if_cut_off, plane_name, queued_or_busy,
-    rendered, unscoped,
+    rendered,
 };
 use super::drill::DrillBegun;
 use super::extract::{Named, Payload, reason, within};
@@ -81,7 +81,6 @@ pub(super) async fn begin(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let body: SiteDrillBody = payload.json(BODY_BYTES).await?;
-    unscoped(&principal)?;
     let usual = SiteDrillWish::of(body.kind);
     let wish = SiteDrillWish {
         kind: body.kind,
@@ -129,7 +128,7 @@ pub(super) async fn report(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let report: CrossingReport = payload.json(REPORT_BYTES).await?;
-    unscoped(&principal)?;
+    super::scope::check_all(&state, &principal)?;
     if report.agent.as_str() != name {
         let what = format!("the report is that of `{}`, but the path names `{name}`", report.agent);
         return Err(Problem::new(ProblemKind::Unprocessable, what, "use the same name in both"));

@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::controller::Action;
 use biplane_kernel::ledger::{Attribution, TokenChange, TokenState};
-use biplane_model::{AccessRole, GroupName, PrincipalName, WallTime};
+use biplane_model::{AccessRole, GroupName, PrincipalName, TeamName, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
@@ -24,8 +24,11 @@ use super::read::{ReadState, no_such};
 pub struct TokenShown {
     /// The token's role.
     pub role: AccessRole,
-    /// The groups that it may act on; all when empty.
+    /// The groups that it may act on. All, if this and `teams` are empty.
     pub groups: BTreeSet<GroupName>,
+    /// The teams on whose groups it may act.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub teams: BTreeSet<TeamName>,
     /// The token's expiry time.
     pub expires: Option<WallTime>,
     /// The record of its creation.
@@ -34,9 +37,8 @@ pub struct TokenShown {
     pub revoked: Option<Attribution>,
 }
 
-/// Body of `POST /v1/tokens`. Only the hash is sent, not the token itself.
+/// Body of `POST /v1/tokens`, without teams. Only the hash is sent, not the token itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewToken {
     /// The owner's name, which appears in every record made with the token.
@@ -47,11 +49,42 @@ pub struct NewToken {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub groups: BTreeSet<GroupName>,
     /// The SHA-256 hash of the token, in hex.
+    pub hash: String,
+    /// The expiry time, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<WallTime>,
+}
+
+/// Body of `POST /v1/tokens`. Only the hash is sent, not the token itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "NewToken"))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct NewTeamToken {
+    /// The owner's name, which appears in every record made with the token.
+    pub name: PrincipalName,
+    /// The token's role.
+    pub role: AccessRole,
+    /// The groups that it may act on. All, if this and `teams` are empty.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
+    /// The teams on whose groups it may act, also on those that are added later.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub teams: BTreeSet<TeamName>,
+    /// The SHA-256 hash of the token, in hex.
     #[cfg_attr(test, schemars(regex(pattern = r"^[0-9a-f]{64}$")))]
     pub hash: String,
     /// The expiry time, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<WallTime>,
+}
+
+impl NewTeamToken {
+    /// Returns the request for `token`, which may also act on the groups of `teams`.
+    pub fn new(token: NewToken, teams: BTreeSet<TeamName>) -> Self {
+        let NewToken { name, role, groups, hash, expires } = token;
+        Self { name, role, groups, teams, hash, expires }
+    }
 }
 
 /// `GET /v1/tokens`.
@@ -69,6 +102,7 @@ fn shown(token: &TokenState) -> TokenShown {
     TokenShown {
         role: token.role,
         groups: token.groups.clone(),
+        teams: token.teams.clone(),
         expires: token.expires,
         made: token.made.clone(),
         revoked: token.revoked.clone(),
@@ -81,7 +115,8 @@ pub(super) async fn create(
     principal: Caller,
     payload: Payload,
 ) -> Result<Response, Problem> {
-    let NewToken { name, role, groups, hash, expires } = payload.json(BODY_BYTES).await?;
+    let NewTeamToken { name, role, groups, teams, hash, expires } =
+        payload.json(BODY_BYTES).await?;
     if hash.len() != 64 || !hash.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b)) {
         return Err(Problem::new(
             ProblemKind::Unprocessable,
@@ -89,7 +124,7 @@ pub(super) async fn create(
             "send 64 hex digits in lower case: `printf %s TOKEN | sha256sum`",
         ));
     }
-    let change = TokenChange::Create { role, groups, hash, expires };
+    let change = TokenChange::Create { role, groups, teams, hash, expires };
     command(&state, &principal, Action::Token { name, change }).await
 }
 

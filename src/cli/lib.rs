@@ -34,6 +34,7 @@ mod restore;
 mod serve;
 pub mod setup;
 pub mod simulate;
+mod team;
 mod token;
 mod typed;
 mod upgrade;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use biplane_api::client::{ApiClient, ApiError};
 use biplane_api::{DeviceLogin, DeviceLoginBody, DeviceLoginState, Whoami};
 use biplane_files::write_through;
-use biplane_model::{GroupName, legible};
+use biplane_model::legible;
 
 use crate::client::client_dir::DirSources;
 use crate::client::reach::{LOGIN_FILE, Reach};
@@ -34,8 +34,8 @@ pub(super) fn login(context: &Context) -> Result<Exit, Failure> {
     write_through(&file, &next, format!("{ticket}\n").as_bytes())
         .map_err(|error| unwritable(&file, &error))?;
     output(context.shared.json, &who, || {
-        let groups: Vec<&str> = who.groups.iter().map(GroupName::as_str).collect();
-        let groups = if groups.is_empty() { "all groups".to_owned() } else { groups.join(", ") };
+        let groups = crate::token::limits(&who.teams, &who.groups)
+            .unwrap_or_else(|| "all groups".to_owned());
         let until = who.expires.map(|until| format!("valid until {until}\n")).unwrap_or_default();
         format!("logged in as {}: {} for {groups}\n{until}", who.name, who.role)
     })?;

@@ -1,10 +1,10 @@
 //! `biplane token`: creates, lists and revokes API tokens.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_api::client::ApiError;
-use biplane_api::{NewToken, TokenShown, Whoami};
-use biplane_model::{AccessRole, GroupName, PersonId, PrincipalName, WallTime};
+use biplane_api::{NewTeamToken, NewToken, TokenShown, Whoami};
+use biplane_model::{AccessRole, GroupName, PersonId, PrincipalName, TeamName, WallTime};
 use biplane_net::identity::new_token;
 use biplane_runtime::clock::Clock;
 use clap::Subcommand;
@@ -31,6 +31,9 @@ pub enum TokenCommand {
         /// Limit the token to this group. Repeat the option for more groups [default: all groups]
         #[arg(long = "group", value_name = "GROUP", value_parser = typed::name::<GroupName>)]
         groups: Vec<GroupName>,
+        /// Limit the token to the groups of this team, also to those that it gets later. Repeat the option for more teams
+        #[arg(long = "team", value_name = "TEAM", value_parser = typed::name::<TeamName>)]
+        teams: Vec<TeamName>,
         /// Lifetime in days
         #[arg(long, value_name = "N", default_value_t = 365, value_parser = clap::value_parser!(u16).range(1..=3650))]
         days: u16,
@@ -57,11 +60,12 @@ struct CreatedToken<'a> {
 pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     match command {
-        TokenCommand::Create { name, role, groups, days } => {
+        TokenCommand::Create { name, role, groups, teams, days } => {
             let (token, hash) = new_token(Clock.entropy());
             let expires = days_after(cluster_time(&reach)?, days);
             let groups = groups.into_iter().collect();
             let body = NewToken { name, role, groups, hash, expires: Some(expires) };
+            let body = NewTeamToken::new(body, teams.into_iter().collect());
             let sent = block_on(reach.client.post_json::<_, ()>("/v1/tokens", &body, None))?;
             sent.map_err(unsettled)?;
             if context.shared.json {
@@ -131,12 +135,11 @@ fn unsettled(error: ApiError) -> Failure {
 fn listed(tokens: &BTreeMap<PrincipalName, TokenShown>) -> String {
     let mut table = Table::new(&["NAME", "ROLE", "GROUPS", "EXPIRES", "CREATED BY", "REVOKED"]);
     for (name, token) in tokens {
-        let groups: Vec<&str> = token.groups.iter().map(GroupName::as_str).collect();
         let revoked = token.revoked.as_ref();
         table.row([
             name.to_string(),
             token.role.to_string(),
-            if groups.is_empty() { "all".to_owned() } else { groups.join(", ") },
+            limits(&token.teams, &token.groups).unwrap_or_else(|| "all".to_owned()),
             token.expires.map_or_else(|| "never".to_owned(), |until| until.to_string()),
             token.made.by.clone(),
             revoked
@@ -145,6 +148,13 @@ fn listed(tokens: &BTreeMap<PrincipalName, TokenShown>) -> String {
     }
     table
         .render_or("no stored tokens; tokens in the controllers' own `tokens` files are not listed")
+}
+
+/// Lists the teams and groups to which a token or login is limited, if there are any.
+pub(super) fn limits(teams: &BTreeSet<TeamName>, groups: &BTreeSet<GroupName>) -> Option<String> {
+    let teams = teams.iter().map(|team| format!("team {team}"));
+    let all: Vec<String> = teams.chain(groups.iter().map(ToString::to_string)).collect();
+    (!all.is_empty()).then(|| all.join(", "))
 }
 
 /// Returns the year, month and day of a time, in UTC.

@@ -184,7 +184,7 @@ numbers! {
     TARGET_SERVERS = "driver.targets.server", None, 1, 8;
     TARGET_ADDRESSES = "driver.targets.addresses", None, 1, 100;
     PROBE_RATE = "probes a second", None, 0, 20_000;
-    NOTIFIED = "notify", None, 0, 16;
+    NOTIFIED = "notify", None, 0, 128;
     TEMPLATE = "notify.template", None, 1, 4096;
     DEVICES = "devices", None, 0, 64;
     DRILL_WINDOWS = "groups.drill.except", None, 0, 50;

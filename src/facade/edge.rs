@@ -206,11 +206,11 @@ pub mod api {
         DeviceLoginBody, DeviceLoginState, DrainBody, DrillBegun, DrillBody, EvacuateBody,
         EvacuationBegun, EvacuationPlan, EventsBody, FinishBody, FreezeBody, Grant, HashToken,
         HealthPeriod, InterveneBody, Issuer, LeasesBody, Limits, LoginLink, MaintenanceBody,
-        MarkKind, MoveBody, NamesBody, NamesWanted, NewToken, OidcSettings, PartiesBody, Period,
-        Problem, ProblemKind, ROUTES, ReadConfig, ReadModel, ReasonBody, ReceiverTest, Recorded,
-        Records, RegisterBody, RejoinBody, RenewBody, ReplaceBody, ReturnBody, Route, RouteChange,
-        ServiceInGroup, ShiftBegun, ShiftBody, SingleSignOn, StandbyBody, StartedBody, SwitchBody,
-        TokenShown, Visit, Whoami, roles_page, serve,
+        MarkKind, MoveBody, NamesBody, NamesWanted, NewTeamToken, NewToken, OidcSettings,
+        PartiesBody, Period, Problem, ProblemKind, ROUTES, ReadConfig, ReadModel, ReasonBody,
+        ReceiverTest, Recorded, Records, RegisterBody, RejoinBody, RenewBody, ReplaceBody,
+        ReturnBody, Route, RouteChange, ServiceInGroup, ShiftBegun, ShiftBody, SingleSignOn,
+        StandbyBody, StartedBody, SwitchBody, TokenShown, Visit, Whoami, roles_page, serve,
     };
     pub use biplane_kernel::rotation::{Party, PartyKind};
 

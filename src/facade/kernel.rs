@@ -189,7 +189,7 @@ pub mod domain {
         PersonId, PlaneName, Principal, PrincipalName, ProbeFault, ProbeId, ProbeKind, ProbeOrder,
         ProbeResult, ProbeTarget, ProbeTimings, PrometheusProbe, QuestionId, Quorum, RESTORE_GAP,
         Reason, Reasons, RequestFields, RoundTrip, Route, RuleName, ServiceName, ShareEnd, ShiftId,
-        SiteName, Stamp, StatePair, StickyKey, SwitchoverId, Timer, TlsProbe, Verdict,
+        SiteName, Stamp, StatePair, StickyKey, SwitchoverId, TeamName, Timer, TlsProbe, Verdict,
         Verification, VerificationResult, WallTime, base64, first_index_of, generation_at,
         is_before_restore, labelled, lag_in_words, listed, lot, lot_of_key, named, nearest,
         read_json, span_words, spoken_span, whole_ms,

@@ -300,6 +300,7 @@ impl Gateway {
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
             served: BTreeMap::new(),
+            credential: None,
         };
         self.shared.records.add_to(&mut report, at_change);
         report

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{GroupName, PrincipalName};
+use super::{GroupName, PrincipalName, TeamName};
 
 /// The role of a client, which determines its permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -68,14 +68,27 @@ pub struct Principal {
     /// The client's name, which appears in every record that it causes.
     pub name: PrincipalName,
     pub role: AccessRole,
-    /// The groups that the client may operate on. Empty means all.
+    /// The groups that the client may operate on. Without these and `teams`, it may operate on all.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub groups: BTreeSet<GroupName>,
+    /// The teams on whose groups it may operate. The API adds those to `groups` for each request.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub teams: BTreeSet<TeamName>,
 }
 
 impl Principal {
+    /// Returns a client that may operate on all groups.
+    pub const fn new(name: PrincipalName, role: AccessRole) -> Self {
+        Self { name, role, groups: BTreeSet::new(), teams: BTreeSet::new() }
+    }
+
+    /// Returns whether the client may operate only on some groups.
+    pub fn is_limited(&self) -> bool {
+        !self.groups.is_empty() || !self.teams.is_empty()
+    }
+
     /// Returns whether the group is within the client's scope.
     pub fn reaches(&self, group: &GroupName) -> bool {
-        self.groups.is_empty() || self.groups.contains(group)
+        !self.is_limited() || self.groups.contains(group)
     }
 }

@@ -69,7 +69,7 @@ pub use lot::{LOTS, ShareEnd, lot, lot_of_key};
 pub use member::{Incarnation, MemberId, Quorum};
 pub use name::{
     CheckName, DeviceName, FreezeName, GatewayName, GroupName, HolderName, HostName, MemberName,
-    NameError, NotifyName, PlaneName, PrincipalName, RuleName, ServiceName, SiteName,
+    NameError, NotifyName, PlaneName, PrincipalName, RuleName, ServiceName, SiteName, TeamName,
 };
 pub use nearest::nearest;
 pub use network::Network;

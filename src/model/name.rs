@@ -111,6 +111,8 @@ names! {
     ServiceName
     /// The name of a group of services that move together.
     GroupName
+    /// The name of a team, which owns groups.
+    TeamName
     /// The name of a service's health check.
     CheckName
     /// The name of a controller.

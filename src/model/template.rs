@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 /// The placeholders that a template may use.
-const NAMES: [&str; 17] = [
+const NAMES: [&str; 18] = [
     "alarm",
     "at",
     "cluster",
@@ -18,6 +18,7 @@ const NAMES: [&str; 17] = [
     "severity",
     "sign",
     "subject",
+    "team",
     "text",
     "timestamp",
     "token",

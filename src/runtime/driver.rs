@@ -220,6 +220,7 @@ async fn report(
                 traffic: BTreeMap::new(),
                 users: BTreeMap::new(),
                 served: BTreeMap::new(),
+                credential: None,
             };
             let sent = client.put_json(&path, &report).await;
             if reached || sent.is_ok() {

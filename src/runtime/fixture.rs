@@ -84,6 +84,7 @@ fn shop(home: PlaneName) -> Group {
         renamed_from: None,
         database: None,
         follows: None,
+        team: None,
         shared: Vec::new(),
     }
 }

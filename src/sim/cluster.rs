@@ -426,6 +426,7 @@ fn group_settings(shape: &Shape, services: Vec<ServiceName>) -> Group {
         renamed_from: None,
         database: None,
         follows: None,
+        team: None,
         shared: shape.arranged.shared.then(|| service_name("log")).into_iter().collect(),
     }
 }
@@ -474,6 +475,7 @@ fn receiver(name: &str) -> (NotifyName, Notify) {
             alive,
             console: None,
             site: None,
+            audience: Default::default(),
         },
     )
 }

@@ -176,6 +176,7 @@ impl Gateway {
                 .collect(),
             users: BTreeMap::new(),
             served: BTreeMap::new(),
+            credential: None,
         };
         self.http.iter().for_each(|route| route.add_to(&mut report));
         report

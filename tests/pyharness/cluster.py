@@ -32,9 +32,15 @@ class Cluster:
         (processes.dir / "cluster.toml").write_text(cluster_file)
         run(binary, "init", "cluster", "--cluster-file", "cluster.toml", cwd=processes.dir)
 
-    def write_settings(self, name, rest):
-        """Writes the file of a gateway, agent or driver: its name, its way to the controllers, and `rest`."""
-        client = (self.dir / "client.toml").read_text().replace('"token"', '"gateway.token"')
+    def write_settings(self, name, rest, own_token=False):
+        """Writes the file of a gateway, agent or driver: its name, its way to the controllers, and `rest`. `own_token` makes a
+        gateway a witness of its own, and needs running controllers.
+        """
+        token = f"{name}.token" if own_token else "gateway.token"
+        if own_token:
+            (self.dir / token).touch(0o600)
+            (self.dir / token).write_text(until("a token", lambda: self.command("token", "create", name, "--role", "gateway")))
+        client = (self.dir / "client.toml").read_text().replace('"token"', f'"{token}"')
         (self.dir / f"{name}.toml").write_text(f'name = "{name}"\ndata_dir = "../{name}"\n{client}{rest}')
 
     def start(self, role, name, binary=None, **options):

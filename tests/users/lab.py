@@ -63,7 +63,7 @@ class Lab:
         self.cluster.start_controllers()
         for number, port in GATEWAY_PORTS.items():
             listener = f'address = "127.0.0.1:{port}"\nroute = "shop"\nmode = "http"\nset_request_headers = {{ x-gateway = "{number}" }}\n'
-            self.cluster.write_settings(f"gateway-{number}", f'admin = "127.0.0.1:{7460 + number}"\n[[listen]]\n{listener}')
+            self.cluster.write_settings(f"gateway-{number}", f'admin = "127.0.0.1:{7460 + number}"\n[[listen]]\n{listener}', own_token=True)
             self.cluster.start("gateway", f"gateway-{number}")
         stack.callback(send_at_random(self.chance, lambda: self.rate + self.boom_rate, self.send_any, most=500).set)
 

@@ -8,11 +8,10 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use biplane_model::{AccessRole, GroupName, Principal, PrincipalName, WallTime};
+use biplane_model::{AccessRole, GroupName, Principal, PrincipalName, TeamName, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::cookie;
-use crate::ApiState;
 use crate::admit::{
     Peer, authenticate, has_token, owner_of, presented_token, reject_login, wait_for_local_state,
 };
@@ -22,6 +21,7 @@ use crate::limits::LOGIN_BYTES;
 use crate::oidc::{check_ticket, is_ticket};
 use crate::problem::{Problem, ProblemKind};
 use crate::site::refuse_foreign;
+use crate::{ApiState, scope};
 
 /// Body of `POST /v1/login`.
 #[derive(Deserialize)]
@@ -42,8 +42,11 @@ pub struct Whoami {
     pub name: PrincipalName,
     /// The caller's role.
     pub role: AccessRole,
-    /// The groups that the caller may act on; all when empty.
+    /// The groups that the caller may act on, including those of `teams`. All, if both are empty.
     pub groups: BTreeSet<GroupName>,
+    /// The teams on whose groups the caller may act.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub teams: BTreeSet<TeamName>,
     /// The expiry of the token, login or certificate. Null if there is none, and for tokens in a
     /// controller's own file.
     pub expires: Option<WallTime>,
@@ -59,7 +62,7 @@ pub struct Whoami {
 
 /// Describes the owner of a token or ticket.
 pub(crate) fn whoami_of(state: &ApiState, principal: Principal, token: Option<&str>) -> Whoami {
-    let Principal { name, role, groups } = principal;
+    let Principal { name, role, groups, teams } = scope::resolved(state, principal);
     let ticket = token.filter(|token| is_ticket(token));
     let expires = match ticket {
         Some(ticket) => check_ticket(state, ticket).ok().map(|ticket| ticket.expires),
@@ -67,7 +70,7 @@ pub(crate) fn whoami_of(state: &ApiState, principal: Principal, token: Option<&s
             .and_then(|view| view.ledger.tokens().get(&name)?.expires),
     };
     let now = Some(state.backend.wall());
-    Whoami { name, role, groups, expires, certificate: false, sso: ticket.is_some(), now }
+    Whoami { name, role, groups, teams, expires, certificate: false, sso: ticket.is_some(), now }
 }
 
 /// Builds the response that stores a valid token or ticket in the browser.

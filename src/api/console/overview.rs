@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::topology::Topology;
 use crate::limits::{OVERVIEW_PAUSE, OVERVIEW_PAUSE_EACH, OVERVIEW_TICK};
-use crate::listing::{COUNT, Listing, Parameter, Parameters};
+use crate::listing::{COUNT, Listing, NAME, Parameter, Parameters};
 use crate::problem::{Problem, ProblemKind};
 use crate::watch::event_stream;
 use crate::{ApiState, Backend, Limits};
@@ -30,6 +30,7 @@ const CONSOLES: &str = "biplane_consoles";
 impl Parameters for GroupPage {
     const ALL: &[Parameter] = &[
         ("search", r#"{"type": "string"}"#, "Only groups whose name contains this text"),
+        ("team", NAME, "Only the groups of this team, in all lists and totals"),
         ("skip", COUNT, "The number of groups to leave out at the start"),
         (
             "order",
@@ -52,7 +53,7 @@ pub(crate) struct OverviewBody {
 impl OverviewBody {
     fn of(view: &View, page: &GroupPage) -> Self {
         let overview = view.overview(view.made, page);
-        Self { topology: Topology::of(view, &overview.groups), overview }
+        Self { topology: Topology::of(view, &overview.groups, page.team.as_ref()), overview }
     }
 }
 

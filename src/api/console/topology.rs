@@ -7,7 +7,7 @@ use biplane_kernel::controller::limits::OVERVIEW_ITEMS;
 use biplane_kernel::controller::{GroupRow, ReadinessCheck, ReadinessResult, View};
 use biplane_kernel::health::Verdict;
 use biplane_kernel::ledger::{AlarmKind, Cluster, Evidence};
-use biplane_model::{GroupName, HealthState, PlaneName, ServiceName};
+use biplane_model::{GroupName, HealthState, PlaneName, ServiceName, TeamName};
 use serde::Serialize;
 
 /// Where the routes lead, and what is broken on the way.
@@ -97,7 +97,7 @@ struct CheckError {
 impl Topology {
     /// Judging the paths of every group would take too long in a large cluster. So this judges only
     /// the first `listed` groups, and those whose users are known to be cut off.
-    pub(super) fn of(view: &View, listed: &[GroupRow]) -> Self {
+    pub(super) fn of(view: &View, listed: &[GroupRow], team: Option<&TeamName>) -> Self {
         let Some(config) = &view.cluster else { return Self::default() };
         let alarms = |kind| view.ledger.alarms_kept().of_kind(kind).take(OVERVIEW_ITEMS);
         let first = || listed.iter().take(OVERVIEW_ITEMS).map(|row| &row.name);
@@ -111,7 +111,7 @@ impl Topology {
             broken_links.extend(dissenters(view, config, group));
         }
         Self {
-            planes: totals(view, config).into(),
+            planes: totals(view, config, team).into(),
             lost_sites: alarms(AlarmKind::SiteLost)
                 .map(|it| it.condition.subject.clone())
                 .collect(),
@@ -151,10 +151,10 @@ const fn severity(verdict: Verdict) -> u8 {
     }
 }
 
-fn totals(view: &View, config: &Cluster) -> [PlaneTotals; 2] {
+fn totals(view: &View, config: &Cluster, team: Option<&TeamName>) -> [PlaneTotals; 2] {
     let ledger = &view.ledger;
     let mut all = <[PlaneTotals; 2]>::default();
-    for (group, route) in ledger.routes().iter() {
+    for (group, route) in ledger.routes().iter().filter(|(it, _)| view.is_of_team(it, team)) {
         let worst = critical(config, group).map(|it| ledger.verdicts(it)).reduce(|one, other| {
             [0, 1].map(|at| std::cmp::max_by_key(one[at], other[at], |it| severity(*it)))
         });

@@ -101,10 +101,13 @@ fn merge(mut one: Grant, other: Grant) -> Grant {
         let rank = |grant: &Grant| AccessRole::ALL.iter().position(|role| *role == grant.role);
         return std::cmp::max_by_key(one, other, rank);
     }
-    if one.groups.is_empty() || other.groups.is_empty() {
-        one.groups.clear();
-    } else {
+    let is_for_all = |grant: &Grant| grant.groups.is_empty() && grant.teams.is_empty();
+    if is_for_all(&other) {
+        return other;
+    }
+    if !is_for_all(&one) {
         one.groups.extend(other.groups);
+        one.teams.extend(other.teams);
     }
     one
 }

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::controller::Action;
-use biplane_kernel::ledger::{PERSONS_SINCE, TokenChange};
+use biplane_kernel::ledger::{PERSONS_SINCE, TEAMS_SINCE, TokenChange};
 use biplane_model::{MemberName, PersonId, Principal};
 use biplane_net::identity::{Current, OwnCertificate};
 use biplane_net::outbound::Outbound;
@@ -133,17 +133,26 @@ fn issue(state: &ApiState, sso: &SingleSignOn, account: &Account) -> Result<Tick
     let settings = &sso.settings;
     let name = account.name(settings);
     let subject = account.subject();
-    let Grant { role, groups } = account.grant(settings).map_err(|why| {
+    let Grant { role, groups, teams } = account.grant(settings).map_err(|why| {
         tracing::warn!(%name, ?subject, "a single sign-on login got no role: {why}");
         let next = "ask an admin for access; [oidc.roles] in node.toml says who has which role";
         Problem::new(ProblemKind::Forbidden, format!("`{name}` has no role here: {why}"), next)
     })?;
     let view = state.backend.view().borrow().clone();
     let view = view.ok_or_else(|| internal("a login began without a state"))?;
+    // An older controller would take the ticket for all groups.
+    if !teams.is_empty() && view.ledger.ruleset() < TEAMS_SINCE {
+        let why = format!(
+            "the cluster uses ruleset {}, and teams need {TEAMS_SINCE}",
+            view.ledger.ruleset()
+        );
+        let next = "use a token until `biplane upgrade finish` has run";
+        return Err(Problem::new(ProblemKind::Unavailable, why, next));
+    }
     let now = state.backend.wall();
     tracing::info!(%name, %role, ?subject, email = ?account.text("email"), "single sign-on login");
     Ok(Ticket {
-        principal: Principal { name, role, groups },
+        principal: Principal { name, role, groups, teams },
         signer: view.member,
         signed: now,
         expires: ticket::after(now, settings.lifetime),

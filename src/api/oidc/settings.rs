@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{AccessRole, GroupName, MemberName, PersonId};
+use biplane_model::{AccessRole, GroupName, MemberName, PersonId, TeamName};
 use biplane_net::identity::{read_token, webhook_tls};
 use openidconnect::IssuerUrl;
 use openidconnect::url::{Host, Url};
@@ -38,8 +38,9 @@ pub struct OidcSettings {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
     pub role: AccessRole,
-    /// Empty means all groups.
+    /// Without these and `teams`, the role is for all groups.
     pub groups: BTreeSet<GroupName>,
+    pub teams: BTreeSet<TeamName>,
 }
 
 impl OidcSettings {

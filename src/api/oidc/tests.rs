@@ -24,7 +24,11 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const FAR: (i32, u8, u8) = (2200, 1, 1);
 
 fn grant(role: AccessRole, groups: &[&str]) -> Grant {
-    Grant { role, groups: groups.iter().map(|name| GroupName::new(name).unwrap()).collect() }
+    Grant {
+        role,
+        teams: [].into(),
+        groups: groups.iter().map(|name| GroupName::new(name).unwrap()).collect(),
+    }
 }
 
 fn settings(claim: &str) -> OidcSettings {
@@ -166,7 +170,7 @@ impl Site {
         let person = self.settings.person("1");
         let (role, groups) = (AccessRole::Operator, BTreeSet::new());
         Ticket {
-            principal: Principal { name: person.name(["ann"]), role, groups },
+            principal: Principal { name: person.name(["ann"]), role, groups, teams: [].into() },
             signer: MemberId(1),
             signed: self.now,
             expires: after(self.now, 12 * HOUR),

@@ -96,7 +96,7 @@ fn sign(own: &OwnCertificate, prefix: &str, value: &impl Serialize) -> Result<St
     Err(Problem::new(
         ProblemKind::Unprocessable,
         format!("this login would take {} bytes; the limit is {TICKET_BYTES}", text.len()),
-        "list fewer groups in [oidc.roles], or give this controller a shorter certificate chain",
+        "list teams instead of groups in [oidc.roles], or give this controller a shorter certificate chain",
     ))
 }
 

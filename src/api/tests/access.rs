@@ -85,7 +85,7 @@ async fn scoped_token_acts_only_on_its_groups() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let token = with_token("shop-token");
-    let headers = [token.as_str(), "content-type: application/json"];
+    let headers = [token.as_str(), "content-type: application/json", "if-match: *"];
     let ask = async |path: &str, body: &[u8]| {
         bare_request(server.address, "POST", path, &headers, body).await
     };
@@ -115,6 +115,7 @@ fn view_with_tokens() -> Arc<View> {
     let create = |hash: &str, expires| TokenChange::Create {
         role: AccessRole::Operator,
         groups: BTreeSet::new(),
+        teams: [].into(),
         hash: hash.to_owned(),
         expires,
     };
@@ -219,8 +220,13 @@ async fn new_token_reaches_kernel_as_hash() {
     let name = PrincipalName::new("ci").unwrap();
     let groups = [GroupName::new("shop").unwrap()].into();
     let role = AccessRole::Operator;
-    let change =
-        TokenChange::Create { role, groups, hash: hash.clone(), expires: Some(WallTime(9)) };
+    let change = TokenChange::Create {
+        role,
+        groups,
+        teams: [].into(),
+        hash: hash.clone(),
+        expires: Some(WallTime(9)),
+    };
     let expected = [
         Action::Token { name: name.clone(), change },
         Action::Token { name, change: TokenChange::Revoke {} },

@@ -339,6 +339,7 @@ async fn gateway_report_is_queued_only_if_valid_and_names_match() {
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
         served: BTreeMap::new(),
+        credential: None,
     };
     assert_eq!(*node.reports.lock().unwrap(), [expected]);
     put("/v1/gateways/other", report).await.problem(422);

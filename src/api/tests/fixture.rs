@@ -254,6 +254,7 @@ impl ReadModel for ScriptedReadModel {
                 silent_ms: 12,
                 groups: BTreeMap::new(),
             }],
+            team_alarms: BTreeMap::new(),
         }
     }
 
@@ -321,6 +322,8 @@ fn group_status(number: usize) -> GroupStatus {
             planes: BTreeMap::new(),
         }],
         readiness: None,
+        team: None,
+        follows: None,
     }
 }
 
@@ -479,6 +482,7 @@ fn check_token(token: &str, _now: WallTime) -> Result<Principal, TokenError> {
         name: PrincipalName::new(name).unwrap(),
         role,
         groups: groups.iter().map(|group| GroupName::new(group).unwrap()).collect(),
+        teams: [].into(),
     };
     match token.strip_suffix("-token") {
         _ if token == TOKEN => Ok(principal("ann", AccessRole::Admin, &[])),

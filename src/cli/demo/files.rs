@@ -5,6 +5,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use biplane_model::{MemberId, MemberName, SiteName};
+use biplane_net::identity::new_token;
+use biplane_runtime::clock::Clock;
 
 use super::Profile;
 use super::child::args;
@@ -12,7 +14,9 @@ use super::load::NAME;
 use super::ports::{Block, HTTP_GATEWAYS, NODES, PLANES, SERVICES};
 use super::story::GROUP;
 use crate::exit::Failure;
-use crate::setup::init::{GATEWAY_ADMIN, InitOptions, NewMember, entropy_needed, init};
+use crate::setup::init::{
+    GATEWAY_ADMIN, InitOptions, NewMember, Writer, entropy_needed, init_with_tokens,
+};
 use crate::setup::new_cluster::entropy;
 use crate::token::{day_of, in_days};
 
@@ -54,6 +58,7 @@ fn write_http_gateways(cluster: &Path, block: &Block) -> std::io::Result<()> {
         let (admin, address) = (block.http_gateway_admin(number), block.http_gateway(number));
         let head = head
             .replace("gateway-1", &format!("gateway-{number}"))
+            .replace("\"gateway.token\"", &format!("\"gateway-{number}.token\""))
             .replace(&block.gateway_admin().to_string(), &admin.to_string());
         let text = format!(
             "{head}[[listen]]\naddress = \"{address}\"\nroute = \"{GROUP}\"\nmode = \"http\"\n"
@@ -99,7 +104,17 @@ pub(super) fn write_cluster(
         cluster_toml: Some(cluster_toml),
         entropy: entropy(entropy_needed(NODES.len())),
     };
-    init(&options).map_err(|error| bad(error.to_string()))?;
+    // Gateways with one token would count as one witness for `max_errors`.
+    let tokens =
+        HTTP_GATEWAYS.map(|number| (format!("gateway-{number}"), new_token(Clock.entropy())));
+    let lines = tokens.iter().map(|(name, (_, hash))| format!("{name} gateway {hash}\n"));
+    init_with_tokens(&options, &lines.collect::<String>())
+        .map_err(|error| bad(error.to_string()))?;
+    for (name, (token, _)) in tokens {
+        let written =
+            Writer { dir: &cluster }.secret(&format!("{name}.token"), &format!("{token}\n"));
+        written.map_err(|error| bad(error.to_string()))?;
+    }
     // `init` gives the gateway the default ports, but the demo must stay in its own port block.
     let gateway = cluster.join("gateway.toml");
     let text = std::fs::read_to_string(&gateway).map_err(|error| bad(error.to_string()))?;

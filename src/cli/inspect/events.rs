@@ -11,6 +11,7 @@ use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::render::printable;
 use crate::output::terminal::Terminal;
+use crate::team::TeamFilter;
 use crate::{Context, block_on, eprint_line, try_print};
 
 /// Arguments.
@@ -22,22 +23,27 @@ pub struct EventsArgs {
     /// Print events as they happen. If a controller fails, the command continues at another one
     #[arg(long, short)]
     follow: bool,
+    #[command(flatten)]
+    filter: TeamFilter,
 }
 
 pub(crate) fn run(args: &EventsArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     let json = context.shared.json;
+    let is_selected = args.filter.selection(&reach)?;
+    // Events of the whole cluster, such as an exclusion, concern every team.
+    let is_shown = |event: &LoggedEvent| event.group.as_ref().is_none_or(&is_selected);
     block_on(async {
         let since = args.since.unwrap_or_default();
         let body: EventsBody = reach.show(&format!("/v1/events?since={since}")).await?;
         if body.gap && args.since.is_some() {
             gap();
         }
-        for event in &body.events {
+        for event in body.events.iter().filter(|it| is_shown(it)) {
             try_print(&line(event, json)?, terminal(json));
         }
         if args.follow {
-            follow(reach, body.newest, json).await?;
+            follow(reach, body.newest, is_shown, json).await?;
             return Ok(Exit::Done);
         }
         reach.shown()
@@ -70,13 +76,18 @@ fn gap() {
     eprint_line("biplane: some events are missing here, because they are no longer stored");
 }
 
-async fn follow(reach: Reach, newest: EventId, json: bool) -> Result<(), Failure> {
+async fn follow(
+    reach: Reach,
+    newest: EventId,
+    is_shown: impl Fn(&LoggedEvent) -> bool,
+    json: bool,
+) -> Result<(), Failure> {
     let client = Arc::new(reach.client);
     let mut watch = Arc::clone(&client).events(Some(newest));
     loop {
         match watch.next().await {
             EventUpdate::Event(event) => {
-                if !try_print(&line(&event, json)?, terminal(json)) {
+                if is_shown(&event) && !try_print(&line(&event, json)?, terminal(json)) {
                     return Ok(());
                 }
             }

@@ -6,14 +6,17 @@ use biplane_model::GroupName;
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::output::show::readiness;
+use crate::team::{Team, TeamFilter};
 use crate::{Context, block_on, print, print_json, typed};
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReadyArgs {
     /// Show every check of this group [default: all groups, without the checks that pass]
-    #[arg(value_name = "GROUP")]
+    #[arg(value_name = "GROUP", conflicts_with = "team")]
     group: Option<String>,
+    #[command(flatten)]
+    filter: TeamFilter,
     /// Let one controller answer from its own state, which may be old. This also happens when there is no quorum
     #[arg(long)]
     stale: bool,
@@ -25,7 +28,7 @@ pub(crate) fn run(args: &ReadyArgs, context: &Context) -> Result<Exit, Failure> 
     let group = group
         .map_err(|error| Failure::usage(error.to_string(), "`biplane status` lists the groups"))?;
     let reach = reach::Reach::open(&context.shared)?;
-    let (groups, refused) = match &group {
+    let (mut groups, refused) = match &group {
         Some(group) => {
             let path = format!("/v1/readiness/{group}");
             let (one, refused) = block_on(reach.read::<Readiness>(&path, args.stale))??;
@@ -33,6 +36,11 @@ pub(crate) fn run(args: &ReadyArgs, context: &Context) -> Result<Exit, Failure> 
         }
         None => block_on(reach.read::<Vec<Readiness>>("/v1/readiness", args.stale))??,
     };
+    if let Some(name) = &args.filter.team {
+        let (status, _) = block_on(reach.read("/v1/status", args.stale || refused.is_some()))??;
+        let team = Team::of(&status, name)?;
+        groups.retain(|it| team.owns(&it.group));
+    }
     match (context.shared.json, groups.first().filter(|_| group.is_some())) {
         (true, Some(one)) => print_json(one)?,
         (true, None) => print_json(&groups)?,

@@ -9,6 +9,7 @@ use biplane_model::{GroupName, nearest};
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::output::show;
+use crate::team::{Team, TeamFilter};
 use crate::{Context, block_on, output, typed, write_out};
 
 const DEFAULT_SECONDS: &str = "2";
@@ -17,8 +18,10 @@ const DEFAULT_SECONDS: &str = "2";
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct StatusArgs {
     /// Show only this group
-    #[arg(value_parser = typed::name::<GroupName>)]
+    #[arg(value_parser = typed::name::<GroupName>, conflicts_with = "team")]
     group: Option<GroupName>,
+    #[command(flatten)]
+    filter: TeamFilter,
     /// Let one controller answer from its own state, which may be old. This also happens when there is no quorum
     #[arg(long)]
     stale: bool,
@@ -56,7 +59,7 @@ pub(crate) fn run(args: &StatusArgs, context: &Context) -> Result<Exit, Failure>
         Some(Watch::Seconds(seconds)) => *seconds,
         Some(Watch::Group(group)) => {
             let (group, watch) = (Some(group.clone()), watch(DEFAULT_SECONDS).ok());
-            return run(&StatusArgs { group, watch, ..*args }, context);
+            return run(&StatusArgs { group, watch, ..args.clone() }, context);
         }
     };
     let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
@@ -80,7 +83,16 @@ fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
         // Without a quorum, this controller may not know the group yet.
         keep_only(&mut status, group).map_err(|unknown| refused.clone().unwrap_or(unknown))?;
     }
-    let text = if args.group.is_some() { show::status_of_groups } else { show::status };
+    if let Some(name) = &args.filter.team {
+        let team = Team::of(&status, name).map_err(|unknown| refused.clone().unwrap_or(unknown))?;
+        retain_groups(&mut status, |group| team.owns(group));
+        status.team_alarms.retain(|it, _| it == name);
+    }
+    let text = if args.group.is_some() || args.filter.team.is_some() {
+        show::status_of_groups
+    } else {
+        show::status
+    };
     output(context.shared.json, &status, || text(&status))?;
     if let Some(advice) = block_on(reach.outdated_addresses())? {
         crate::eprint_line(&format!("warning: {advice}"));
@@ -97,12 +109,16 @@ fn keep_only(status: &mut Status, group: &GroupName) -> Result<(), Failure> {
         );
         return Err(Failure::failed(format!("there is no group `{group}`"), next));
     }
-    status.groups.retain(|it| it.name == *group);
+    retain_groups(status, |name| name == group);
+    Ok(())
+}
+
+fn retain_groups(status: &mut Status, is_kept: impl Fn(&GroupName) -> bool) {
+    status.groups.retain(|it| is_kept(&it.name));
     status.gateways.retain_mut(|gateway| {
-        gateway.groups.retain(|name, _| name == group);
+        gateway.groups.retain(|name, _| is_kept(name));
         !gateway.groups.is_empty()
     });
-    Ok(())
 }
 
 #[cfg(test)]

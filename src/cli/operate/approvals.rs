@@ -4,16 +4,18 @@ use std::time::{Duration, Instant};
 
 use biplane_kernel::controller::{AlarmStatus, AskStatus};
 use biplane_kernel::ledger::{AlarmKind, ApprovalState};
-use biplane_model::{AlarmId, AskId, ShiftId, nearest};
+use biplane_model::{AlarmId, AskId, ShiftId, TeamName, nearest};
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::operate::follow::{self, WaitOutcome, is_transient};
+use crate::operate::team::{self, Answer};
 use crate::operate::{shift, switch};
 use crate::output::render::{millis, printable};
 use crate::output::show::comparison::{advice, labelled};
 use crate::output::table::Table;
-use crate::{Context, block_on, output, print, print_json};
+use crate::team::TeamFilter;
+use crate::{Context, block_on, output, print, print_json, typed};
 
 /// Interval at which the command line polls the state of an approval request.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -24,14 +26,19 @@ pub struct PendingArgs {
     /// Include requests that are answered or expired
     #[arg(long)]
     all: bool,
+    #[command(flatten)]
+    filter: TeamFilter,
 }
 
 /// Arguments of `approve`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ApproveArgs {
     /// The request, for example p120-0, or its group
-    #[arg(value_name = "ASK|GROUP")]
-    which: String,
+    #[arg(value_name = "ASK|GROUP", required_unless_present = "team")]
+    which: Option<String>,
+    /// Approve the pending requests of all groups of this team instead
+    #[arg(long, value_name = "TEAM", value_parser = typed::name::<TeamName>, conflicts_with = "which")]
+    team: Option<TeamName>,
     /// Reason, stored in the log
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
@@ -47,8 +54,11 @@ pub struct ApproveArgs {
 #[derive(Clone, Debug, clap::Args)]
 pub struct DenyArgs {
     /// The request, for example p120-0, or its group
-    #[arg(value_name = "ASK|GROUP")]
-    which: String,
+    #[arg(value_name = "ASK|GROUP", required_unless_present = "team")]
+    which: Option<String>,
+    /// Deny the pending requests of all groups of this team instead
+    #[arg(long, value_name = "TEAM", value_parser = typed::name::<TeamName>, conflicts_with = "which")]
+    team: Option<TeamName>,
     /// Reason, stored in the log
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
@@ -56,14 +66,20 @@ pub struct DenyArgs {
 
 /// Arguments of `alarms`.
 #[derive(Clone, Debug, clap::Args)]
-pub struct AlarmsArgs {}
+pub struct AlarmsArgs {
+    #[command(flatten)]
+    filter: TeamFilter,
+}
 
 /// Arguments of `ack`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AckArgs {
     /// The alarm, for example a120-0
-    #[arg(value_name = "ALARM")]
-    alarm: AlarmId,
+    #[arg(value_name = "ALARM", required_unless_present = "team")]
+    alarm: Option<AlarmId>,
+    /// Acknowledge the open alarms of this team instead
+    #[arg(long, value_name = "TEAM", value_parser = typed::name::<TeamName>, conflicts_with = "alarm")]
+    team: Option<TeamName>,
     /// Note, stored in the log
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
@@ -72,9 +88,8 @@ pub struct AckArgs {
 pub(crate) fn pending(args: &PendingArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     let mut asks: Vec<AskStatus> = block_on(reach.show("/v1/asks"))??;
-    if !args.all {
-        asks.retain(|ask| ask.left_ms.is_some());
-    }
+    let is_selected = args.filter.selection(&reach)?;
+    asks.retain(|ask| (args.all || ask.left_ms.is_some()) && is_selected(&ask.group));
     output(context.shared.json, &asks, || ask_table(&asks))?;
     reach.shown()
 }
@@ -142,7 +157,12 @@ async fn find(reach: &Reach, which: &str) -> Result<AskStatus, Failure> {
 pub(crate) fn approve(args: &ApproveArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     block_on(async {
-        let ask = find(&reach, &args.which).await?;
+        if let Some(name) = &args.team {
+            let answer =
+                Answer::Approve { wait: (!args.no_wait).then(|| Duration::from_secs(args.wait)) };
+            return team::answer(&reach, name, answer, &args.reason, context.shared.json).await;
+        }
+        let ask = find(&reach, args.which.as_deref().unwrap_or_default()).await?;
         let path = format!("/v1/asks/{}/approve", ask.id);
         reach.order(&path, &args.reason, &check_with("pending --all")).await?;
         if args.no_wait {
@@ -200,13 +220,7 @@ pub(crate) async fn until_switched(
     json: bool,
 ) -> Result<Exit, Failure> {
     let began = Instant::now();
-    let settled = |ask: &AskStatus| {
-        ask.switchover.is_some()
-            || ask.shift.is_some()
-            || ask.state == ApprovalState::Over
-            || ask.state == ApprovalState::Denied
-    };
-    let ask = until(reach, id, limit, settled).await?;
+    let ask = until_decided(reach, id, limit).await?;
     if let Some(shift) = ask.shift {
         return follow_shift(reach, id, shift, json).await;
     }
@@ -224,6 +238,21 @@ pub(crate) async fn until_switched(
         WaitOutcome::Yes(record) => switch::ended_of(reach, &record, json).await,
         WaitOutcome::NotYet => Err(not_yet(&switchover, limit)),
     }
+}
+
+/// Waits until a request has started a switchover or a shift, or has ended without one.
+pub(super) async fn until_decided(
+    reach: &Reach,
+    id: AskId,
+    limit: Duration,
+) -> Result<AskStatus, Failure> {
+    let is_decided = |ask: &AskStatus| {
+        ask.switchover.is_some()
+            || ask.shift.is_some()
+            || ask.state == ApprovalState::Over
+            || ask.state == ApprovalState::Denied
+    };
+    until(reach, id, limit, is_decided).await
 }
 
 /// Waits until a second operator has approved a fencing confirmation.
@@ -264,14 +293,14 @@ async fn until(
 
 /// Builds the error for an approval request that was denied or has ended. Its advice is `next`,
 /// followed by the `biplane explain` command for the group.
-fn not_approved(ask: AskStatus, next: &str) -> Failure {
+pub(super) fn not_approved(ask: AskStatus, next: &str) -> Failure {
     let AskStatus { id, state, why, answered, group, .. } = ask;
     let by = answered.map(|done| format!(" by {}", done.by)).unwrap_or_default();
     let why = why.map(|why| format!(": {}", printable(&why))).unwrap_or_default();
     Failure::failed(format!("{id} is {state}{by}{why}"), format!("{next}: biplane explain {group}"))
 }
 
-fn not_yet(what: &str, limit: Duration) -> Failure {
+pub(super) fn not_yet(what: &str, limit: Duration) -> Failure {
     Failure {
         exit: Exit::Unknown,
         what: format!("{what} has not ended after {} s", limit.as_secs()),
@@ -282,7 +311,11 @@ fn not_yet(what: &str, limit: Duration) -> Failure {
 pub(crate) fn deny(args: &DenyArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     block_on(async {
-        let ask = find(&reach, &args.which).await?;
+        if let Some(name) = &args.team {
+            return team::answer(&reach, name, Answer::Deny, &args.reason, context.shared.json)
+                .await;
+        }
+        let ask = find(&reach, args.which.as_deref().unwrap_or_default()).await?;
         let path = format!("/v1/asks/{}/deny", ask.id);
         reach.order(&path, &args.reason, &check_with("pending --all")).await?;
         print_decision(context, &ask, "denied")
@@ -295,10 +328,20 @@ fn print_decision(context: &Context, ask: &AskStatus, what: &str) -> Result<Exit
     Ok(Exit::Done)
 }
 
-pub(crate) fn alarms(_args: &AlarmsArgs, context: &Context) -> Result<Exit, Failure> {
+pub(crate) fn alarms(args: &AlarmsArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
-    let alarms: Vec<AlarmStatus> = block_on(reach.show("/v1/alarms"))??;
-    output(context.shared.json, &alarms, || alarm_table(&alarms))?;
+    let mut alarms: Vec<AlarmStatus> = block_on(reach.show("/v1/alarms"))??;
+    let mut footer = String::new();
+    if let Some(team) = &args.filter.team {
+        // Fails if the name is misspelt.
+        args.filter.selection(&reach).map(drop)?;
+        let general = alarms.iter().filter(|it| it.team.is_none() && it.group.is_none()).count();
+        if general > 0 {
+            footer = format!("{general} more about the cluster or its sites: `biplane alarms`\n");
+        }
+        alarms.retain(|alarm| alarm.team.as_ref() == Some(team));
+    }
+    output(context.shared.json, &alarms, || alarm_table(&alarms) + &footer)?;
     reach.shown()
 }
 
@@ -315,25 +358,29 @@ fn alarm_table(alarms: &[AlarmStatus]) -> String {
 
 pub(crate) fn acknowledge(args: &AckArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
+    let Some(id) = args.alarm else {
+        let name = args.team.as_ref().expect("clap requires a team without an alarm");
+        return block_on(team::acknowledge(&reach, name, &args.reason, context.shared.json))?;
+    };
     let open: Vec<AlarmStatus> = block_on(reach.client.get_json("/v1/alarms"))??;
-    let opens = open.iter().any(|alarm| alarm.id == args.alarm && alarm.kind == AlarmKind::Budget);
-    let path = format!("/v1/alarms/{}/ack", args.alarm);
+    let opens = open.iter().any(|alarm| alarm.id == id && alarm.kind == AlarmKind::Budget);
+    let path = format!("/v1/alarms/{id}/ack");
     block_on(reach.order(&path, &args.reason, &check_with("alarms")))??;
     if context.shared.json {
-        print_json(&serde_json::json!({ "alarm": args.alarm, "acknowledged": true }))?;
+        print_json(&serde_json::json!({ "alarm": id, "acknowledged": true }))?;
     } else {
         let then = if opens {
             "a new budget has started, and groups that waited for it can fail over automatically again"
         } else {
             "the alarm ends when its cause is gone"
         };
-        print(&format!("{} acknowledged: {then}\n", args.alarm));
+        print(&format!("{id} acknowledged: {then}\n"));
     }
     Ok(Exit::Done)
 }
 
 /// Returns the advice for a request whose outcome is unknown.
-fn check_with(list: &str) -> String {
+pub(super) fn check_with(list: &str) -> String {
     format!("`biplane {list}` shows it; it is safe to repeat the command")
 }
 

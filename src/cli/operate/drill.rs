@@ -20,6 +20,7 @@ use crate::output::render::{millis, printable};
 use crate::output::show;
 use crate::output::show::comparison::labelled;
 use crate::output::table::Table;
+use crate::team::TeamFilter;
 use crate::{Context, block_on, output, print, print_json, typed};
 
 /// Interval at which the command line polls a running drill.
@@ -155,8 +156,10 @@ pub struct ListArgs {
     #[arg(long, value_name = "GROUP", value_parser = typed::name::<GroupName>)]
     group: Option<GroupName>,
     /// Only the drills of whole planes. `--json` lists them only with this option
-    #[arg(long, conflicts_with = "group")]
+    #[arg(long, conflicts_with_all = ["group", "team"])]
     planes: bool,
+    #[command(flatten)]
+    filter: TeamFilter,
 }
 
 fn kind(text: &str) -> Result<DrillKind, String> {
@@ -212,8 +215,13 @@ pub(crate) fn run(command: DrillCommand, context: &Context) -> Result<Exit, Fail
         DrillCommand::List(args) => {
             let mut drills: Vec<Drill> = block_on(reach.show("/v1/drills"))??;
             drills.retain(|drill| args.group.as_ref().is_none_or(|group| drill.group == *group));
-            let of_planes =
-                if args.group.is_none() { block_on(site::all(&reach))? } else { Vec::new() };
+            let is_selected = args.filter.selection(&reach)?;
+            drills.retain(|drill| is_selected(&drill.group));
+            let of_planes = if args.group.is_none() && args.filter.team.is_none() {
+                block_on(site::all(&reach))?
+            } else {
+                Vec::new()
+            };
             if args.planes {
                 output(json, &of_planes, || site::table(&of_planes))?;
             } else {

@@ -5,11 +5,12 @@ use std::time::Duration;
 use biplane_api::{DrainBody, FreezeBody};
 use biplane_kernel::controller::Status;
 use biplane_kernel::ledger::RestrictionAuthor;
-use biplane_model::{GroupName, PlaneName, WallTime, whole_ms};
+use biplane_model::{GroupName, PlaneName, TeamName, WallTime, whole_ms};
 use serde::Serialize;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
+use crate::operate::team;
 use crate::output::render::duration;
 use crate::token::cluster_time;
 use crate::{Context, block_on, output, print, print_json, typed};
@@ -38,8 +39,11 @@ pub struct ThawArgs {
 #[derive(Clone, Debug, clap::Args)]
 struct GroupSelection {
     /// The group
-    #[arg(value_parser = typed::name::<GroupName>, required_unless_present = "all")]
+    #[arg(value_parser = typed::name::<GroupName>, required_unless_present_any = ["all", "team"])]
     group: Option<GroupName>,
+    /// All groups that this team has now
+    #[arg(long, value_name = "TEAM", value_parser = typed::name::<TeamName>, conflicts_with_all = ["group", "all"])]
+    team: Option<TeamName>,
     /// All groups that exist now
     #[arg(long, conflicts_with = "group")]
     all: bool,
@@ -122,6 +126,9 @@ pub(crate) fn freeze(args: FreezeArgs, context: &Context) -> Result<Exit, Failur
     let until = until(span, &format!("biplane thaw {}", whose.argument()));
     let confirmation = format!("{} frozen: no automatic switchovers {until}\n", whose.words());
     let body = FreezeBody { on: true, reason: whose.reason.clone(), for_ms: in_ms(span), abort };
+    if let Some(name) = &whose.team {
+        return set_for_team(name, &body, context);
+    }
     set(&whose.path(), &body, "", context)?;
     if !context.shared.json {
         let longer = span.and_then(|span| longer_freezes(&whose, span, context));
@@ -169,7 +176,15 @@ pub(crate) fn thaw(args: ThawArgs, context: &Context) -> Result<Exit, Failure> {
     let confirmation = format!("{} thawed\n", args.whose.words());
     let path = args.whose.path();
     let body = FreezeBody { on: false, reason: args.whose.reason, for_ms: None, abort: false };
-    set(&path, &body, &confirmation, context)
+    match &args.whose.team {
+        Some(name) => set_for_team(name, &body, context),
+        None => set(&path, &body, &confirmation, context),
+    }
+}
+
+fn set_for_team(name: &TeamName, body: &FreezeBody, context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    block_on(team::freeze(&reach, name, body, context.shared.json))?
 }
 
 pub(crate) fn drain(args: DrainArgs, context: &Context) -> Result<Exit, Failure> {

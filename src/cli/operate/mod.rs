@@ -10,3 +10,4 @@ pub(crate) mod remove_gateway;
 pub(crate) mod shift;
 pub mod switch;
 pub(crate) mod switchover;
+mod team;

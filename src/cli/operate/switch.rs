@@ -8,7 +8,9 @@ use biplane_api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
 use biplane_kernel::controller::{GroupStatus, OnLoss, Plan, SwitchKind, SwitchoverRecord};
 use biplane_kernel::switchover::{AcceptedLoss, State, Step};
 use biplane_model::bits::hex;
-use biplane_model::{Epoch, GroupName, PlaneName, ReasonKind, RuleName, VerificationResult};
+use biplane_model::{
+    Epoch, GroupName, PlaneName, ReasonKind, RuleName, TeamName, VerificationResult,
+};
 use biplane_runtime::clock::Clock;
 use serde::Serialize;
 
@@ -16,6 +18,7 @@ use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::operate::approvals;
 use crate::operate::follow::{self, WaitOutcome};
+use crate::operate::team::{self, TeamSwitch};
 use crate::output::{render, show};
 use crate::{Context, block_on, output, print, print_json, typed};
 
@@ -26,9 +29,13 @@ const WAIT: u64 = 60;
 #[derive(Clone, Debug, clap::Args)]
 pub struct SwitchArgs {
     /// The group to switch
-    #[arg(value_parser = typed::name::<GroupName>)]
-    group: GroupName,
-    /// Target plane. Required with `--forced` [default: the other plane]
+    #[arg(value_parser = typed::name::<GroupName>, required_unless_present = "team")]
+    group: Option<GroupName>,
+    /// Switch all groups of this team instead
+    #[arg(long, value_name = "TEAM", value_parser = typed::name::<TeamName>, requires = "to",
+        conflicts_with_all = ["group", "accept_loss", "certify_fenced", "epoch", "key"])]
+    team: Option<TeamName>,
+    /// Target plane. Required with `--forced` and `--team` [default: the other plane]
     #[arg(long, value_name = "PLANE", value_parser = typed::name::<PlaneName>)]
     to: Option<PlaneName>,
     /// Switch without prechecks. The record lists what was skipped
@@ -84,10 +91,33 @@ struct Started<'a> {
 /// Starts the switchover, follows it and reports the result.
 pub(crate) fn run(args: SwitchArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
+    let Some(group) = args.group.clone() else { return switch_team(&args, context, &reach) };
     match args.certify_fenced.clone() {
-        Some(plane) => block_on(certify(args, plane, context, &reach))?,
-        None => block_on(switch(args, context, &reach))?,
+        Some(plane) => block_on(certify(args, group, plane, context, &reach))?,
+        None => block_on(switch(args, &group, context, &reach))?,
     }
+}
+
+impl SwitchArgs {
+    fn body(&self, epoch: Option<Epoch>) -> SwitchBody {
+        SwitchBody {
+            to: self.to.clone(),
+            kind: if self.forced { SwitchKind::Forced } else { SwitchKind::Planned },
+            dry_run: self.dry_run,
+            epoch,
+            accept_loss: self.accept_loss.map(|loss| loss.to_string()),
+            overrides: self.overrides.iter().cloned().collect(),
+            reason: self.reason.clone(),
+        }
+    }
+}
+
+fn switch_team(args: &SwitchArgs, context: &Context, reach: &Reach) -> Result<Exit, Failure> {
+    let (name, to) =
+        args.team.as_ref().zip(args.to.clone()).expect("clap requires both without a group");
+    let wait = (!args.no_wait).then(|| Duration::from_secs(args.wait.unwrap_or(WAIT)));
+    let wish = TeamSwitch { to, body: args.body(None), with_approval: args.with_approval, wait };
+    block_on(team::switch(reach, name, &wish, context.shared.json))?
 }
 
 /// Returns the plane that must be fenced before the group can continue, if any.
@@ -100,11 +130,12 @@ async fn fenced_plane(reach: &Reach, group: &GroupName) -> Option<PlaneName> {
 /// `--no-wait` is given.
 async fn certify(
     args: SwitchArgs,
+    group: GroupName,
     plane: PlaneName,
     context: &Context,
     reach: &Reach,
 ) -> Result<Exit, Failure> {
-    let SwitchArgs { group, fence, reason, no_wait, wait, .. } = args;
+    let SwitchArgs { fence, reason, no_wait, wait, .. } = args;
     let path = format!("/v1/groups/{group}/certify-fenced");
     let body = CertifyBody { plane: plane.clone(), fence, reason };
     let sent = reach.client.post_json::<_, AskedBody>(&path, &body, None).await;
@@ -139,20 +170,16 @@ async fn certify(
     Ok(Exit::Done)
 }
 
-async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Exit, Failure> {
-    let path = format!("/v1/groups/{}/switch", args.group);
+async fn switch(
+    args: SwitchArgs,
+    group: &GroupName,
+    context: &Context,
+    reach: &Reach,
+) -> Result<Exit, Failure> {
+    let path = format!("/v1/groups/{group}/switch");
     let json = context.shared.json;
-    let epoch = expected_epoch(&args, reach, json).await?;
+    let body = args.body(expected_epoch(&args, group, reach, json).await?);
     let key = args.key.unwrap_or_else(fresh_key);
-    let body = SwitchBody {
-        to: args.to,
-        kind: if args.forced { SwitchKind::Forced } else { SwitchKind::Planned },
-        dry_run: args.dry_run,
-        epoch,
-        accept_loss: args.accept_loss.map(|loss| loss.to_string()),
-        overrides: args.overrides.into_iter().collect(),
-        reason: args.reason,
-    };
     if args.dry_run {
         let plan: ApiResponse<Plan> = reach.client.post_json(&path, &body, None).await?;
         output(json, &plan.body, || show::plan(&plan.body))?;
@@ -160,7 +187,7 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
     }
     if args.with_approval {
         let limit = args.wait.map(Duration::from_secs);
-        return propose(reach, &args.group, (&body, &key), limit, json).await;
+        return propose(reach, group, (&body, &key), limit, json).await;
     }
     let answer: ApiResponse<AcceptedBody> = reach
         .client
@@ -224,6 +251,7 @@ fn is_waking(record: &SwitchoverRecord) -> bool {
 /// `--epoch`, or else that of the current route.
 async fn expected_epoch(
     args: &SwitchArgs,
+    group: &GroupName,
     reach: &Reach,
     json: bool,
 ) -> Result<Option<Epoch>, Failure> {
@@ -233,12 +261,11 @@ async fn expected_epoch(
         return Err(Failure::usage(
             "--forced does not check the target, so it needs --to PLANE",
             format!(
-                "biplane switch {} --to PLANE --forced; `biplane status` lists the planes",
-                args.group
+                "biplane switch {group} --to PLANE --forced; `biplane status` lists the planes"
             ),
         ));
     }
-    let before = group_now(reach, &args.group).await?;
+    let before = group_now(reach, group).await?;
     // With `--key`, the command may be a retry of the unfinished switchover. The cluster recognises
     // a retry, so do not refuse it here.
     if args.to.is_none()
@@ -377,7 +404,7 @@ pub(super) fn warn(json: bool, warnings: &[String]) {
 }
 
 /// Generates a random idempotency key.
-fn fresh_key() -> String {
+pub(super) fn fresh_key() -> String {
     hex(&Clock.entropy()[..16])
 }
 
@@ -415,38 +442,35 @@ pub(crate) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failu
     if json {
         print_json(record)?;
     }
-    let SwitchoverRecord { id, state, outcome, group, to, .. } = record;
-    let verification = record.impact.verification.as_ref();
-    if *state == State::Done {
-        if verification.is_some_and(|it| it.is_broken()) {
-            let next =
-                format!("the route stays on {to}; `biplane ready {group}` says what to repair");
-            return Err(Failure::failed(
-                format!("switchover {id}: {}", render::printable(outcome)),
-                next,
-            ));
+    check_done(record)?;
+    if !json {
+        let SwitchoverRecord { group, to, .. } = record;
+        let epoch = record.epoch.map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
+        print(&format!("{group} is on {to}{epoch}\n"));
+        if let Some(data) = &record.handover.data {
+            print(&show::comparison::labelled("data lost", &show::database::loss(data)));
         }
-        if !json {
-            let epoch = record.epoch.map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
-            print(&format!("{group} is on {to}{epoch}\n"));
-            if let Some(data) = &record.handover.data {
-                print(&show::comparison::labelled("data lost", &show::database::loss(data)));
-            }
-            if let Some(found) =
-                verification.filter(|it| it.result == VerificationResult::Unverified)
-            {
-                print(&format!(
-                    "route changed, not verified\n{}",
-                    show::readiness::unproven(found)
-                ));
-            }
+        let verification = record.impact.verification.as_ref();
+        if let Some(found) = verification.filter(|it| it.result == VerificationResult::Unverified) {
+            print(&format!("route changed, not verified\n{}", show::readiness::unproven(found)));
         }
-        return Ok(Exit::Done);
     }
-    Err(Failure::failed(
-        format!("switchover {id} ended {state}: {}", render::printable(outcome)),
-        advice_after_failure(record),
-    ))
+    Ok(Exit::Done)
+}
+
+/// Fails unless an ended switchover has moved the group, and no path to it is broken.
+pub(super) fn check_done(record: &SwitchoverRecord) -> Result<(), Failure> {
+    let SwitchoverRecord { id, state, outcome, group, to, .. } = record;
+    let outcome = render::printable(outcome);
+    if *state != State::Done {
+        let what = format!("switchover {id} ended {state}: {outcome}");
+        return Err(Failure::failed(what, advice_after_failure(record)));
+    }
+    if record.impact.verification.as_ref().is_some_and(|it| it.is_broken()) {
+        let next = format!("the route stays on {to}; `biplane ready {group}` says what to repair");
+        return Err(Failure::failed(format!("switchover {id}: {outcome}"), next));
+    }
+    Ok(())
 }
 
 /// Returns what an operator can do about a switchover that has not succeeded, the most useful first.

@@ -8,6 +8,7 @@ use biplane_model::{GroupName, SwitchoverId};
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::show;
+use crate::team::TeamFilter;
 use crate::{Context, block_on, output, typed};
 
 /// Commands on a switchover.
@@ -33,6 +34,8 @@ pub struct ListArgs {
     /// Only the switchovers of this group
     #[arg(value_parser = typed::name::<GroupName>)]
     group: Option<GroupName>,
+    #[command(flatten)]
+    filter: TeamFilter,
     /// Maximum number of switchovers
     #[arg(long, value_name = "N", default_value_t = 20)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..))]
@@ -78,9 +81,12 @@ pub(crate) fn run(command: SwitchoverCommand, context: &Context) -> Result<Exit,
 fn list(args: &ListArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     let group = args.group.as_ref().map(|group| format!("&group={group}")).unwrap_or_default();
+    let team = args.filter.team.as_ref().map(|team| format!("&team={team}")).unwrap_or_default();
+    // Fails if the team is misspelt.
+    args.filter.selection(&reach).map(drop)?;
     let limit = usize::from(args.limit);
     // One more, to learn whether older ones exist.
-    let path = format!("/v1/switchovers?limit={}{group}", limit + 1);
+    let path = format!("/v1/switchovers?limit={}{group}{team}", limit + 1);
     let mut records: Vec<SwitchoverRecord> = block_on(reach.show(&path))??;
     if let Some(group) = args.group.as_ref().filter(|_| records.is_empty()) {
         // Fails if the name is misspelt.

@@ -116,7 +116,7 @@ pub fn init(options: &InitOptions) -> Result<InitReport, InitError> {
 }
 
 /// Like [`init`], with `more_tokens` as further lines of each token file.
-pub(super) fn init_with_tokens(
+pub(crate) fn init_with_tokens(
     options: &InitOptions,
     more_tokens: &str,
 ) -> Result<InitReport, InitError> {

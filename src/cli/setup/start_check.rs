@@ -191,6 +191,12 @@ fn of_oidc(source: &Source<'_>, settings: &NodeSettings, cluster: Option<&Cluste
         for group in grant.groups.iter().filter(|group| !cluster.groups.contains_key(*group)) {
             warn(&["oidc", "roles", value], &format!("{file} has no group `{group}`: correct it"));
         }
+        for team in grant.teams.iter().filter(|it| !cluster.teams().contains(it)) {
+            warn(
+                &["oidc", "roles", value],
+                &format!("no group in {file} has the team `{team}`: correct it"),
+            );
+        }
     }
     for name in oidc.consoles.keys().filter(|name| !serves(name)) {
         let why = format!("{file} has no controller `{name}` with an API: correct the name");

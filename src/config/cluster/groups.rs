@@ -7,7 +7,7 @@ use biplane_kernel::health::Check;
 use biplane_kernel::ledger::{
     Budget, FlapLimit, Group, Mode, OutWhen, Policy, Timing, WhenBothDown,
 };
-use biplane_model::{GroupName, OnSwitch, PlaneName, ServiceName};
+use biplane_model::{GroupName, OnSwitch, PlaneName, ServiceName, TeamName};
 
 use super::super::limits;
 use super::super::reader::{Placed, Section};
@@ -105,6 +105,8 @@ fn read_group(
     let shared = read_shared(section, services, &controllers);
     let split = split::read(section, planes);
     let affinity = split::read_affinity(section, planes);
+    let team =
+        section.parsed_or_none("team", "the name of the team that owns the group", TeamName::new);
     let two_persons = section.boolean("two_persons", false);
     Some(Group {
         services: controllers.sound,
@@ -123,6 +125,7 @@ fn read_group(
         renamed_from: None,
         database: database.map(Box::new),
         follows: None,
+        team,
     })
 }
 

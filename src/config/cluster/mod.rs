@@ -133,7 +133,7 @@ fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
     let zones = zones::read(top, known, &defaults);
     let routes = read_routes(top, known, &defaults, timing.as_ref());
     let references = read_references(top);
-    let notify = notify::read(top);
+    let notify = notify::read(top, &groups);
     let devices = devices::read(top, &groups);
     let freezes = freezes::read(top, &groups);
     let rules = rules::read(top, known, &groups);

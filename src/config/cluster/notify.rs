@@ -1,16 +1,17 @@
 //! Parses `[notify]`: the receivers of alarms.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::ledger::{Cluster, Format, Notify, NotifyKind};
+use biplane_kernel::ledger::{Audience, Cluster, Format, Notify, NotifyKind, Severity};
 use biplane_model::template::check as check_template;
-use biplane_model::{Endpoint, NotifyName, SiteName, Url};
+use biplane_model::{Endpoint, NotifyName, SiteName, TeamName, Url, nearest};
 
 use super::super::limits;
 use super::super::reader::Section;
+use super::groups::{Groups, read_group_list};
 use super::named_sections;
 
-pub(super) fn read(top: &Section<'_>) -> BTreeMap<NotifyName, Notify> {
+pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<NotifyName, Notify> {
     let mut all = BTreeMap::new();
     for (name, section) in named_sections(top, "notify", NotifyName::new) {
         let webhook = section.parsed_or_none("webhook", "the URL of a webhook", |text| {
@@ -45,9 +46,13 @@ pub(super) fn read(top: &Section<'_>) -> BTreeMap<NotifyName, Notify> {
         let write = "the URL of the console, for example \"https://biplane.example.com\"";
         let console = section.parsed_or_none("console", write, console_url);
         let site = section.parsed_or_none("site", "the name of its site", SiteName::new);
+        let audience = read_audience(&section, groups);
         section.finish();
         if let Some(kind) = kind {
-            all.insert(name.value, Notify { kind, format, timeout, alive, console, site });
+            all.insert(
+                name.value,
+                Notify { kind, format, timeout, alive, console, site, audience },
+            );
         }
     }
     if u64::try_from(all.len()).is_ok_and(|count| count > limits::NOTIFIED.max) {
@@ -57,9 +62,70 @@ pub(super) fn read(top: &Section<'_>) -> BTreeMap<NotifyName, Notify> {
     all
 }
 
-/// Returns notes on chats that work, but probably not as intended.
+fn read_audience(section: &Section<'_>, groups: &Groups) -> Audience {
+    let severity = section.parsed_or_none("severity", "\"page\" or \"ticket\"", |text| {
+        Severity::from_name(text).ok_or_else(|| format!("`{text}` is not a severity"))
+    });
+    for key in
+        ["teams", "groups"].into_iter().filter(|key| section.has(key) && section.is_empty(key))
+    {
+        let write = format!("list the {key}, or remove this key");
+        section.fault(&section.place_of(key), key, "is empty".to_owned(), &write);
+    }
+    Audience {
+        teams: read_teams(section, groups),
+        groups: read_group_list(section, "groups", groups),
+        severity,
+    }
+}
+
+fn read_teams(section: &Section<'_>, groups: &Groups) -> BTreeSet<TeamName> {
+    let known = || groups.sound.values().filter_map(|group| group.value.team.as_ref());
+    let mut teams = BTreeSet::new();
+    for item in section.list("teams", "a list of teams, for example [\"pay\"]") {
+        if let Some(team) = known().find(|team| team.as_str() == item.value) {
+            teams.insert(team.clone());
+        } else if groups.faulty.is_empty() {
+            let write = nearest(&item.value, known().map(TeamName::as_str)).map_or_else(
+                || "write `team` in the tables of its groups".to_owned(),
+                |near| format!("did you mean `{near}`?"),
+            );
+            section.fault(
+                &item.place,
+                "teams",
+                format!("no group has the team `{}`", item.value),
+                &write,
+            );
+        }
+    }
+    teams
+}
+
+/// Returns notes on pages that no receiver gets.
+fn notes_on_gaps(cluster: &Cluster) -> Vec<String> {
+    let all = cluster.notify.values().map(|it| &it.audience);
+    let paging: Vec<&Audience> = all.filter(|it| it.takes(Severity::Page)).collect();
+    if cluster.notify.is_empty() || paging.iter().any(|it| !it.is_limited()) {
+        return Vec::new();
+    }
+    let mut notes = vec![
+        "no receiver gets the pages about controllers, gateways and sites: add one without `teams`, `groups` and `severity`".to_owned(),
+    ];
+    let mut untold =
+        cluster.groups.keys().filter(|group| !paging.iter().any(|it| it.serves(cluster, group)));
+    if let Some(first) = untold.next() {
+        let more = Some(untold.count())
+            .filter(|it| *it > 0)
+            .map(|it| format!(" and {it} more"))
+            .unwrap_or_default();
+        notes.push(format!("no receiver gets the pages of group {first}{more}"));
+    }
+    notes
+}
+
+/// Returns notes on receivers that work, but probably not as intended.
 pub(super) fn notes(cluster: &Cluster) -> Vec<String> {
-    let mut notes = Vec::new();
+    let mut notes = notes_on_gaps(cluster);
     for (name, notify) in &cluster.notify {
         let (NotifyKind::Webhook { url }, Some(chat)) = (&notify.kind, notify.chat()) else {
             continue;

@@ -66,6 +66,27 @@ export function approve(ask) {
   });
 }
 
+/** Approves the failovers that the cluster has requested for a team. Other requests need a look of their own. */
+export function approveAll(team) {
+  const { asks, counts } = live.overview;
+  const failovers = asks.map(it => it.ask).filter(it => !it.certifies && !it.proposed_by && !it.steps);
+  const words = `${failovers.length === counts.asks ? "all " : ""}${count(failovers.length, "group")}`;
+  return failovers.length > 1 && {
+    groups: failovers.map(it => it.group), verb: `Fail over ${words}`, main: true, title: `Fail over ${words} of team ${team}?`,
+    effects: [
+      ...failovers.map(it => `${it.group} to ${it.to}: ${it.cause}.${it.data_loss ? ` Data: ${it.data_loss}.` : ""}`),
+      "The observers vote once more. A group whose active plane has recovered does not move.",
+    ],
+    run: async ({ reason }) => {
+      const sent = await Promise.allSettled(failovers.map(it => send({ path: `/v1/asks/${it.id}/approve`, body: { reason } })));
+      const failed = failovers.filter((_, at) => sent[at].reason).map(it => it.group);
+      if (failed.length > 0) throw new Error(`Not known to be approved: ${failed.join(", ")}. ${sent.find(it => it.reason).reason.message}`);
+    },
+    command: ({ reason }) => commandLine(["approve"], { team, reason }),
+    done: () => "Approved. Biplane checks the other plane again, then moves the groups.",
+  };
+}
+
 export function deny(ask, plane) {
   const { id, group } = ask;
   return simple(`/v1/asks/${id}/deny`, ["deny", id], "The request is denied.", {
@@ -76,13 +97,13 @@ export function deny(ask, plane) {
   });
 }
 
-export function acknowledge({ id, kind, group, text }) {
+export function acknowledge({ id, kind, group, team, text }) {
   const effects = {
     budget: "This also lets groups fail over automatically again.",
     unstable: "This also accepts the plane as a failover target again.",
   };
   return simple(`/v1/alarms/${id}/ack`, ["ack", id], "The alarm is acknowledged.", {
-    group, verb: "Acknowledge", about: `alarm ${id}`, title: "Acknowledge this alarm?",
+    group, team, verb: "Acknowledge", about: `alarm ${id}`, title: "Acknowledge this alarm?",
     effects: [text, "Others will see that you are looking after it.", effects[kind]],
   });
 }

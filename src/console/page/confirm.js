@@ -3,11 +3,13 @@
 // An action has:
 //   title, verb     the question, and the words of the button that answers it; verbFor(v) if fields change those
 //   group | role    who may: an operator of this group; or "operator" of all groups, or "admin"
+//   groups, team    the groups of an action on several; the team whose operators may take it too
 //   proposes        true if it only requests approval of a planned switch, which a proposer may do too
 //   barred()        why it is not possible now, if that is known
 //   fields          [{ name, label, hint, value, type, options, more }]; every action but a `plain` one also has a reason
 //   effects         what it does, in sentences
 //   request(v, p)   its request, for the values of the fields and the plan; it throws if a value is wrong
+//   run(v)          instead of `request`, for an action that sends several requests, which are safe to repeat
 //   plan(v)         its dry run: { basis, steps, obstacles, warnings }. The basis is the epoch or version that it holds for
 //   typed(v)        the name that must be typed, for actions that can lose traffic or data
 //   command(v, p)   its command line
@@ -16,7 +18,7 @@
 import { send } from "./api.js";
 import { h } from "./dom.js";
 import { stop } from "./format.js";
-import { endsLogin, isLive, live, redraw, showsOldAnswer } from "./live.js";
+import { endsLogin, isLimited, isLive, live, redraw, showsOldAnswer } from "./live.js";
 import { prose } from "./parts.js";
 
 /**
@@ -24,13 +26,16 @@ import { prose } from "./parts.js";
  * decides; this check only spares the user a refused request.
  */
 export function whyNot(action) {
-  const { name, role, groups } = live.who;
+  const { name, role, groups, teams } = live.who;
   if (!isLive()) return "The page is not live, so actions are off.";
   if (!live.overview.quorum) return "There is no quorum, so nothing can be changed.";
   const acts = role === "operator" || role === "admin" || (role === "proposer" && action.proposes);
   if (!acts) return `${name} is a ${role}. Ask ${action.role === "admin" ? "an admin" : "an operator"} to do this.`;
   if (action.role === "admin" && role !== "admin") return "Only an admin can do this.";
-  if (groups.length && !groups.includes(action.group)) return `${name} can act only on ${groups.join(", ")}.`;
+  const isOwn = action.team && teams?.includes(action.team);
+  if (isLimited() && !isOwn && !(action.groups ?? [action.group]).every(it => groups.includes(it))) {
+    return `${name} can act only on ${groups.join(", ") || "groups of its team"}.`;
+  }
   if (showsOldAnswer()) return "This view could not be refreshed, so actions are off.";
   return action.barred?.();
 }
@@ -115,9 +120,8 @@ async function submit(state) {
   redraw();
   try {
     // After an unknown outcome the same request is sent again with the same key, so it runs only once.
-    const request = state.unsure ?? { ...(await action.request(values, state.plan)), key: crypto.randomUUID() };
-    state.unsure = request;
-    const done = action.done(await send(request), values);
+    if (!action.run) state.unsure ??= { ...(await action.request(values, state.plan)), key: crypto.randomUUID() };
+    const done = action.done(await (action.run ? action.run(values) : send(state.unsure)), values);
     if (current === state) document.querySelector("dialog")?.close();
     tell(done.message ?? done);
     if (done.go) location.hash = done.go;

@@ -1,7 +1,7 @@
 // The state of the cluster in words: one sentence for what matters most, and one line for the rest.
 
 import { count } from "./format.js";
-import { isCurrent, live } from "./live.js";
+import { isCurrent, live, shownTeam } from "./live.js";
 import { condition } from "./parts.js";
 import { isBroken } from "./ready.js";
 import { brokenPaths, groupsOn, isAllDown, pathWords, pathsInUse, planesWithTotals, sites } from "./states.js";
@@ -83,7 +83,8 @@ export function headline() {
   const failing = groups.find(it => isFailingNow(it.users));
   if (failing) return ["warn", "warn", `Requests of ${failing.name} are failing`];
   if (counts.groups === 0) return ["soft", "idle", "The cluster has no groups yet"];
-  return ["fine", "up", counts.groups === 1 ? `${groups[0].name} is healthy` : `All ${count(counts.groups, "group")} are healthy`];
+  return ["fine", "up", counts.groups === 1 ? `${groups[0].name} is healthy`
+    : `All ${count(counts.groups, "group")}${shownTeam() && ` of team ${shownTeam()}`} are healthy`];
 }
 
 /** The next step in an emergency for which the page has no button. */

@@ -4,7 +4,7 @@ import { query } from "./api.js";
 import { field } from "./confirm.js";
 import { h } from "./dom.js";
 import { moment, span } from "./format.js";
-import { live, read, redraw } from "./live.js";
+import { live, read, redraw, shownTeam } from "./live.js";
 import { outageTable } from "./outage.js";
 import { bad, good, groupLink, heading, loaded, moving, section, switchoverLink, table } from "./parts.js";
 import { againstGoal, hasEnded, isOutage, stages } from "./switchover.js";
@@ -47,7 +47,7 @@ export function historyView() {
     Object.assign(filter, values);
     redraw();
   };
-  const list = (title, path, draw) => section(title, loaded(read(query(path, filter)), records => [
+  const list = (title, path, draw) => section(title, loaded(read(query(path, { ...filter, team: shownTeam() })), records => [
     records.length === 0 && filter.search ? h("p.soft", "None of a group with such a name.") : draw(records),
     records.length === filter.limit && h("div.actions",
       h("button", { type: "button", onclick: () => change({ limit: filter.limit * 2 }) }, "Show older ones")),

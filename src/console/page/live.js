@@ -14,7 +14,10 @@ export const live = {
   who: undefined,
   /** Whether a logout request is in flight. */
   leaving: false,
+  /** The overview, of the selected team if there is one. */
   overview: null,
+  /** The selected team; empty for all groups. */
+  team: "",
   tick: null,
   /** The number of overviews received so far. */
   changes: 0,
@@ -50,14 +53,19 @@ export const isCurrent = () => isLive() && live.overview.quorum;
 /** Returns the time by the controller's clock, which may differ from the browser's. */
 export const now = () => live.tick.now + silence();
 
+/** Whether the user may act only on some groups. */
+export const isLimited = () => live.who.groups.length > 0 || !!live.who.teams;
+
 export function loggedIn(who) {
-  Object.assign(live, { who, refusal: "" });
+  const team = who.name === live.who?.name ? live.team : who.teams?.length === 1 ? who.teams[0] : "";
+  Object.assign(live, { who, team, refusal: "" });
   follow();
   redraw();
 }
 
 export function loggedOut(why = "") {
   Object.assign(live, { who: null, overview: null, heard: -Infinity, refusal: why });
+  newest = part = null;
   connection?.abort();
   redraw();
 }
@@ -89,6 +97,44 @@ export function endsLogin(error) {
   return true;
 }
 
+/** The last overview of all groups, with its tick. */
+let newest = null;
+/** The selected team's part of an overview: `{ of, team, overview }`. */
+let part = null;
+let fetchingPart = false;
+
+export function selectTeam(team) {
+  live.team = team;
+  show();
+}
+
+/** Returns the selected team, unless it has no group any more. The wall shows all groups. */
+export const shownTeam = () => (location.hash !== "#/wall" && newest?.overview.teams?.includes(live.team) ? live.team : "");
+
+/** Shows the newest overview. A team's part is fetched first, because the stream's short lists may lack its groups. */
+async function show() {
+  const [shown, team] = [newest, shownTeam()];
+  if (!shown || !live.who || live.leaving || fetchingPart) return;
+  if (team && (part?.of !== shown.overview || part.team !== team)) {
+    fetchingPart = true;
+    const overview = await get(query("/v1/overview", { team, stale: true })).catch(error => void endsLogin(error));
+    fetchingPart = false;
+    if (!overview || !live.who) return;
+    part = { of: shown.overview, team, overview };
+  }
+  const overview = team ? part.overview : shown.overview;
+  if (isLimited() && live.overview && overview.config_version !== live.overview.config_version) {
+    // The groups of a team, and their names, come from the configuration.
+    get("/v1/whoami").then(who => live.who && loggedIn(who), endsLogin);
+  }
+  live.changes += overview === live.overview ? 0 : 1;
+  Object.assign(live, { overview, tick: shown.tick, heard: shown.heard, refusal: "" });
+  redraw();
+  if (shown !== newest || team !== shownTeam()) show();
+}
+
+window.addEventListener("hashchange", show);
+
 let connection = null;
 
 /**
@@ -106,9 +152,8 @@ async function follow() {
       if (name !== "tick" || own.signal.aborted) return;
       clearTimeout(watchdog);
       watchdog = setTimeout(() => own.abort(), SILENT);
-      live.changes += overview === live.overview ? 0 : 1;
-      Object.assign(live, { overview, tick: data, heard: performance.now(), refusal: "" });
-      redraw();
+      newest = { overview, tick: data, heard: performance.now() };
+      show();
     });
   } catch (error) {
     if (error.status && !endsLogin(error)) live.refusal = error.message;

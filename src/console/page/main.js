@@ -8,7 +8,7 @@ import { localClock, seconds } from "./format.js";
 import { groupView } from "./group.js";
 import { historyView } from "./history.js";
 import { icon } from "./icons.js";
-import { isCurrent, isLive, live, onRedraw, redraw, silence } from "./live.js";
+import { isCurrent, isLive, live, onRedraw, redraw, selectTeam, shownTeam, silence } from "./live.js";
 import { logOut, loginView, renew, start } from "./login.js";
 import { groupsView, nowView } from "./now.js";
 import { outageView } from "./outage.js";
@@ -47,6 +47,12 @@ function navigation(tab) {
     h("a.to-wall", { href: "#/wall" }, icon("wall"), "Wall view"));
 }
 
+function teamChoice() {
+  const { teams } = live.overview;
+  return teams && h("select", { name: "team", "aria-label": "Team", value: shownTeam(), oninput: ({ target }) => selectTeam(target.value) },
+    h("option", { value: "" }, "All teams"), teams.map(team => h("option", { value: team }, `Team ${team}`)));
+}
+
 function top() {
   const { cluster, members, quorum } = live.overview;
   const voters = members.filter(it => it.kind !== "observer");
@@ -55,6 +61,7 @@ function top() {
   return h("header.top", h("div",
     h("a.skip", { href: "#/", onclick: skip }, "Skip to the content"),
     h("b.name", cluster || "Biplane"),
+    teamChoice(),
     h("p.fresh.small", isLive() ? (quorum ? good("Live") : bad("No quorum")) : bad("Not live"), " ", localClock(live.tick.now),
       h("span.soft", isLive() && `${reached} of ${voters.length} controllers · `, live.who.name))));
 }

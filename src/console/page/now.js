@@ -1,6 +1,6 @@
 // The Now view: decisions that wait for a person, the picture, running operations, and the groups. Also the list of all groups.
 
-import { acknowledge, approve, deny } from "./actions.js";
+import { acknowledge, approve, approveAll, deny } from "./actions.js";
 import { query } from "./api.js";
 import { advised, findingCard } from "./compare.js";
 import { buttons, field } from "./confirm.js";
@@ -8,7 +8,7 @@ import { databaseRole } from "./database.js";
 import { h } from "./dom.js";
 import { count, seconds, stop } from "./format.js";
 import { headline, nextStep, question, totals, whereabouts } from "./headline.js";
-import { isCurrent, live, now, read, redraw } from "./live.js";
+import { isCurrent, live, now, read, redraw, shownTeam } from "./live.js";
 import {
   ago, groupLink, heading, loaded, marked, moving, planeState, planes, prose, section, switchoverLink, table, timeline, usersTag, when,
 } from "./parts.js";
@@ -73,7 +73,7 @@ function doing(row) {
 function groupTable(rows) {
   const names = live.overview.planes.map(plane => plane.name);
   return h("div.groups", table(["Group", ...names, "State"], rows, row => row.name, row => [
-    groupLink(row.name),
+    [groupLink(row.name), row.team && !shownTeam() && h("span.small.soft", ` ${row.team}`)],
     ...names.map(name => [planeState(row.health[name]), " ", usersTag(row, name), databaseRole(row, name)]),
     doing(row),
   ], "No group matches."));
@@ -120,6 +120,7 @@ export function nowView() {
     h("div.board",
       h("div.stack.wide.decisions",
         advice && h("p.notice", h("b", "Next step: "), prose(advice)),
+        shownTeam() && buttons(approveAll(shownTeam())),
         asks.map(askCard),
         counts.asks > asks.length && h("p", `${counts.asks - asks.length} more requests follow when these are answered.`),
         switchovers.filter(needsPerson).map(card)),
@@ -146,7 +147,7 @@ export function groupsView() {
     Object.assign(page, change);
     redraw();
   };
-  const found = page.search.trim() || page.skip ? read(query("/v1/overview", page)) : { data: live.overview };
+  const found = page.search.trim() || page.skip ? read(query("/v1/overview", { ...page, team: shownTeam() })) : { data: live.overview };
   return [
     heading("Groups", totals()),
     h("div.filters", { role: "search" },

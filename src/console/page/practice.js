@@ -6,7 +6,7 @@ import { eventCharts } from "./chart.js";
 import { buttons, field, open, whyNot } from "./confirm.js";
 import { h } from "./dom.js";
 import { clock, day, moment, span, stop } from "./format.js";
-import { live, now, read, redraw } from "./live.js";
+import { live, now, read, redraw, shownTeam } from "./live.js";
 import {
   ago, bad, good, groupLink, heading, loaded, marked, moving, prose, section, switchoverLink, table, timeline,
 } from "./parts.js";
@@ -176,7 +176,8 @@ function drillView(id) {
 /** Renders all practice, or the drill with this id. */
 export function practiceView(id) {
   if (id) return drillView(id);
-  const [due, drills, shifts] = ["/v1/overview?order=drill", "/v1/drills?limit=300", "/v1/shifts?limit=100"].map(path => read(path));
+  const [due, drills, shifts] = ["/v1/overview?order=drill", "/v1/drills?limit=300", "/v1/shifts?limit=100"]
+    .map(path => read(query(path, { team: shownTeam() })));
   const ofPlanes = siteDrills();
   const running = list => (list.data ?? []).filter(it => it.state !== "ended");
   const runs = [...(drills.data ?? []), ...(shifts.data ?? [])].sort((one, other) => other.began.at - one.began.at);

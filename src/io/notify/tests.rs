@@ -24,6 +24,7 @@ fn told(kind: NotifyKind) -> Notification {
         alive: None,
         console: None,
         site: None,
+        audience: Default::default(),
     };
     Notification { target: name(), settings, id, body: r#"{"phase":"raised"}"#.to_owned() }
 }

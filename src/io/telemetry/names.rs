@@ -162,6 +162,10 @@ metrics_table! {
         "1 while the group has no successful drill within that time.";
     GROUP_READY = "biplane_group_ready", Gauge, "bool", "group",
         "1 while the group could fail over now. `biplane ready GROUP` says why not.";
+    GROUP_TEAM = "biplane_group_team", Gauge, "bool", "group, team",
+        "1 for the team that owns the group. Join it to other metrics by `group`.";
+    TEAM_ALARMS = "biplane_team_alarms", Gauge, "alarms", "team, kind",
+        "Open alarms of a team. Absent or NaN while it has none of that kind.";
     GROUP_UNPROVEN = "biplane_group_unproven_checks", Gauge, "checks", "group",
         "Readiness checks of the group for which Biplane has no evidence.";
     RULESET = "biplane_ruleset", Gauge, "ruleset", "",

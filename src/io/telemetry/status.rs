@@ -10,9 +10,9 @@ use biplane_model::{DatabaseRole, HealthState};
 
 use super::names::{
     ACTIVE_PLANE, ALARMS, APPLIED_INDEX, CERTIFICATE_DAYS, CLOCK_DIFFERENCE, DATABASE_GUARANTEE,
-    DATABASE_ROLE, DRILL_COVERAGE, DRILL_OVERDUE, DRILLED, GROUP_READY, GROUP_UNPROVEN, LAG,
-    LEADER, OPEN_QUESTIONS, QUORUM, REPLICATION_LAG, REPORT, ROUTE_EPOCH, SPLIT, TERM, TRIED,
-    VERDICT,
+    DATABASE_ROLE, DRILL_COVERAGE, DRILL_OVERDUE, DRILLED, GROUP_READY, GROUP_TEAM, GROUP_UNPROVEN,
+    LAG, LEADER, OPEN_QUESTIONS, QUORUM, REPLICATION_LAG, REPORT, ROUTE_EPOCH, SPLIT, TEAM_ALARMS,
+    TERM, TRIED, VERDICT,
 };
 
 /// Maximum number of groups that get their own gauges. The services of further groups share one
@@ -95,6 +95,12 @@ fn record_with(status: &Status, further: &FurtherGroups) -> Written {
         let labels = [("service", FURTHER_SERVICES.to_owned()), ("plane", plane.to_string())];
         written.set(VERDICT, &labels, values.fold(f64::NAN, f64::min));
     }
+    for (team, kinds) in &status.team_alarms {
+        for (kind, count) in kinds {
+            let labels = [("team", team.to_string()), ("kind", kind.clone())];
+            written.set(TEAM_ALARMS, &labels, number(*count as u64));
+        }
+    }
     for group in status.groups.iter().take(LABELLED_GROUPS) {
         record_group(&mut written, status, group);
     }
@@ -125,6 +131,9 @@ fn record_controller(controller: &MemberStatus) {
 fn record_group(written: &mut Written, status: &Status, group: &GroupStatus) {
     let name = group.name.as_str();
     let own = [("group", name.to_owned())];
+    if let Some(team) = &group.team {
+        written.set(GROUP_TEAM, &[("group", name.to_owned()), ("team", team.to_string())], 1.0);
+    }
     written.set(ROUTE_EPOCH, &own, number(group.epoch.counter));
     for plane in &status.planes {
         let labels = [("group", name.to_owned()), ("plane", plane.name.to_string())];

@@ -105,6 +105,8 @@ fn status(groups: usize) -> Status {
             planes: [(east.clone(), on("down")), (west.clone(), on("up"))].into(),
         }],
         readiness: None,
+        team: None,
+        follows: None,
     };
     Status {
         reasons: Reasons::default(),
@@ -126,6 +128,7 @@ fn status(groups: usize) -> Status {
         groups: (0..groups).map(group).collect(),
         round_trips: Vec::new(),
         gateways: Vec::new(),
+        team_alarms: BTreeMap::new(),
     }
 }
 

@@ -99,7 +99,8 @@ pub enum Input {
 
 impl From<GatewayReport> for Input {
     fn from(report: GatewayReport) -> Self {
-        let is_plain = report.users.is_empty() && report.served.is_empty();
+        let is_plain =
+            report.users.is_empty() && report.served.is_empty() && report.credential.is_none();
         if is_plain { Self::Gateway(report) } else { Self::GatewayWithUsers(report) }
     }
 }
@@ -116,7 +117,7 @@ fn report_without_users<'de, D: Deserializer<'de>>(from: D) -> Result<GatewayRep
     }
     let Stored { gateway, incarnation, groups, connections_failed, lost, traffic } =
         Stored::deserialize(from)?;
-    let (users, served) = Default::default();
+    let (users, served, credential) = Default::default();
     Ok(GatewayReport {
         gateway,
         incarnation,
@@ -126,6 +127,7 @@ fn report_without_users<'de, D: Deserializer<'de>>(from: D) -> Result<GatewayRep
         traffic,
         users,
         served,
+        credential,
     })
 }
 
@@ -460,6 +462,9 @@ pub struct GatewayReport {
     /// For each group with users, what they have got since the process started.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub served: BTreeMap<GroupName, ServedReport>,
+    /// The name under which the sender of `users` or `served` has authenticated. The API sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credential: Option<PrincipalName>,
 }
 
 /// The result of an effect.

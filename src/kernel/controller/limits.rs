@@ -304,6 +304,8 @@ pub const AWAITED_EVERY: Duration = Duration::from_millis(500);
 pub const AWAITED_TOLD: usize = 64;
 /// Maximum number of groups on one page of the overview.
 pub const OVERVIEW_GROUPS: usize = 50;
+/// Maximum number of teams that the console offers.
+pub const OVERVIEW_TEAMS: usize = 500;
 /// Maximum number of items in each list of the overview: warnings, gateways, approval requests,
 /// alarms and events.
 pub const OVERVIEW_ITEMS: usize = 12;

@@ -122,6 +122,7 @@ impl From<RelayedGatewayReport> for GatewayReport {
             connections_failed,
             lost: BTreeMap::new(),
             traffic: BTreeMap::new(),
+            credential: None,
             users: BTreeMap::new(),
             served: BTreeMap::new(),
         }
@@ -307,6 +308,7 @@ mod tests {
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
             served: BTreeMap::new(),
+            credential: None,
         };
         let lost = BTreeMap::from([(group.clone(), 300)]);
         let losses = PeerMessage::Losses(gateway.clone(), Incarnation(4), lost);

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{GatewayName, PlaneName, Reason, reasons, whole_ms};
+use biplane_model::{GatewayName, PlaneName, PrincipalName, Reason, reasons, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::count::{Count, Observation, Results};
@@ -40,9 +40,12 @@ pub struct Basis {
     /// The failing requests, if they cannot be sent to both planes. Only a trial can test them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub untested: Option<Count>,
-    /// Whether only one gateway has seen the failures.
+    /// Whether only one witness has seen the failures.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_unconfirmed: bool,
+    /// The credential that makes several gateways one witness.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shared_credential: Option<PrincipalName>,
 }
 
 impl Basis {
@@ -52,10 +55,25 @@ impl Basis {
 }
 
 impl Proof {
+    /// Makes the proof unconfirmed if its witnesses have one credential, whose holder can report under
+    /// any number of names.
+    pub(crate) fn count_by_credential(
+        &mut self,
+        credentials: &BTreeMap<GatewayName, PrincipalName>,
+    ) {
+        let mut known = self.witnesses.iter().filter_map(|it| credentials.get(it));
+        if let Some(first) = known.next().filter(|_| self.witnesses.len() > 1)
+            && known.all(|it| it == first)
+        {
+            self.basis.is_unconfirmed = true;
+            self.basis.shared_credential = Some(first.clone());
+        }
+    }
+
     /// Returns the text for records.
     pub fn reason(&self, plane: &PlaneName, other: &PlaneName) -> Reason {
         let Results { here, there, retried, control } = self.results;
-        let Basis { checked, untested, is_unconfirmed } = self.basis;
+        let Basis { checked, untested, is_unconfirmed, ref shared_credential } = self.basis;
         let mut parts = Vec::new();
         if let Some(Count { requests, failed, .. }) = untested {
             parts.push(reasons::users_untested(&failed, &requests, other));
@@ -79,7 +97,8 @@ impl Proof {
         parts.extend(checked.map(|Results { here, there, .. }| {
             reasons::users_checked(&here.failed, &here.requests, plane, &there.failed, other)
         }));
-        parts.extend(is_unconfirmed.then(reasons::users_unconfirmed));
+        let shared = shared_credential.as_ref().map(|name| reasons::users_one_credential(name));
+        parts.extend(shared.or_else(|| is_unconfirmed.then(reasons::users_unconfirmed)));
         reasons::users_fail(plane, &reasons::several(&parts), &self.witnesses)
     }
 }
@@ -164,7 +183,8 @@ pub(crate) fn judge_further(
     let has_waited = failing_ms >= whole_ms(limits::CONFIRMED_WITHIN);
     let Results { here, there, .. } = proof.results;
     if is_untested {
-        proof.basis = Basis { checked: None, untested: Some(recent), is_unconfirmed: is_alone };
+        proof.basis =
+            Basis { untested: Some(recent), is_unconfirmed: is_alone, ..Basis::default() };
         let reads_are_no_worse = !there
             .with_rejected_as_failed()
             .fails_significantly_more(here.with_rejected_as_failed(), PROVEN);

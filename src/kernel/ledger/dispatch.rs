@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::access::apply::{change_token, logins_failed};
-use super::access::proposer::beyond_role;
+use super::access::proposer::{author, beyond_role};
 use super::alarm::apply::{acknowledge, notified, update_alarms};
 use super::approval::answer::answer;
 use super::approval::apply::{close_obsolete_request, request_approval};
@@ -55,7 +55,9 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
     if let Some(reason) = refusal_if_unsupported(l.ruleset(), &command) {
         return e.refuse(Refused::Command, reason);
     }
-    if let Some((request, reason)) = beyond_role(l, &command) {
+    if let Some((request, by)) = author(&command)
+        && let Some(reason) = beyond_role(l, &command, by).or_else(|| l.against_keeping_away(&command))
+    {
         return once(l, e, request, |_, _| Outcome::Refused(reason));
     }
     match command {

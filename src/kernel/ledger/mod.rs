@@ -59,6 +59,8 @@ mod tests;
 
 pub use crate::policy::{Budget, FlapLimit, Mode, OutWhen, Policy, WhenBothDown, WhenSlow};
 pub use access::token::{TokenChange, TokenState};
+pub(crate) use alarm::audience::Addressee;
+pub use alarm::audience::{Audience, Severity};
 pub use alarm::chat::{Chat, ChatService};
 pub use alarm::format::Format;
 pub use alarm::kind::AlarmKind;
@@ -116,7 +118,7 @@ pub use since::{
     HEALTH_SINCE, INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE,
     MEMBERS_SINCE, MONTHS_SINCE, OPERATIONS_SINCE, PERSONS_SINCE, PROPOSER_SINCE, REASONS_SINCE,
     RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE, SERVED_SINCE, SITES_SINCE, SPLITS_SINCE,
-    STANDBY_SINCE, TOKENS_SINCE, USERS_SINCE, WATCHED_SINCE,
+    STANDBY_SINCE, TEAMS_SINCE, TOKENS_SINCE, USERS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use split::comeback::{SPLIT, SplitReturn};
@@ -303,6 +305,8 @@ pub mod limits {
     /// Maximum number of simultaneous failovers from one plane that get an alarm each. Beyond that,
     /// they share one alarm.
     pub const FAILOVERS_TOLD: usize = 3;
+    /// Maximum number of groups that the page about a lost site names to a team.
+    pub const TEAM_GROUPS_NAMED: usize = 20;
     /// Maximum number of groups that a shared failover alarm names, and of services that it names
     /// per group. The rest are only counted.
     pub const FAILOVERS_NAMED: usize = 3;

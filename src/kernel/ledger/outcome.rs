@@ -9,7 +9,7 @@ use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EvacuationId, Field, Form, GatewayName, GroupName,
     HostName, MemberId, PlaneName, PrincipalName, QuestionId, Reason, RuleName, ServiceName,
-    ShiftId, SwitchoverId, reasons,
+    ShiftId, SwitchoverId, TeamName, reasons,
 };
 use serde::{Deserialize, Serialize};
 
@@ -227,6 +227,10 @@ pub enum RefusalReason {
     /// A principal with the role `proposer`, which can only read and request approval, may not do
     /// this, at least not at present. Since ruleset 11.
     Proposer(Reason),
+    /// No group has this team. Since ruleset 13.
+    NoSuchTeam(TeamName),
+    /// The command would keep a drill from returning a group that needs two people. Since ruleset 13.
+    DrillMustReturn(Reason),
 }
 
 impl RefusalReason {
@@ -236,6 +240,7 @@ impl RefusalReason {
         | Self::Fixed(why)
         | Self::Members(why)
         | Self::Proposer(why)
+        | Self::DrillMustReturn(why)
         | Self::WouldMove { what: why, .. }
         | Self::TargetNotUp(why)
         | Self::Behind(why)
@@ -438,7 +443,11 @@ impl Field for RefusalReason {
             Self::RenameHeld(group, why) => reasons::rename_held(&group, &why),
             Self::RenameExclusive(group) => reasons::rename_exclusive(&group),
             Self::TwoPersons(group) => reasons::two_persons(&group),
-            Self::Members(why) | Self::Proposer(why) | Self::Database(why) => why.clone(),
+            Self::Members(why)
+            | Self::Proposer(why)
+            | Self::Database(why)
+            | Self::DrillMustReturn(why) => why.clone(),
+            Self::NoSuchTeam(team) => reasons::no_such_team(team),
             Self::NoSuchRule(rule) => reasons::no_such_rule(&rule),
         }
     }

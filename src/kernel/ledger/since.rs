@@ -143,3 +143,7 @@ pub const CONCERNS_SINCE: u32 = 13;
 /// First ruleset with drills of a whole plane, and in which an evacuation watches its users and has a
 /// way back.
 pub const STANDBY_SINCE: u32 = 13;
+
+/// First ruleset in which groups have teams, receivers select their alarms, and the two-person rule
+/// holds through drills, followers and revocations.
+pub const TEAMS_SINCE: u32 = 13;

@@ -8,7 +8,7 @@ use crate::{
     AccessRole, Address, AlarmId, AskId, CheckName, DeviceName, DrillId, Endpoint, Epoch,
     EvacuationId, FreezeName, GatewayName, GroupName, HolderName, HostName, MemberId, MemberName,
     NotifyName, PlaneName, PrincipalName, QuestionId, RuleName, ServiceName, ShiftId, SiteName,
-    SwitchoverId, Verdict, WallTime,
+    SwitchoverId, TeamName, Verdict, WallTime,
 };
 
 /// A value that can be stored in a field of a `Reason`: a name, an id, a number, a list or another
@@ -35,6 +35,7 @@ text_fields!(str, String, AccessRole, Address, Endpoint, Epoch, MemberId, Verdic
 text_fields!(AlarmId, AskId, DrillId, EvacuationId, QuestionId, ShiftId, SwitchoverId);
 text_fields!(CheckName, DeviceName, FreezeName, GatewayName, GroupName, HolderName, HostName);
 text_fields!(MemberName, NotifyName, PlaneName, PrincipalName, RuleName, ServiceName, SiteName);
+text_fields!(TeamName);
 
 macro_rules! number_fields {
     ($($type:ty),*) => {$(

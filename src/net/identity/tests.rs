@@ -39,7 +39,7 @@ fn client_certificate_identifies_client_only_in_its_cluster() {
     let ann = PrincipalName::new("ann").unwrap();
     let issued = again.issue_client("shop", &ann, AccessRole::Operator, (2099, 1, 1)).unwrap();
     let der = CertificateDer::from_pem_slice(issued.certificate.as_bytes()).unwrap();
-    let known = Principal { name: ann, role: AccessRole::Operator, groups: [].into() };
+    let known = Principal::new(ann, AccessRole::Operator);
     assert_eq!(peer_client(std::slice::from_ref(&der), "shop"), Some(known));
     assert_eq!(peer_client(&[der], "other"), None);
     assert_eq!(whose(&issued.certificate, "shop"), None, "it is no member");

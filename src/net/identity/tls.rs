@@ -1,6 +1,5 @@
 //! Builds TLS settings from files, and identifies peers by their certificates.
 
-use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -197,7 +196,7 @@ pub fn peer_client(certificates: &[CertificateDer<'_>], cluster: &str) -> Option
         let (name, role) = name.strip_suffix(&suffix)?.split_once('.')?;
         let name = PrincipalName::new(name).ok()?;
         let role = role.parse().ok()?;
-        Some(Principal { name, role, groups: BTreeSet::new() })
+        Some(Principal::new(name, role))
     })
 }
 

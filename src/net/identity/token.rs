@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use biplane_model::bits::hex;
-use biplane_model::{AccessRole, GroupName, Principal, PrincipalName, WallTime};
+use biplane_model::{AccessRole, GroupName, Principal, PrincipalName, TeamName, WallTime};
 use sha2::{Digest, Sha256};
 
 use super::IdentityError;
@@ -14,8 +14,8 @@ const PREFIX: &str = "bp_";
 /// Maximum number of tokens in a file.
 pub(super) const TOKENS_MAX: usize = 10_000;
 
-/// One line of the tokens file: `NAME ROLE SHA256`, optionally followed by `groups=A,B` and
-/// `until=YYYY-MM-DD`.
+/// One line of the tokens file: `NAME ROLE SHA256`, optionally followed by `groups=A,B`,
+/// `teams=A,B` and `until=YYYY-MM-DD`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenEntry {
     /// The token's owner, role and scope.
@@ -150,7 +150,7 @@ fn read_line(line: &str) -> Result<TokenEntry, String> {
         return Err("the hash is 64 hex digits, the SHA-256 of the token".to_owned());
     }
     let mut entry = TokenEntry {
-        principal: Principal { name, role, groups: BTreeSet::new() },
+        principal: Principal::new(name, role),
         hash: hash.to_ascii_lowercase(),
         expires: None,
     };
@@ -162,7 +162,13 @@ fn read_line(line: &str) -> Result<TokenEntry, String> {
                     .collect::<Result<_, _>>()
                     .map_err(|_| "`groups` is not a list of names: write groups=A,B")?;
             }
-            Some(("groups", _)) => {
+            Some(("teams", teams)) if role != AccessRole::Admin => {
+                let names = teams.split(',').map(TeamName::new);
+                entry.principal.teams = names
+                    .collect::<Result<_, _>>()
+                    .map_err(|_| "`teams` is not a list of names: write teams=A,B")?;
+            }
+            Some(("groups" | "teams", _)) => {
                 return Err("an admin cannot be limited to some groups".to_owned());
             }
             Some(("until", date)) => {
@@ -170,7 +176,11 @@ fn read_line(line: &str) -> Result<TokenEntry, String> {
                 let why = "`until` is not a day: write until=YYYY-MM-DD, its first moment in UTC";
                 entry.expires = Some(until.ok_or(why)?);
             }
-            _ => return Err(format!("word {number} is not groups=A,B or until=YYYY-MM-DD")),
+            _ => {
+                return Err(format!(
+                    "word {number} is not groups=A,B, teams=A,B or until=YYYY-MM-DD"
+                ));
+            }
         }
     }
     Ok(entry)

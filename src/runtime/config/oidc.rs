@@ -8,7 +8,7 @@ use std::sync::Arc;
 use biplane_api::{ConsoleUrl, Grant, Issuer, OidcSettings};
 use biplane_config::limits;
 use biplane_config::reader::{Placed, Section};
-use biplane_model::{AccessRole, GroupName, MemberName};
+use biplane_model::{AccessRole, GroupName, MemberName, NameError, TeamName};
 
 use super::files::path_or_none;
 
@@ -73,32 +73,47 @@ fn read_roles(oidc: &Section<'_>) -> BTreeMap<String, Grant> {
     values.into_iter().filter_map(read).collect()
 }
 
-/// Reads `"operator"` or `{ role = "operator", groups = ["shop"] }`.
+/// Reads `"operator"` or `{ role = "operator", teams = ["pay"], groups = ["shop"] }`.
 fn read_grant(roles: &Section<'_>, value: &Placed<String>) -> Option<Grant> {
     let Some(section) = roles.table_named(value) else {
         let role = roles.parsed_named(value, ROLES, role)?;
-        return Some(Grant { role, groups: BTreeSet::new() });
+        return Some(Grant { role, groups: BTreeSet::new(), teams: BTreeSet::new() });
     };
     let role = section.parsed("role", ROLES, role);
-    let mut groups = BTreeSet::new();
-    for item in section.list("groups", "a list of groups of the cluster file") {
-        match GroupName::new(&item.value) {
-            Ok(group) => drop(groups.insert(group)),
-            Err(why) => {
-                section.fault(&item.place, "groups", why.to_string(), "write a group's name")
-            }
+    let groups = read_limit(&section, "groups", role, GroupName::new);
+    let teams = read_limit(&section, "teams", role, TeamName::new);
+    section.finish();
+    Some(Grant { role: role?, groups, teams })
+}
+
+/// Reads the groups or teams to which a role is limited.
+fn read_limit<N: Ord>(
+    section: &Section<'_>,
+    key: &'static str,
+    role: Option<AccessRole>,
+    name: fn(&str) -> Result<N, NameError>,
+) -> BTreeSet<N> {
+    let mut names = BTreeSet::new();
+    for item in section.list(key, &format!("a list of {key} of the cluster file")) {
+        match name(&item.value) {
+            Ok(name) => drop(names.insert(name)),
+            Err(why) => section.fault(
+                &item.place,
+                key,
+                why.to_string(),
+                "write it as the cluster file does",
+            ),
         }
     }
-    let refuse = |what: &str, write| {
-        section.fault(&section.place_of("groups"), "groups", what.to_owned(), write);
+    let refuse = |what: &str, write: &str| {
+        section.fault(&section.place_of(key), key, what.to_owned(), write)
     };
-    if section.has("groups") && section.is_empty("groups") {
-        refuse("is empty", "write the groups, or remove this key to allow all");
-    } else if role == Some(AccessRole::Admin) && !groups.is_empty() {
+    if section.has(key) && section.is_empty(key) {
+        refuse("is empty", &format!("write the {key}, or remove this key to allow all"));
+    } else if role == Some(AccessRole::Admin) && !names.is_empty() {
         refuse("cannot limit an admin", "remove this key, or write role = \"operator\"");
     }
-    section.finish();
-    Some(Grant { role: role?, groups })
+    names
 }
 
 fn role(text: &str) -> Result<AccessRole, String> {

@@ -1,6 +1,6 @@
 //! Loads the settings, certificates and tokens that a controller needs to start.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -235,7 +235,7 @@ fn check_certificate(cluster: &Arc<Cluster>) -> CheckCertificate {
                 cluster.members.values().map(|controller| (controller.id, &controller.name));
             let name = cluster.name_of(peer_member(shown, controllers, of)?)?;
             let name = PrincipalName::new(&format!("member-{name}")).ok()?;
-            Some(Principal { name, role: AccessRole::Viewer, groups: BTreeSet::new() })
+            Some(Principal::new(name, AccessRole::Viewer))
         };
         Some((peer_client(shown, of).or_else(controller)?, until))
     })

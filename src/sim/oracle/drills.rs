@@ -1,6 +1,7 @@
 //! Oracle for drills:
 //!
-//! - A drill moves a group only if the log holds a request for it and the group is not frozen.
+//! - A drill moves a group only if the log holds a request for it and the group is not frozen. A
+//!   group with `two_persons` returns even if it is.
 //! - A successful drill kept the group on the other plane for the requested time, and brought it
 //!   back.
 //! - A drill whose switchover takes too long is aborted.
@@ -12,7 +13,7 @@ use biplane_kernel::controller::View;
 use biplane_kernel::drill::{Drill, DrillKind, State};
 use biplane_kernel::ledger::Command;
 use biplane_kernel::switchover::{Step, Switchover};
-use biplane_model::{DrillId, GroupName, SwitchoverId, Verdict};
+use biplane_model::{DrillId, GroupName, PlaneName, SwitchoverId, Verdict};
 
 use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle};
@@ -35,7 +36,13 @@ pub(super) struct Drills {
 
 impl Drills {
     /// Checks a switchover that claims to belong to `drill`.
-    fn judge(&self, s: &Switchover, drill: DrillId) -> Finding {
+    fn judge(
+        &self,
+        book: &Book,
+        s: &Switchover,
+        drill: DrillId,
+        home: Option<&PlaneName>,
+    ) -> Finding {
         let wanted = self.wanted.get(&drill.index).map_or(&[][..], Vec::as_slice);
         let Some((_, kind, then)) = wanted.iter().find(|(group, ..)| *group == s.group) else {
             return Err(format!(
@@ -51,7 +58,14 @@ impl Drills {
         }
         let later = self.after.range(..=s.id.index).next_back().map(|(_, guarded)| guarded);
         let guarded = if s.id.index == drill.index { Some(then) } else { later };
-        if guarded.is_some_and(|(frozen, _)| frozen.contains(&s.group)) {
+        // One person must not keep a group with `two_persons` away by freezing it.
+        let takes_two = book.decided_by(s).is_none_or(|(_, cluster)| {
+            cluster.groups.iter().any(|(name, it)| {
+                it.two_persons && (*name == s.group || it.follows.as_ref() == Some(&s.group))
+            })
+        });
+        let must_return = takes_two && home.is_none_or(|home| *home == s.to);
+        if !must_return && guarded.is_some_and(|(frozen, _)| frozen.contains(&s.group)) {
             return Err(format!("{} moves {} for {drill}, though it is frozen", s.id, s.group));
         }
         Ok(())
@@ -168,7 +182,8 @@ impl Oracle for Drills {
                 break;
             }
             if let Some(drill) = switchover.drill {
-                self.judge(switchover, drill)?;
+                let home = view.ledger.drills().kept.get(&drill).map(|it| &it.home);
+                self.judge(book, switchover, drill, home)?;
             }
         }
         for id in view.ledger.drills().live.values() {

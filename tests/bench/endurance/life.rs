@@ -222,6 +222,7 @@ impl Workload {
                 traffic: BTreeMap::new(),
                 users: BTreeMap::new(),
                 served: BTreeMap::new(),
+                credential: None,
             };
             for node in 0..NODES.len() {
                 trio.put(node, BEAT / 4, Input::Gateway(report.clone()));
@@ -278,6 +279,7 @@ impl Workload {
             TokenChange::Create {
                 role: AccessRole::Operator,
                 groups: self.groups.iter().take(2).cloned().collect(),
+                teams: [].into(),
                 hash: format!("{turn:064x}"),
                 expires: Some(WallTime(trio.wall() + 3_600_000)),
             }

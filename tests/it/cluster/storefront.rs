@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
+use crate::console::token;
 use crate::process::{Running, until};
 use crate::world::{LIMIT, PLANES, World};
 
@@ -115,10 +116,14 @@ impl Storefront {
         let own = |line: &str| match line.split_once(" =").map(|(key, _)| key.trim()) {
             Some("name") => "name = \"gateway-2\"\n".to_owned(),
             Some("data_dir") => "data_dir = \"gateway-2\"\n".to_owned(),
+            Some("token") => "token = \"gateway-2.token\"\n".to_owned(),
             Some("access_log") => String::new(),
             _ => format!("{line}\n"),
         };
         std::fs::write(world.file("gateway-2.toml"), text.lines().map(own).collect::<String>())
+            .unwrap();
+        // Gateways with one token would count as one witness.
+        std::fs::write(world.file("gateway-2.token"), token(&world, "gateway-2", &["gateway"]))
             .unwrap();
         let gateways = [world.gateway(), beside(world.gateway())];
         let mut site = Self { second_gateway: None, world, pages: [east, west], gateways };

@@ -184,3 +184,32 @@ fn settings(page: &mut Page, world: &World) {
     page.log_in(world.api_address(0), made.as_str().unwrap());
     page.shows("Logged in as wall, with the role viewer");
 }
+
+#[test]
+#[ignore = "needs chromium and BIPLANE_AXE"]
+fn team_sees_its_own_requests_among_many_and_approves_them_together() {
+    let mut page = Page::open(DESKTOP);
+    // The requests of `auth` fill the short list of the stream.
+    let auth = (1..=12).map(|number| (format!("auth-{number}"), "team = 'auth'".to_owned()));
+    let docs = ["help", "wiki"].map(|name| (name.to_owned(), "team = 'docs'".to_owned()));
+    let mut world =
+        World::steady_of(|text| crate::faults::teams::with_groups(text, auth.chain(docs)));
+    page.log_in(world.api_address(2), &token(&world, "ann", &["operator", "--team", "docs"]));
+    page.shows("All 2 groups of team docs are healthy");
+    world.kill_plane(EAST);
+    page.shows("2 decisions are waiting for an answer");
+    page.is_accessible("the requests of a team");
+    page.picture("console-team");
+    page.press("Fail over all 2 groups…");
+    page.shows("biplane approve --team docs");
+    page.press("Fail over all 2 groups");
+    until(LIMIT, || {
+        let planes = ["help", "wiki"]
+            .map(|it| world.api().get(&format!("/v1/groups/{it}")).map(|it| it["plane"] == "west"));
+        (planes == [Ok(true), Ok(true)]).then_some(()).ok_or_else(|| format!("{planes:?}"))
+    });
+    page.fill("team", "All");
+    page.shows("13 decisions are waiting for an answer");
+    page.shows("ann can act only on help, wiki.");
+    page.logged_no_error(false);
+}

@@ -8,4 +8,5 @@ mod gateway;
 mod names;
 mod notices;
 mod secondaries;
+pub(crate) mod teams;
 mod zone;

@@ -15,9 +15,9 @@ use crate::process::{Running, until};
 use crate::world::{EAST, LIMIT, NODES, WEST, World};
 
 /// A webhook server with several paths. It passes on each accepted message with its path.
-struct Receivers {
-    address: SocketAddr,
-    taken: Receiver<(String, Value)>,
+pub(super) struct Receivers {
+    pub(super) address: SocketAddr,
+    pub(super) taken: Receiver<(String, Value)>,
 }
 
 /// Reads one request, and returns its path and JSON body.
@@ -43,7 +43,7 @@ fn request(stream: &mut TcpStream) -> Option<(String, Value)> {
 impl Receivers {
     /// Starts the server. `takes` decides whether a path accepts a message, and a rejected message
     /// gets status 400.
-    fn start(takes: fn(&str, &Value) -> bool) -> Self {
+    pub(super) fn start(takes: fn(&str, &Value) -> bool) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let (sender, taken) = channel();
@@ -171,11 +171,23 @@ fn active(address: SocketAddr) -> Result<Vec<String>, String> {
 
 /// Starts a real Alertmanager with its files in `dir`, and with these settings of its web server.
 fn alertmanager(dir: &Path, web_settings: &str) -> (Running, SocketAddr) {
+    alertmanager_with(
+        dir,
+        "route: { receiver: nobody }\nreceivers: [{ name: nobody }]\n",
+        web_settings,
+    )
+}
+
+pub(super) fn alertmanager_with(
+    dir: &Path,
+    settings: &str,
+    web_settings: &str,
+) -> (Running, SocketAddr) {
     const PROGRAM: &str = "prometheus-alertmanager";
     crate::process::require_programs(&[PROGRAM]);
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let (file, web_file) = (dir.join("alertmanager.yml"), dir.join("web.yml"));
-    std::fs::write(&file, "route: { receiver: nobody }\nreceivers: [{ name: nobody }]\n").unwrap();
+    std::fs::write(&file, settings).unwrap();
     std::fs::write(&web_file, web_settings).unwrap();
     // `--pdeathsig` kills Alertmanager with the thread that started it, even if the tests are
     // killed.

@@ -83,6 +83,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("readiness", "NOT READY", "sample output, not compared"),
     ("single-sign-on", "$ biplane login", "run by tests/it/cluster/login.rs"),
     ("single-sign-on", "ann-spare-sso", "run by tests/it/cluster/login.rs"),
+    ("teams", "approve --team", "run by tests/it/faults/teams.rs; the output is not compared"),
     ("packages", "config/package/build", PACKAGE),
     ("packages", "apt install", PACKAGE),
     ("packages", "systemctl restart", PACKAGE),

@@ -18,6 +18,8 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Page("alerting"),
     Replace("route:", "receivers: [name: heartbeat, name: pager]\nroute:\n  receiver: pager"),
     InputOf("matchers", "cat > alertmanager.yml && amtool check-config alertmanager.yml"),
+    Page("teams"),
+    InputOf("matchers", "cat > alertmanager.yml && amtool check-config alertmanager.yml"),
 ]];
 
 #[test]

@@ -34,6 +34,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("gateways", "[[listen]]", "gateway"),
     ("public-sites", "access_log =", "gateway"),
     ("single-sign-on", "[oidc", "node"),
+    ("teams", "[oidc", "node"),
     ("deployment", "[proxy]", "node"),
     ("public-sites", "[[listen]]", "gateway"),
     ("public-sites", "[upstreams.", "gateway"),

@@ -50,6 +50,7 @@ fn alert(message: &Message, now: WallTime, until: WallTime) -> Value {
         ("kind", Some(kind.as_str().to_owned())),
         ("subject", Some(subject.clone())),
         ("group", message.group.clone()),
+        ("team", message.team.clone()),
         ("plane", message.plane.clone()),
         ("severity", Some(message.severity().to_owned())),
     ];

@@ -19,6 +19,8 @@ pub(super) struct Message {
     #[serde(default)]
     pub(super) group: Option<String>,
     #[serde(default)]
+    pub(super) team: Option<String>,
+    #[serde(default)]
     pub(super) plane: Option<String>,
     pub(super) text: String,
     pub(super) raised_at: WallTime,
@@ -69,7 +71,7 @@ impl Message {
     /// Returns `page` if the alarm should wake an operator, and otherwise `ticket`, as in the
     /// Prometheus rules.
     pub(super) const fn severity(&self) -> &'static str {
-        if self.kind.wakes() { "page" } else { "ticket" }
+        self.kind.severity().as_str()
     }
 }
 

@@ -27,6 +27,9 @@ pub(super) fn event(bundle: &Bundle, routing_key: &str) -> Result<Value, String>
     if let Some(group) = &message.group {
         payload["group"] = json!(group);
     }
+    if let Some(team) = &message.team {
+        payload["custom_details"]["team"] = json!(team);
+    }
     let mut event = json!({
         "routing_key": routing_key,
         "event_action": action,

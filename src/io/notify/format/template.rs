@@ -30,6 +30,7 @@ pub(super) fn fill(
             "raised_at" => message.raised_at.to_string(),
             "severity" => message.severity().to_owned(),
             "subject" => message.subject.clone(),
+            "team" => message.team.clone().unwrap_or_default(),
             "url" => message.url.clone().unwrap_or_default(),
             _ => message.text.clone(),
         },

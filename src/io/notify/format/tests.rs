@@ -29,7 +29,15 @@ fn alive() -> Value {
 /// Returns the request that is posted to a receiver with this name and format.
 fn letter(name: &str, format: Option<Format>, body: &Value) -> WebhookRequest {
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
-    let settings = Notify { kind, format, timeout: EVERY, alive: None, console: None, site: None };
+    let settings = Notify {
+        kind,
+        format,
+        timeout: EVERY,
+        alive: None,
+        console: None,
+        site: None,
+        audience: Default::default(),
+    };
     let target = NotifyName::new(name).unwrap();
     let wording = settings.wording(&target);
     let reported = Notification { target, settings, id: None, body: body.to_string() };
@@ -41,7 +49,15 @@ fn letter(name: &str, format: Option<Format>, body: &Value) -> WebhookRequest {
 fn signature_and_expiry_of_alerts_use_the_given_time() {
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
     let format = Some(Format::Alertmanager);
-    let settings = Notify { kind, format, timeout: EVERY, alive: None, console: None, site: None };
+    let settings = Notify {
+        kind,
+        format,
+        timeout: EVERY,
+        alive: None,
+        console: None,
+        site: None,
+        audience: Default::default(),
+    };
     let target = NotifyName::new("ops").unwrap();
     let wording = settings.wording(&target);
     let body = bundle(&[message(Phase::Raised, "clock", "wrong")]).to_string();

@@ -2,12 +2,17 @@
 
 use std::sync::Arc;
 
-use biplane_model::{AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime};
+use biplane_model::{
+    AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, TeamName, WallTime,
+};
 use serde::Serialize;
 
 use super::link::link;
+use super::site::text_for_audience;
 use crate::controller::Context;
-use crate::ledger::{Alarm, AlarmKind, Attribution, Cluster, Notice, Notify, Phase};
+use crate::ledger::{
+    Addressee, Alarm, AlarmKind, Attribution, Cluster, Condition, Notice, Notify, Phase,
+};
 
 /// The notification for one alarm.
 #[derive(Serialize)]
@@ -25,6 +30,8 @@ struct Message<'a> {
     subject: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     group: Option<&'a GroupName>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    team: Option<&'a TeamName>,
     #[serde(skip_serializing_if = "Option::is_none")]
     plane: Option<&'a PlaneName>,
     text: String,
@@ -44,11 +51,15 @@ pub(crate) struct MessageContext<'a> {
     pub(crate) cx: &'a Context,
     pub(crate) config: &'a Cluster,
     pub(crate) receiver: &'a Notify,
+    pub(crate) addressee: Addressee<'a>,
 }
 
 impl<'a> Message<'a> {
     fn new(sender: MessageContext<'a>, alarm: &'a Alarm, phase: Phase, at: WallTime) -> Self {
         let condition = &alarm.condition;
+        let own = text_for_audience(sender.config, &sender.receiver.audience, alarm, phase);
+        let own = own.map(|text| Condition { text, ..condition.clone() });
+        let worded = own.as_ref().unwrap_or(condition);
         Self {
             id: None,
             cluster: &sender.config.name,
@@ -58,9 +69,10 @@ impl<'a> Message<'a> {
             kind: condition.kind,
             subject: &condition.subject,
             group: condition.group.as_ref(),
+            team: alarm.team.as_ref(),
             plane: condition.plane.as_ref(),
-            text: condition.shown_text(),
-            reasons: Reasons::of("text", &condition.text),
+            text: worded.shown_text(),
+            reasons: Reasons::of("text", &worded.text),
             raised_at: alarm.at,
             acknowledged: alarm.acknowledged.as_ref(),
             url: link(sender.cx, sender.receiver, alarm, phase),
@@ -126,12 +138,7 @@ pub(crate) fn alive(cx: &Context, config: &Cluster) -> String {
 pub(crate) fn still_open(sender: MessageContext<'_>, alarms: &[Arc<Alarm>], sign: bool) -> String {
     let MessageContext { cx, config, .. } = sender;
     let at = cx.wall_now();
-    let covered = &cx.ledger.alarms_kept().covered;
     let still = |alarm| Message::new(sender, alarm, Phase::Raised, at);
-    let messages = alarms
-        .iter()
-        .filter(|it| !covered.contains_key(&it.id))
-        .map(|alarm| still(alarm.as_ref()))
-        .collect();
+    let messages = alarms.iter().map(|alarm| still(alarm.as_ref())).collect();
     json(&Bundle { messages, alive: sign.then(|| heartbeat_of(cx, config)) })
 }

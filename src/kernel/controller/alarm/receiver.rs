@@ -15,7 +15,8 @@ use super::bodies::{MessageContext, alive, bundle, message, still_open};
 use crate::controller::retry::backoff;
 use crate::controller::{Context, Effect, EffectId, Level, Receipt, ReceiptOutcome, Sink, limits};
 use crate::ledger::{
-    Alarm, AlarmKind, ChatService, Cluster, Command, Format, Ledger, Notice, Notify,
+    Addressee, Alarm, AlarmKind, ChatService, Cluster, Command, Format, Ledger, Notice, Notify,
+    TEAMS_SINCE,
 };
 
 /// An event to log, if any. The caller prefixes the text with the receiver's name.
@@ -133,6 +134,9 @@ impl Receiver {
         if self.under_way.is_some() {
             return;
         }
+        let Some(addressee) = Addressee::new(config, name) else { return };
+        let sender = MessageContext { cx, config, receiver: settings, addressee };
+        self.skip_notices_of_others(sender, name);
         let format = settings.wording(name).format;
         let signs = settings.signs(&format);
         match signs {
@@ -148,9 +152,9 @@ impl Receiver {
             return;
         }
         let letter = if waits && ready {
-            self.next_message(MessageContext { cx, config, receiver: settings }, name, &format)
+            self.next_message(sender, name, &format)
         } else if let Some(every) = signs.filter(|_| sign_due) {
-            self.heartbeat_message(cx, config, settings, &format, every)
+            self.heartbeat_message(sender, &format, every)
         } else {
             if !waits {
                 self.sleep(cx);
@@ -165,6 +169,18 @@ impl Receiver {
         let effect = Effect::Notify { target, settings, id, body };
         // The deadline keeps a lost receipt from blocking delivery for ever.
         self.under_way = Some((out.perform(effect, timeout), id, now + timeout * 2));
+    }
+
+    /// Counts the next notices as delivered if they are not for this receiver, so that the ledger can
+    /// drop them.
+    fn skip_notices_of_others(&mut self, sender: MessageContext<'_>, name: &NotifyName) {
+        let ledger = &sender.cx.ledger;
+        let waiting = ledger.alarms_kept().notices.range(self.first_waiting(ledger, name)..);
+        if let Some(last) =
+            waiting.take_while(|it| !sender.addressee.gets(&it.alarm, it.covered)).last()
+        {
+            (self.delivered, self.logged_at) = (Some(last.id), None);
+        }
     }
 
     /// Counts a message against the rate limit of a chat service. If the limit allows none now,
@@ -193,6 +209,7 @@ impl Receiver {
     ) -> OutgoingMessage {
         let ledger = &sender.cx.ledger;
         let waiting = ledger.alarms_kept().notices.range(self.first_waiting(ledger, name)..);
+        let waiting = waiting.filter(|it| sender.addressee.gets(&it.alarm, it.covered));
         let together = format.takes_many() && !self.one_by_one && !self.suspects_oldest();
         let batch =
             ChatService::of(format).map_or(limits::NOTICES_TOGETHER, ChatService::alarms_together);
@@ -217,18 +234,20 @@ impl Receiver {
     /// Builds the heartbeat in the receiver's format. For Alertmanager it also repeats open alarms.
     fn heartbeat_message(
         &mut self,
-        cx: &Context,
-        config: &Cluster,
-        settings: &Notify,
+        sender: MessageContext<'_>,
         format: &Format,
         every: Duration,
     ) -> OutgoingMessage {
-        let open = Arc::clone(cx.ledger.alarms_kept());
+        let MessageContext { cx, config, receiver: settings, addressee } = sender;
         self.alive_due = cx.now + every;
-        let sender = MessageContext { cx, config, receiver: settings };
         let body = match format {
             Format::Alertmanager => {
-                let alarms = self.repeats(&open.open);
+                let kept = cx.ledger.alarms_kept();
+                let is_merged = |it: &Alarm| {
+                    cx.ledger.ruleset() < TEAMS_SINCE && kept.covered.contains_key(&it.id)
+                };
+                let mut alarms = self.repeats(&kept.open);
+                alarms.retain(|it| addressee.gets(it, false) && !is_merged(it));
                 still_open(sender, &alarms, settings.alive.is_some())
             }
             Format::Template(_) => still_open(sender, &[], true),
@@ -518,7 +537,18 @@ mod tests {
             let kind = AlarmKind::Held;
             let condition =
                 Condition { kind, subject, group: None, plane: None, text: text.into() };
-            (id, Arc::new(Alarm { id, condition, at: WallTime(0), acknowledged: None }))
+            let (acknowledged, team, needing_person) = Default::default();
+            (
+                id,
+                Arc::new(Alarm {
+                    id,
+                    condition,
+                    at: WallTime(0),
+                    acknowledged,
+                    team,
+                    needing_person,
+                }),
+            )
         };
         let count = u32::try_from(limits::REPEATED).expect("not that many") + 1;
         let open: BTreeMap<AlarmId, Arc<Alarm>> = (0..count).map(alarm).collect();

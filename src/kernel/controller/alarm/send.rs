@@ -90,6 +90,7 @@ mod tests {
             alive: None,
             console: None,
             site: None,
+            audience: Default::default(),
         };
         cluster.notify.insert(NotifyName::new("pager").unwrap(), pager);
         let mut f = Fixture::new(cluster);

@@ -18,7 +18,8 @@ use crate::controller::soft_state::SoftState;
 use crate::controller::{Context, limits};
 use crate::health::Verdict;
 use crate::ledger::{
-    AlarmKind, Cluster, Condition, EVIDENCE_SINCE, Evidence, Ledger, limits as ledger_limits,
+    Alarm, AlarmKind, Audience, Cluster, Condition, EVIDENCE_SINCE, Evidence, Ledger, Phase,
+    limits as ledger_limits,
 };
 
 /// The leader's record of sites that may be lost.
@@ -120,6 +121,47 @@ pub(super) fn with_site(ledger: &Ledger, site: &SiteName, text: Reason) -> Reaso
     } else {
         text
     }
+}
+
+/// Returns the text of a `site-lost` alarm for a receiver that serves only some groups, so that it
+/// names no others.
+pub(super) fn text_for_audience(
+    config: &Cluster,
+    audience: &Audience,
+    alarm: &Alarm,
+    phase: Phase,
+) -> Option<Reason> {
+    if alarm.needing_person.is_empty() || !audience.is_limited() || phase == Phase::Cleared {
+        return None;
+    }
+    let of_kind = |kind, words| {
+        let own = alarm
+            .needing_person
+            .iter()
+            .filter(|(it, is)| **is == kind && audience.serves(config, it));
+        clause(
+            &Vec::from_iter(own.map(|(group, _)| group)),
+            ledger_limits::TEAM_GROUPS_NAMED,
+            words,
+        )
+    };
+    let clauses = [
+        of_kind(AlarmKind::Ask, reasons::groups_waiting),
+        of_kind(AlarmKind::Held, reasons::groups_staying),
+    ];
+    let clauses: Vec<Reason> = clauses.into_iter().flatten().collect();
+    Some(reasons::site_lost_for_receiver(&alarm.condition.subject, &clauses))
+}
+
+/// Returns `words` about the groups, of which it names at most `most`.
+fn clause(
+    groups: &[&GroupName],
+    most: usize,
+    words: fn(&dyn Field, &dyn Field) -> Reason,
+) -> Option<Reason> {
+    let named = groups.len().min(most);
+    let more = Some(groups.len() - named).filter(|more| *more > 0);
+    (named > 0).then(|| words(&reasons::first_names(&&groups[..named], &more), &groups.len()))
 }
 
 /// The groups that were active at a lost site, by outcome.
@@ -237,12 +279,7 @@ impl<'a> Site<'a> {
     /// Builds the alarm text, such as `site east is unreachable: web has moved, api waits for you`.
     /// It also names the silent observers and one failed check.
     fn text(&self, groups: &GroupOutcomes<'_>) -> Reason {
-        let clause = |groups: &[&GroupName], words: fn(&dyn Field, &dyn Field) -> Reason| {
-            let named = groups.len().min(ledger_limits::FAILOVERS_NAMED);
-            let more = Some(groups.len() - named).filter(|more| *more > 0);
-            (named > 0)
-                .then(|| words(&reasons::first_names(&&groups[..named], &more), &groups.len()))
-        };
+        let clause = |groups, words| clause(groups, ledger_limits::FAILOVERS_NAMED, words);
         let clauses = [
             clause(&groups.moved, reasons::groups_moved),
             clause(&groups.moving, reasons::groups_moving),

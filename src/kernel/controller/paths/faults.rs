@@ -1,6 +1,6 @@
 //! Judges whether the gateways of a group could inject the fault of a drill, and notice it.
 
-use biplane_model::{GroupName, Reason, reasons};
+use biplane_model::{GroupName, PrincipalName, Reason, reasons};
 
 use super::report::CarrierReport;
 use super::survey::Survey;
@@ -18,6 +18,13 @@ impl Survey<'_> {
         self.reports.carriers(self.now).filter(carries).collect()
     }
 
+    /// Returns the credential of the group's gateways in `http` mode, if they all have the same.
+    pub(crate) fn only_credential(&self, group: &GroupName) -> Option<&PrincipalName> {
+        let gateways = self.http_gateways(group);
+        let first = gateways.first()?.credential.as_ref()?;
+        gateways.iter().all(|it| it.credential.as_ref() == Some(first)).then_some(first)
+    }
+
     /// Returns why a drill of this kind would harm the group's users for nothing, if it would.
     pub(crate) fn against_fault(&self, group: &GroupName, kind: DrillKind) -> Option<Reason> {
         let route = self.ledger.routes().get(group).filter(|_| kind.injects())?;
@@ -27,6 +34,9 @@ impl Survey<'_> {
             _ if gateways.is_empty() => Some(reasons::fault_without_gateway(group)),
             DrillKind::Errors if gateways.len() < WITNESSES => {
                 Some(reasons::fault_with_one_gateway(group))
+            }
+            DrillKind::Errors if let Some(shared) = self.only_credential(group) => {
+                Some(reasons::fault_with_one_credential(group, shared))
             }
             DrillKind::Delay if !compares => Some(reasons::fault_without_mirror(group)),
             _ => self.unreachable(group, self.config.other_plane(&route.plane)?),

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::carriers::Carrier;
 use super::dns::RUN_A_GATEWAY;
 use super::finding::ReadinessTopic::{
-    Agents, Alarms, Database, Endpoint, Gateway, Policy, Quorum, Route, Standby, Users,
+    Agents, Database, Endpoint, Gateway, Policy, Quorum, Route, Standby, Users,
 };
 use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::location::checks_of;
@@ -27,6 +27,7 @@ use crate::policy::{Hold, holds_in_outage};
 use crate::switchover::FailedCheck;
 
 pub(crate) mod proof;
+mod receivers;
 mod site;
 mod split;
 mod users;
@@ -95,6 +96,7 @@ pub(crate) struct Inspector<'a> {
     in_quorum: bool,
     /// The findings that are the same for every group.
     of_cluster: Vec<Finding>,
+    receivers: Vec<receivers::CheckedReceiver<'a>>,
     name_servers: Vec<Finding>,
     /// The findings of drills about each plane, which are the same for every group.
     of_planes: [Vec<Finding>; 2],
@@ -120,11 +122,11 @@ impl<'a> Inspector<'a> {
         wall: WallTime,
         in_quorum: bool,
     ) -> Self {
-        let mut of_cluster = receivers(&survey);
-        of_cluster.extend(strays(&survey));
+        let of_cluster = strays(&survey);
         let of_planes = [0, 1].map(|plane| proof::of_plane(&survey, plane, wall));
         Self {
             name_servers: survey.name_servers(),
+            receivers: receivers::check_all(&survey),
             survey,
             agents,
             wall,
@@ -250,6 +252,7 @@ impl<'a> Inspector<'a> {
                 }
             }
         }
+        all.extend(self.receivers_of(name));
         all.extend(self.of_cluster.iter().cloned());
         self.answer_for_site(group, &mut all);
         all
@@ -624,47 +627,6 @@ const ADD_CARRIER: &str =
     "add a DNS name for it, or a route and a gateway or driver for that route";
 const ADD_LISTENER: &str = "add a [[listen]] table for it to gateway.toml, or a target to driver.toml; if there is one, check the log, \
                             token and `controllers` of that process";
-
-/// Judges whether each controller could deliver alarms if it became the leader.
-fn receivers(survey: &Survey<'_>) -> Vec<Finding> {
-    if survey.config.notify.is_empty() {
-        return vec![Finding::note(Alarms, "no receiver is configured, so alarms reach nobody")];
-    }
-    let mut findings = Vec::new();
-    for (name, receiver) in &survey.config.notify {
-        let checked = || {
-            survey.controllers.iter().filter_map(|(id, it)| Some((*id, it.receivers.get(name)?)))
-        };
-        let before = findings.len();
-        for (id, why) in checked().filter_map(|(id, fault)| Some((id, fault.as_ref()?))) {
-            let text = reasons::receiver_unusable(&survey.config.name_of(id), name, why);
-            findings.push(Finding::no(
-                Alarms,
-                text,
-                "correct it, then run `biplane notify test` on that controller",
-            ));
-        }
-        if let Some(alarm) = survey.ledger.alarms_kept().about(AlarmKind::Notify, name.as_str()) {
-            let advice = "check the receiver's address and secret with `biplane notify test`";
-            findings.push(Finding::no(Alarms, alarm.condition.text.clone(), advice).quiet_if(true));
-        }
-        for finding in &mut findings[before..] {
-            finding.site = survey.site_of_receiver(receiver);
-        }
-        if findings.len() == before {
-            let able = checked().count();
-            let all = survey.config.members.len();
-            let text =
-                format!("{able} of {all} controllers have what they need to notify `{name}`");
-            findings.push(if able == all {
-                Finding::ok(Alarms, text)
-            } else {
-                Finding::note(Alarms, text)
-            });
-        }
-    }
-    findings
-}
 
 /// Returns findings for gateways and drivers that cannot be assigned to a group, and so may affect
 /// any.

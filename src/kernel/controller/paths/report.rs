@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use biplane_model::{
     Endpoint, Epoch, Expiry, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
-    PlaneName, ServiceName, SiteName, WatchedCertificate, pairs,
+    PlaneName, PrincipalName, ServiceName, SiteName, WatchedCertificate, pairs,
 };
 use serde::{Deserialize, Serialize};
 
@@ -221,6 +221,10 @@ pub struct CarrierReport {
     /// Only another driver with this target can take over. Absent for a proxy beside the driver.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lasting_target: Option<String>,
+    /// The name under which the sender has authenticated. The API sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(skip))]
+    pub credential: Option<PrincipalName>,
     /// The standby plane's responses to a gateway's copies during an isolation drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub under_cut: Option<RoundCopies>,
@@ -263,6 +267,7 @@ impl CarrierReport {
             host_addresses: Vec::new(),
             ports: BTreeMap::new(),
             lasting_target: None,
+            credential: None,
             under_cut: None,
         }
     }

@@ -73,6 +73,7 @@ fn gateway_reports(f: &mut Fixture, west: PathResult, users: &[(&str, UserCounts
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
         served: BTreeMap::new(),
+        credential: None,
     };
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows, Default::default());
     let upstreams = &f.cx.file.routes[&web()].upstream;
@@ -401,6 +402,7 @@ fn target_reports_hosts(
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
         served: BTreeMap::new(),
+        credential: None,
     };
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows, kind);
     f.pass(MS);

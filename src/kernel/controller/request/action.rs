@@ -4,12 +4,13 @@ use crate::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
 use crate::ledger::{
     ALARMS_SINCE, CONCERNS_SINCE, DATABASES_SINCE, DRILLS_SINCE, DrillCommand, EVIDENCE_SINCE,
     KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE, RequestKey,
-    STANDBY_SINCE, ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
+    STANDBY_SINCE, ShiftCommand, TEAMS_SINCE, TOKENS_SINCE, WATCHED_SINCE,
 };
 
 /// Returns the ruleset that every controller must support before this action can be logged.
 pub(crate) fn required_ruleset(action: &Action) -> u32 {
     match action {
+        Action::Token { change, .. } if change.names_teams() => TEAMS_SINCE,
         Action::Token { change, .. } if change.creates_proposer() => PROPOSER_SINCE,
         Action::Switch(SwitchRequest { proposer: true, .. }) => PROPOSER_SINCE,
         Action::Token { .. } => TOKENS_SINCE,

@@ -58,6 +58,9 @@ fn classify(reason: &RefusalReason) -> (RefusalKind, &'static str) {
         | RefusalReason::NoSuchSwitchover(_) => {
             (NotFound, "`biplane status` lists groups and planes")
         }
+        RefusalReason::NoSuchTeam(_) => {
+            (NotFound, "write `team` in the table of each of its groups first")
+        }
         RefusalReason::NoSuchAlarm(_) => {
             (NotFound, "it may be over: `biplane alarms` lists open alarms")
         }
@@ -81,7 +84,9 @@ fn classify(reason: &RefusalReason) -> (RefusalKind, &'static str) {
         RefusalReason::NotExclusive(_) => {
             (Unprocessable, "leave the group out, or write kind = \"exclusive\"")
         }
-        RefusalReason::NoScope => (Unprocessable, "leave the groups out, or make it an operator"),
+        RefusalReason::NoScope => {
+            (Unprocessable, "leave the groups and teams out, or make it an operator")
+        }
         RefusalReason::KeyReused(_) => (
             Unprocessable,
             "use a new key for a new request (Idempotency-Key, or --key on the command line)",
@@ -175,6 +180,9 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
         }
         RefusalReason::TwoPersons(_) => {
             "request approval by another person: `biplane switch GROUP --with-approval`"
+        }
+        RefusalReason::DrillMustReturn(_) => {
+            "wait until the drill has ended, or end it now with `biplane drill abort`; then try again"
         }
         RefusalReason::SamePerson(_) => {
             "two people must confirm it: ask another person to check and approve"

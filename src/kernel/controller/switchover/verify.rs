@@ -626,6 +626,7 @@ mod tests {
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
             served: BTreeMap::new(),
+            credential: None,
         };
         f.soft.gateways.on_report(&f.cx, &mut f.out, follows, kind);
         let report = CarrierReport {

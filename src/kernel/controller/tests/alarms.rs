@@ -13,9 +13,18 @@ pub(super) fn with_pager(mode: Mode) -> Trio {
     let timeout = Duration::from_secs(1);
     let alive = Some(Duration::from_secs(30));
     let pager = NotifyName::new("pager").expect("a good name");
-    cluster
-        .notify
-        .insert(pager, Notify { kind, format: None, timeout, alive, console: None, site: None });
+    cluster.notify.insert(
+        pager,
+        Notify {
+            kind,
+            format: None,
+            timeout,
+            alive,
+            console: None,
+            site: None,
+            audience: Default::default(),
+        },
+    );
     let mut trio = Trio::of(cluster);
     trio.run_until("both planes up", |t| {
         t.configured() && t.view(1).status(t.now).groups.iter().all(|g| g.decision == "stay")

@@ -58,6 +58,10 @@ pub(super) struct Pager {
     pub(super) receiver: fn(&str) -> Result<ReceiptOutcome, String>,
     /// The bodies of the accepted messages.
     pub(super) told: std::cell::RefCell<Vec<String>>,
+    /// The same, each with the name of its receiver.
+    pub(super) told_whom: std::cell::RefCell<Vec<(String, String)>>,
+    /// A receiver that refuses every message.
+    pub(super) deleted: &'static str,
 }
 
 pub(super) struct Trio {
@@ -127,6 +131,8 @@ impl Trio {
             network: Network::default(),
             pager: Pager {
                 fails_all_deliveries: false,
+                told_whom: Default::default(),
+                deleted: "",
                 receiver: |_| Ok(ReceiptOutcome::Told),
                 told: std::cell::RefCell::default(),
             },
@@ -385,13 +391,17 @@ impl Trio {
             }
             Effect::CutOff { .. } => Err("the test answers".to_owned()),
             Effect::Check(_) => self.checked.clone().map(|()| ReceiptOutcome::Passed),
-            Effect::Notify { body, .. } => {
+            Effect::Notify { body, target, .. } => {
+                if target.as_str() == self.pager.deleted {
+                    return Ok(ReceiptOutcome::Refused("status 404".to_owned()));
+                }
                 if self.pager.fails_all_deliveries {
                     return Err("nobody listens".to_owned());
                 }
                 let answer = (self.pager.receiver)(body);
                 if answer == Ok(ReceiptOutcome::Told) {
                     self.pager.told.borrow_mut().push(body.clone());
+                    self.pager.told_whom.borrow_mut().push((target.to_string(), body.clone()));
                 }
                 answer
             }

@@ -163,6 +163,7 @@ fn carry(trio: &mut Trio, good: u64, bad: u64) {
             traffic: [(group("shop"), shift::Traffic { epoch, planes: planes.into() })].into(),
             users: BTreeMap::new(),
             served: BTreeMap::new(),
+            credential: None,
         };
         trio.feed(MemberId(1), Input::Gateway(report));
         trio.run(SECOND / 2);

@@ -41,6 +41,7 @@ impl Trio {
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
             served: BTreeMap::new(),
+            credential: None,
         };
         self.all_hear(&report);
     }

@@ -28,6 +28,7 @@ mod settings;
 mod shifting;
 mod shown;
 mod sites;
+mod teams;
 mod upgrades;
 mod verify;
 mod visitors;

@@ -25,9 +25,18 @@ fn with_webhook(
     let alive = Some(Duration::from_secs(alive));
     let alive = alive.filter(|alive| !alive.is_zero());
     let pager = NotifyName::new("pager").expect("a good name");
-    cluster
-        .notify
-        .insert(pager, Notify { kind, format, timeout, alive, console: None, site: None });
+    cluster.notify.insert(
+        pager,
+        Notify {
+            kind,
+            format,
+            timeout,
+            alive,
+            console: None,
+            site: None,
+            audience: Default::default(),
+        },
+    );
     let mut trio = Trio::of(cluster);
     trio.pager.receiver = answer;
     trio.run_until("both planes up", |t| {

@@ -22,7 +22,8 @@ fn proposer_role_is_refused_until_all_members_support_it() {
     });
     let role = AccessRole::Proposer;
     let hash = "ab".repeat(32);
-    let change = TokenChange::Create { role, groups: [].into(), hash, expires: None };
+    let change =
+        TokenChange::Create { role, groups: [].into(), teams: [].into(), hash, expires: None };
     let create = Action::Token { name: PrincipalName::new("bot").unwrap(), change };
     for action in [create, proposal("west")] {
         let Response::Refused(refusal) = trio.ask_action(1, action) else { panic!("accepted") };

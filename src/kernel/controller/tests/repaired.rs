@@ -296,6 +296,7 @@ fn gateway_beyond_table_limit_is_not_stored() {
             traffic: BTreeMap::new(),
             users: BTreeMap::new(),
             served: BTreeMap::new(),
+            credential: None,
         };
         controller.handle(now, Input::Gateway(report));
     }

@@ -132,6 +132,7 @@ fn shop(mode: Mode, web: ServiceName) -> Group {
         renamed_from: None,
         database: None,
         follows: None,
+        team: None,
         shared: Vec::new(),
     }
 }

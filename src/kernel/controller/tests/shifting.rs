@@ -72,6 +72,7 @@ impl Trio {
             traffic: [(group("shop"), traffic)].into(),
             users: BTreeMap::new(),
             served: BTreeMap::new(),
+            credential: None,
         });
     }
 }

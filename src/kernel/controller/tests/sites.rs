@@ -23,7 +23,15 @@ fn two_groups(east_leads: bool) -> Trio {
     let console = Some("https://${controller}.biplane.example/".to_owned());
     let kind = NotifyKind::Program {};
     let timeout = Duration::from_secs(1);
-    let pager = Notify { kind, format: None, timeout, alive: None, console, site: None };
+    let pager = Notify {
+        kind,
+        format: None,
+        timeout,
+        alive: None,
+        console,
+        site: None,
+        audience: Default::default(),
+    };
     cluster.notify.insert(NotifyName::new("pager").unwrap(), pager);
     let mut trio = Trio::steady_of(cluster);
     for _ in 0..20 {

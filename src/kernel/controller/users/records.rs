@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_model::{
-    GatewayName, GroupName, Incarnation, Moment, PlaneName, Reason, Route, WallTime, legible,
-    reasons, whole_ms,
+    GatewayName, GroupName, Incarnation, Moment, PlaneName, PrincipalName, Reason, Route, WallTime,
+    legible, reasons, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -41,15 +41,23 @@ pub(crate) struct GatewayRecords {
     gateway: GatewayName,
     incarnation: Incarnation,
     groups: BTreeMap<GroupName, ServedReport>,
+    #[serde(default)]
+    credential: Option<PrincipalName>,
 }
 
 impl GatewayRecords {
     pub(crate) fn of(report: &GatewayReport) -> Option<Self> {
-        let GatewayReport { gateway, incarnation, served, .. } = report;
-        (!served.is_empty()).then(|| Self {
+        let GatewayReport { gateway, incarnation, served, users, credential, .. } = report;
+        let mut groups = served.clone();
+        // Every witness needs a record, because that holds its credential.
+        for group in users.keys().filter(|_| credential.is_some()) {
+            groups.entry(group.clone()).or_default();
+        }
+        (!groups.is_empty()).then(|| Self {
             gateway: gateway.clone(),
             incarnation: *incarnation,
-            groups: served.clone(),
+            groups,
+            credential: credential.clone(),
         })
     }
 
@@ -87,6 +95,8 @@ struct Feed {
     incarnation: Incarnation,
     at: Moment,
     report: ServedReport,
+    #[serde(default)]
+    credential: Option<PrincipalName>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -129,13 +139,19 @@ impl UserRecords {
         cx: &Context,
         records: GatewayRecords,
     ) -> Vec<(GroupName, UsersShown)> {
-        let GatewayRecords { gateway, incarnation, groups } = records;
+        let GatewayRecords { gateway, incarnation, groups, credential } = records;
         let known = groups.into_iter().filter(|(group, _)| cx.ledger.routes().contains_key(group));
         let add = |(group, report): (GroupName, ServedReport)| {
             let record = self.groups.entry(group.clone()).or_default();
             record.add(
                 cx,
-                Feed { gateway: gateway.clone(), incarnation, at: cx.now, report: bounded(report) },
+                Feed {
+                    gateway: gateway.clone(),
+                    incarnation,
+                    at: cx.now,
+                    report: bounded(report),
+                    credential: credential.clone(),
+                },
             );
             (cx.now >= record.show_at).then(|| (group, record.show(cx)))
         };
@@ -168,6 +184,9 @@ impl UserRecords {
                 && writes.ppm() > 4 * reads,
             allows_steps: allows_steps(totals.plane, record.rates(now).per_minute, spread),
             checks: checks.collect(),
+            credentials: (record.feeds.iter())
+                .filter_map(|feed| Some((feed.gateway.clone(), feed.credential.clone()?)))
+                .collect(),
         })
     }
 

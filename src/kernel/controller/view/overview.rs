@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use biplane_model::{
     DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, Reasons, ServiceName, ShiftId,
-    WallTime,
+    TeamName, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -47,6 +47,9 @@ pub struct Overview {
     pub members: Vec<MemberStatus>,
     /// The gateways: first those that are silent or behind.
     pub gateways: Vec<GatewayRow>,
+    /// The teams that have a group.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub teams: Vec<TeamName>,
     /// The totals, including items that are not listed.
     pub counts: Counts,
     /// The open approval requests, oldest first.
@@ -143,6 +146,9 @@ pub struct GatewayRow {
 pub struct GroupRow {
     /// The group's name.
     pub name: GroupName,
+    /// The team that owns the group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub team: Option<TeamName>,
     /// The active plane.
     pub plane: PlaneName,
     /// The epoch of the group's route.
@@ -231,6 +237,8 @@ pub struct PlaneHealth {
 pub struct GroupPage {
     /// A case-insensitive substring of the group names. A group with exactly this name comes first.
     pub search: String,
+    /// Leaves the groups of other teams out of all lists and totals.
+    pub team: Option<TeamName>,
     /// The number of groups to skip.
     pub skip: usize,
     pub order: GroupOrder,

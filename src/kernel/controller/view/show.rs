@@ -78,6 +78,7 @@ impl View {
             members: Vec::new(),
             round_trips: self.round_trips.clone(),
             alarms: self.alarms_by_kind(),
+            team_alarms: self.alarms_by_team(),
             open_questions: ledger.open_questions().count(),
             groups: Vec::new(),
             gateways: Vec::new(),
@@ -297,6 +298,8 @@ impl View {
         let because = self.because(name, &decision, &listener);
         Some(GroupStatus {
             name: name.clone(),
+            team: settings.team.clone(),
+            follows: settings.follows.clone(),
             plane: route.plane.clone(),
             epoch: route.epoch,
             mode: settings.policy.decides(self.ledger.licensed(name)),

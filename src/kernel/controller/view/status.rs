@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use biplane_model::{
     AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
-    LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName,
+    LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName, TeamName,
     Verification, WallTime,
 };
 use serde::{Deserialize, Serialize};
@@ -62,6 +62,9 @@ pub struct Status {
     /// The number of open alarms, by kind.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub alarms: BTreeMap<String, usize>,
+    /// The number of open alarms of each kind, for each team that has any.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub team_alarms: BTreeMap<TeamName, BTreeMap<String, usize>>,
     /// The number of open confirmation rounds.
     #[serde(default)]
     pub open_questions: usize,
@@ -136,6 +139,12 @@ pub struct MemberStatus {
 pub struct GroupStatus {
     /// The group's name.
     pub name: GroupName,
+    /// The team that owns the group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub team: Option<TeamName>,
+    /// The group that this one follows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows: Option<GroupName>,
     /// The active plane.
     pub plane: PlaneName,
     /// The epoch of the group's route.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use biplane_model::{
     AlarmId, AskId, Epoch, Field as _, GroupName, LedgerTime, PlaneName, Reasons, ShiftId,
-    SwitchoverId, WallTime,
+    SwitchoverId, TeamName, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -122,6 +122,9 @@ pub struct AlarmStatus {
     /// The group that the alarm concerns, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,
+    /// The team that must act, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub team: Option<TeamName>,
     /// The plane that the alarm concerns, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plane: Option<PlaneName>,
@@ -162,7 +165,23 @@ impl View {
     /// Returns every open alarm, oldest first.
     pub fn alarms(&self) -> Vec<AlarmStatus> {
         let open = &self.ledger.alarms_kept().open;
-        open.values().map(|alarm| alarm_status(alarm)).collect()
+        open.values().map(|alarm| alarm_status(alarm, self.team_for(alarm))).collect()
+    }
+
+    /// Returns the team of an alarm by the active configuration.
+    fn team_for(&self, alarm: &Alarm) -> Option<&TeamName> {
+        self.cluster.as_ref()?.team_for(&alarm.condition)
+    }
+
+    pub(crate) fn alarms_by_team(&self) -> BTreeMap<TeamName, BTreeMap<String, usize>> {
+        let mut teams: BTreeMap<TeamName, BTreeMap<String, usize>> = BTreeMap::new();
+        for alarm in self.ledger.alarms_kept().open.values() {
+            if let Some(team) = self.team_for(alarm) {
+                let kind = alarm.condition.kind.as_str().to_owned();
+                *teams.entry(team.clone()).or_default().entry(kind).or_default() += 1;
+            }
+        }
+        teams
     }
 
     /// Returns the number of open alarms of each kind.
@@ -247,13 +266,14 @@ fn ask_status(ask: &ApprovalRequest, now: LedgerTime) -> AskStatus {
     }
 }
 
-fn alarm_status(alarm: &Alarm) -> AlarmStatus {
+fn alarm_status(alarm: &Alarm, team: Option<&TeamName>) -> AlarmStatus {
     let condition = &alarm.condition;
     AlarmStatus {
         id: alarm.id,
         kind: condition.kind,
         subject: condition.subject.clone(),
         group: condition.group.clone(),
+        team: team.cloned(),
         plane: condition.plane.clone(),
         text: condition.shown_text(),
         reasons: Reasons::of("text", &condition.text),

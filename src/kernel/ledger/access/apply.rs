@@ -7,6 +7,7 @@ use biplane_model::{AccessRole, Incarnation, MemberId, PrincipalName, reasons, w
 
 use super::person::{end_logins, person};
 use super::token::{TokenChange, TokenState};
+use crate::ledger::approval::apply::void_requests_of;
 use crate::ledger::author::Attribution;
 use crate::ledger::since::EXPIRED_GO_SINCE;
 use crate::ledger::state::{Entry, Ledger};
@@ -28,14 +29,15 @@ pub(crate) fn change_token(
     };
     let made = Attribution { by, at: ledger.wall };
     let outcome = match change {
-        TokenChange::Create { role, groups, hash, expires } => {
-            let token = TokenState { role, groups, hash, expires, made, revoked: None };
+        TokenChange::Create { role, groups, teams, hash, expires } => {
+            let token = TokenState { role, groups, teams, hash, expires, made, revoked: None };
             create_token(ledger, entry, name, token)
         }
         TokenChange::Revoke {} => match person {
-            Some(person) => end_logins(ledger, name, person, made),
-            None => ledger.access.revoke_token(name, made, ruleset),
-        },
+            Some(person) => end_logins(ledger, name.clone(), person, made),
+            None => ledger.access.revoke_token(name.clone(), made, ruleset),
+        }
+        .inspect(|()| void_requests_of(ledger, entry, &name)),
     };
     if outcome.is_ok() {
         ledger.emit(entry, EventKind::Token, None, text);
@@ -53,7 +55,11 @@ fn create_token(
     if let Some(unknown) = unknown {
         return Err(RefusalReason::NoSuchGroup(unknown.clone()));
     }
-    if token.role == AccessRole::Admin && !token.groups.is_empty() {
+    let teams = ledger.config().map(|config| config.teams()).unwrap_or_default();
+    if let Some(unknown) = token.teams.iter().find(|team| !teams.contains(team)) {
+        return Err(RefusalReason::NoSuchTeam(unknown.clone()));
+    }
+    if token.role == AccessRole::Admin && !(token.groups.is_empty() && token.teams.is_empty()) {
         return Err(RefusalReason::NoScope);
     }
     // A name with a token of the role `proposer` can only read and propose switchovers, so an admin

@@ -5,3 +5,4 @@ pub(super) mod person;
 pub(super) mod proposer;
 pub(super) mod rewind;
 pub(super) mod token;
+mod two_persons;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use biplane_model::{AskId, PersonId, PrincipalName, WallTime};
 
-use crate::ledger::{Attribution, Ledger, PERSONS_SINCE, RefusalReason};
+use crate::ledger::{Attribution, Ledger, PERSONS_SINCE, RefusalReason, TEAMS_SINCE};
 
 /// Returns the person that a name identifies. In older rulesets, all names are opaque.
 pub(super) fn person(name: &str, ruleset: u32) -> Option<PersonId> {
@@ -19,6 +19,13 @@ impl Ledger {
         let own =
             self.tokens().iter().filter(|(name, _)| self.person(name.as_str()) == Some(person));
         own.filter_map(|(_, token)| Some(token.revoked.as_ref()?.at)).max()
+    }
+
+    /// Returns whether a name is revoked for good. A person whose logins were ended may log in again.
+    pub(crate) fn is_revoked(&self, name: &str) -> bool {
+        self.ruleset() >= TEAMS_SINCE
+            && self.person(name).is_none()
+            && self.tokens().get(name).is_some_and(|token| token.revoked.is_some())
     }
 
     fn person(&self, name: &str) -> Option<PersonId> {

@@ -24,23 +24,19 @@ pub(crate) fn is_from_proposer(ledger: &Ledger, switch: &SwitchCommand) -> bool 
         && (switch.proposer || has_proposer_token(ledger, &switch.by))
 }
 
-/// Returns the request and its refusal if a proposer sent a command other than a proposal.
-pub(crate) fn beyond_role(
-    ledger: &Ledger,
-    command: &Command,
-) -> Option<(RequestKey, RefusalReason)> {
-    let (request, by) = author(command)?;
+/// Returns the refusal if `by` is a proposer, and its command is not a proposal.
+pub(crate) fn beyond_role(ledger: &Ledger, command: &Command, by: &str) -> Option<RefusalReason> {
     let proposer = match command {
         Command::Propose(_) => false,
         Command::Switch(switch) => is_from_proposer(ledger, switch),
         _ => has_proposer_token(ledger, by),
     };
-    proposer.then(|| (request, RefusalReason::Proposer(reasons::proposer_only_proposes(&by))))
+    proposer.then(|| RefusalReason::Proposer(reasons::proposer_only_proposes(&by)))
 }
 
 /// Returns the request key and the client name of a command, or `None` for commands from
 /// controllers and agents.
-fn author(command: &Command) -> Option<(RequestKey, &str)> {
+pub(crate) fn author(command: &Command) -> Option<(RequestKey, &str)> {
     match command {
         Command::Switch(it) | Command::Propose(it) => Some((it.request, &it.by)),
         Command::Reconfigure(it) => Some((it.request, &it.by)),

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_model::{AccessRole, GroupName, Incarnation, MemberId, PrincipalName, WallTime};
+use biplane_model::{
+    AccessRole, GroupName, Incarnation, MemberId, PrincipalName, TeamName, WallTime,
+};
 use serde::{Deserialize, Serialize};
 
 use super::person::person;
@@ -14,9 +16,12 @@ use crate::ledger::{Attribution, RefusalReason, limits};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenState {
     pub role: AccessRole,
-    /// The groups to which the token is limited. An empty set means all groups.
+    /// The groups to which the token is limited. Without these and `teams`, it is for all groups.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub groups: BTreeSet<GroupName>,
+    /// The teams to whose groups it is limited. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub teams: BTreeSet<TeamName>,
     /// The SHA-256 of the token in hex. Empty if the record only revokes a name.
     pub hash: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -35,9 +40,12 @@ pub enum TokenChange {
     /// Creates a token. The secret stays with its creator.
     Create {
         role: AccessRole,
-        /// The groups to which the token is limited. An empty set means all groups.
+        /// The groups to which the token is limited. Without these and `teams`, it is for all groups.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         groups: BTreeSet<GroupName>,
+        /// The teams to whose groups it is limited. Since ruleset 13.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        teams: BTreeSet<TeamName>,
         /// The SHA-256 of the token in hex.
         hash: String,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -53,6 +61,11 @@ impl TokenChange {
     /// read.
     pub const fn creates_proposer(&self) -> bool {
         matches!(self, Self::Create { role: AccessRole::Proposer, .. })
+    }
+
+    /// Returns whether this limits a token to teams. An older version would take it for all groups.
+    pub(crate) fn names_teams(&self) -> bool {
+        matches!(self, Self::Create { teams, .. } if !teams.is_empty())
     }
 }
 
@@ -116,6 +129,7 @@ impl AccessStore {
             Arc::new(TokenState {
                 role: AccessRole::Viewer,
                 groups: BTreeSet::new(),
+                teams: BTreeSet::new(),
                 hash: String::new(),
                 expires: None,
                 made: done.clone(),

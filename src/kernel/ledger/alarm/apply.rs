@@ -1,18 +1,19 @@
 //! Applies the commands about alarms. The leader raises and clears them, and operators acknowledge
 //! them. Each change queues a notification (notice), which is retained until every receiver has it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_model::{AlarmId, EventId, NotifyName, reasons};
+use biplane_model::{AlarmId, EventId, GroupName, NotifyName, reasons};
 
 use super::kind::AlarmKind;
-use super::site::covering;
+use super::site::{covering, needing_person};
 use super::state::{Alarm, Condition, Notice, Phase};
 use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::round::reports::forget_flaps;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::budget::reset_budget;
-use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, TEAMS_SINCE, limits};
 
 /// Raises and clears alarms for the leader. Raising an open alarm or clearing a closed one does
 /// nothing, except that some kinds have their text updated.
@@ -27,15 +28,18 @@ pub(crate) fn update_alarms(
     }
     uncover_alarms(ledger, entry);
     let raised = ledger.applying_node.reorder(raised);
-    for condition in raised {
+    for condition in &raised {
         let kind = condition.kind;
         match ledger.alarms_kept().about(kind, &condition.subject).map(|known| known.id) {
             Some(known) if kind.is_reworded() => {
-                ledger.alarms.reword(known, ledger.bounded(condition.text))
+                ledger.alarms.reword(known, ledger.bounded(condition.text.clone()))
             }
             Some(_) => {}
             None if ledger.alarms_kept().room_for(kind) > 0 => {
-                raise_alarm(ledger, entry, condition)
+                let groups = needing_person(ledger, condition, &raised);
+                let alarm = new_alarm(ledger, entry, condition.clone(), groups);
+                let site = covering(ledger, &alarm);
+                open_alarm(ledger, entry, alarm, site);
             }
             None => {}
         }
@@ -54,16 +58,42 @@ fn uncover_alarms(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-pub(super) fn raise_alarm(ledger: &mut Ledger, entry: &mut Entry, condition: Condition) {
+/// Raises an alarm that `merged` covers, if it is set.
+pub(super) fn raise_alarm(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    condition: Condition,
+    merged: Option<AlarmId>,
+) -> AlarmId {
+    let alarm = new_alarm(ledger, entry, condition, BTreeMap::new());
+    open_alarm(ledger, entry, alarm, merged)
+}
+
+fn new_alarm(
+    ledger: &Ledger,
+    entry: &mut Entry,
+    condition: Condition,
+    needing_person: BTreeMap<GroupName, AlarmKind>,
+) -> Alarm {
     let id = AlarmId { index: entry.index, nth: entry.raised };
     entry.raised += 1;
+    let team = ledger.config().and_then(|config| config.team_for(&condition)).cloned();
     let condition = Condition { text: ledger.bounded(condition.text), ..condition };
-    let alarm = Arc::new(Alarm { id, condition, at: ledger.wall, acknowledged: None });
-    Arc::make_mut(&mut ledger.alarms.alarms).open.insert(id, Arc::clone(&alarm));
-    if let Some(site) = covering(ledger, &alarm) {
-        Arc::make_mut(&mut ledger.alarms.alarms).covered.insert(id, site);
-    }
+    Alarm { id, condition, at: ledger.wall, acknowledged: None, team, needing_person }
+}
+
+fn open_alarm(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    alarm: Alarm,
+    merged: Option<AlarmId>,
+) -> AlarmId {
+    let alarm = Arc::new(alarm);
+    let alarms = Arc::make_mut(&mut ledger.alarms.alarms);
+    alarms.open.insert(alarm.id, Arc::clone(&alarm));
+    alarms.covered.extend(merged.map(|merged| (alarm.id, merged)));
     announce_alarm(ledger, entry, Phase::Raised, &alarm, None);
+    alarm.id
 }
 
 pub(crate) fn acknowledge(
@@ -124,10 +154,11 @@ fn announce_alarm(
         return;
     };
     let covered = ledger.alarms_kept().covered.contains_key(&id);
-    if covered || ledger.config().is_none_or(|config| config.notify.is_empty()) {
+    let has_receiver = ledger.config().is_some_and(|config| !config.notify.is_empty());
+    if !has_receiver || (covered && !needs_each_alarm(ledger)) {
         return;
     }
-    let notice = Notice { id: event, phase, at: ledger.wall, alarm: Arc::clone(alarm) };
+    let notice = Notice { id: event, phase, at: ledger.wall, alarm: Arc::clone(alarm), covered };
     let alarms = Arc::make_mut(&mut ledger.alarms.alarms);
     alarms.notices.push_back(Arc::new(notice));
     if alarms.notices.len() > limits::NOTICES_KEPT {
@@ -135,7 +166,12 @@ fn announce_alarm(
     }
 }
 
-/// Records that `target` has received `notice` and all earlier ones, and drops the notifications
+/// Returns whether a receiver gets the alarms that a merged one covers.
+pub(super) fn needs_each_alarm(ledger: &Ledger) -> bool {
+    ledger.ruleset() >= TEAMS_SINCE && ledger.config().is_some_and(|it| it.needs_each_alarm())
+}
+
+/// Records that `target` lacks neither `notice` nor an earlier one, and drops the notifications
 /// that every receiver has.
 pub(crate) fn notified(ledger: &mut Ledger, target: NotifyName, notice: EventId) {
     let Some(config) = ledger.config().cloned() else { return };

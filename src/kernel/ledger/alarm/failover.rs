@@ -3,7 +3,8 @@
 //!
 //! The alarm derives from the switchover's record, so it misses no failover, however brief. Many
 //! simultaneous failovers share one alarm, because a failed plane can move hundreds of groups and
-//! operators need only one message.
+//! operators need only one message. Alertmanager and the receivers of teams also get one for each
+//! group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use biplane_model::{
     VerificationResult, reasons, whole_ms,
 };
 
-use super::apply::{clear_alarm, raise_alarm};
+use super::apply::{clear_alarm, needs_each_alarm, raise_alarm};
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
 use crate::ledger::state::{Entry, Ledger};
@@ -82,22 +83,32 @@ fn begin_failovers(
     let on_way = open.filter(|alarm| alarm.condition.plane.as_ref() == Some(&way.0));
     let (single, shared): (Vec<_>, Vec<_>) =
         on_way.partition(|alarm| alarm.condition.group.is_some());
-    if !shared.is_empty() {
-        return;
+    let mut shared = shared.first().map(|alarm| alarm.id);
+    if shared.is_none() && single.len() + begun.len() > limits::FAILOVERS_TOLD {
+        shared = Some(raise_alarm(ledger, entry, shared_condition(way, begun), None));
     }
-    if single.len() + begun.len() <= limits::FAILOVERS_TOLD {
-        for switchover in begun {
-            let condition = Condition {
-                kind: AlarmKind::Failover,
-                subject: switchover.group.to_string(),
-                group: Some(switchover.group.clone()),
-                plane: Some(switchover.from.clone()),
-                text: start_text(ledger, switchover),
-            };
-            raise_alarm(ledger, entry, condition);
-        }
-        return;
+    let own_alarms = match shared {
+        None => begun.len(),
+        // Keep room for the shared alarm of the other direction.
+        Some(_) if needs_each_alarm(ledger) => ledger
+            .alarms_kept()
+            .room_for(AlarmKind::Failover)
+            .saturating_sub(limits::FAILOVERS_TOLD + 1),
+        Some(_) => 0,
+    };
+    for switchover in begun.iter().take(own_alarms) {
+        let condition = Condition {
+            kind: AlarmKind::Failover,
+            subject: switchover.group.to_string(),
+            group: Some(switchover.group.clone()),
+            plane: Some(switchover.from.clone()),
+            text: start_text(ledger, switchover),
+        };
+        raise_alarm(ledger, entry, condition, shared);
     }
+}
+
+fn shared_condition(way: &PlanePair, begun: &[Arc<Switchover>]) -> Condition {
     let groups: Vec<&GroupName> = begun.iter().map(|switchover| &switchover.group).collect();
     let (from, to) = way;
     let text = reasons::failovers_started(&groups.len(), &from, &to, &first_few(&groups));
@@ -107,7 +118,7 @@ fn begin_failovers(
     let subject = subject(way);
     let plane = Some(from.clone());
     let kind = AlarmKind::Failover;
-    raise_alarm(ledger, entry, Condition { kind, subject, group: None, plane, text });
+    Condition { kind, subject, group: None, plane, text }
 }
 
 /// Returns the alarm text for the start of a failover or failback.
@@ -169,9 +180,11 @@ fn switchovers_since<'a>(
 
 /// Returns the closing text for one group's failover, or `None` while it is in progress.
 fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
-    let Some(switchover) =
-        switchovers_since(ledger, alarm).find(|switchover| switchover.group == *group)
-    else {
+    // The search would take long while thousands of groups fail over.
+    let last = ledger.last_switchover(group).filter(|it| it.id.index == alarm.id.index);
+    let last = last.filter(|_| ledger.alarms_kept().covered.contains_key(&alarm.id));
+    let search = || switchovers_since(ledger, alarm).find(|switchover| switchover.group == *group);
+    let Some(switchover) = last.or_else(search) else {
         return Some(reasons::failover_group_removed(&group));
     };
     let Switchover { id, from, to, outcome, by, .. } = &**switchover;

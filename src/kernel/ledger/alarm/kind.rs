@@ -3,6 +3,7 @@
 use biplane_model::named;
 use serde::{Deserialize, Serialize};
 
+use super::audience::Severity;
 use crate::ledger::{DATABASES_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 
 named! {
@@ -119,6 +120,10 @@ impl AlarmKind {
                 | Self::Comparison
                 | Self::NotReady
         )
+    }
+
+    pub const fn severity(self) -> Severity {
+        if self.wakes() { Severity::Page } else { Severity::Ticket }
     }
 
     /// Returns whether the text of an open alarm is updated, because the counts or names in it can

@@ -1,6 +1,7 @@
 //! Alarms, and the notifications that their receivers get.
 
 pub(super) mod apply;
+pub(super) mod audience;
 pub(super) mod chat;
 pub(super) mod failover;
 pub(super) mod format;

@@ -157,6 +157,7 @@ mod tests {
             alive: None,
             console: None,
             site: None,
+            audience: Default::default(),
         }
     }
 

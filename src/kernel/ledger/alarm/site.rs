@@ -1,8 +1,11 @@
 //! Finds the alarms that the loss of a site explains. They are listed and counted as usual, but
-//! receivers get only the `site-lost` alarm.
+//! chats and pagers get only the `site-lost` alarm.
 
-use biplane_model::{AlarmId, SiteName};
+use std::collections::BTreeMap;
 
+use biplane_model::{AlarmId, GroupName, SiteName};
+
+use super::apply::needs_each_alarm;
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
 use crate::ledger::{Evidence, Ledger};
@@ -36,4 +39,22 @@ pub(super) fn covering(ledger: &Ledger, alarm: &Alarm) -> Option<AlarmId> {
     // A group that needs one later gets its own notification.
     let needs_person = matches!(alarm.condition.kind, AlarmKind::Ask | AlarmKind::Held);
     (!needs_person || lost.index == alarm.id.index).then_some(lost)
+}
+
+/// Returns the groups whose `ask` or `held` a new `site-lost` alarm covers, among the alarms that are
+/// `raised` with it.
+pub(super) fn needing_person(
+    ledger: &Ledger,
+    lost: &Condition,
+    raised: &[Condition],
+) -> BTreeMap<GroupName, AlarmKind> {
+    if lost.kind != AlarmKind::SiteLost || !needs_each_alarm(ledger) {
+        return BTreeMap::new();
+    }
+    let is_covered = |it: &&Condition| {
+        matches!(it.kind, AlarmKind::Ask | AlarmKind::Held)
+            && ledger.site_behind(it).is_some_and(|site| site.as_str() == lost.subject)
+            && ledger.alarms_kept().about(it.kind, &it.subject).is_none()
+    };
+    raised.iter().filter(is_covered).filter_map(|it| Some((it.group.clone()?, it.kind))).collect()
 }

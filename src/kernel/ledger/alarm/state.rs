@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use biplane_model::{AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, WallTime, named};
+use biplane_model::{
+    AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, TeamName, WallTime, named,
+};
 use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
@@ -40,6 +42,13 @@ pub struct Alarm {
     /// The author and time of the acknowledgement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acknowledged: Option<Attribution>,
+    /// The team when the alarm was raised. Its end goes to the same receivers, with the same labels.
+    /// Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub team: Option<TeamName>,
+    /// For `site-lost`, the groups whose `ask` or `held` it covers. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub needing_person: BTreeMap<GroupName, AlarmKind>,
 }
 
 named! {
@@ -66,6 +75,9 @@ pub struct Notice {
     pub at: WallTime,
     /// The alarm as it was at that time.
     pub alarm: Arc<Alarm>,
+    /// Whether a merged alarm covers this one. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub covered: bool,
 }
 
 /// The open alarms and the undelivered notifications.
@@ -76,8 +88,8 @@ pub struct Alarms {
     pub notices: VecDeque<Arc<Notice>>,
     /// The last notification that was delivered to each receiver.
     pub told: BTreeMap<NotifyName, EventId>,
-    /// Open alarms whose notifications are suppressed, each with the `site-lost` alarm that covers
-    /// it. Since ruleset 12.
+    /// Open alarms that chats and pagers do not get, each with the merged alarm that covers it.
+    /// Since ruleset 12.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub covered: BTreeMap<AlarmId, AlarmId>,
 }

@@ -49,6 +49,13 @@ fn take_answer(
     let Some(ask) = ledger.asks().get(&id).cloned() else {
         return Outcome::Refused(RefusalReason::NoSuchAsk(id));
     };
+    // A request can be authenticated before its author's revocation, and logged after it.
+    if let Some(author) = ask.author().filter(|it| approve && ledger.is_revoked(it)) {
+        let over = AskState::Over { why: reasons::author_revoked(&author) };
+        let word = over.word().to_owned();
+        close_request(ledger, entry, id, over);
+        return Outcome::Refused(RefusalReason::AskAnswered(id, word));
+    }
     let text = if approve {
         reasons::approval_granted(&id, &by, &reason)
     } else {

@@ -8,11 +8,11 @@
 
 use std::sync::Arc;
 
-use biplane_model::{AskId, GroupName, QuestionId, Reason, SwitchoverId, reasons};
+use biplane_model::{AskId, GroupName, PrincipalName, QuestionId, Reason, SwitchoverId, reasons};
 
 use super::ask::{ApprovalKey, ApprovalRequest, AskState};
 use crate::ledger::author::Attribution;
-use crate::ledger::since::DENIALS_SINCE;
+use crate::ledger::since::{DENIALS_SINCE, TEAMS_SINCE};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::checks::{check_base, check_round};
 use crate::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move};
@@ -257,6 +257,30 @@ pub(crate) fn void_proposals(ledger: &mut Ledger, entry: &mut Entry) {
         let why = reasons::config_changed();
         close_request(ledger, entry, id, AskState::Over { why });
     }
+}
+
+/// Closes the requests that a revoked name has made, or has approved and that are not carried out yet.
+pub(crate) fn void_requests_of(ledger: &mut Ledger, entry: &mut Entry, name: &PrincipalName) {
+    if ledger.ruleset() < TEAMS_SINCE {
+        return;
+    }
+    let rests_on_name = |ask: &&Arc<ApprovalRequest>| {
+        let approver = match &ask.state {
+            AskState::Approved { done, .. } => Some(done.by.as_str()),
+            _ => None,
+        };
+        ask.state.live()
+            && ask
+                .author()
+                .into_iter()
+                .chain(approver)
+                .any(|it| ledger.is_same_person(it, name.as_str()))
+    };
+    let void: Vec<AskId> = ledger.asks().values().filter(rests_on_name).map(|ask| ask.id).collect();
+    for id in void {
+        close_request(ledger, entry, id, AskState::Over { why: reasons::author_revoked(name) });
+    }
+    ledger.set_timers();
 }
 
 /// Closes the group's pending certifications, because its fence has ended.

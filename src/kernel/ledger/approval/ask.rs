@@ -119,6 +119,12 @@ impl ApprovalRequest {
         switch.proposer.then_some(&switch.by)
     }
 
+    /// Returns who has made this request, or `None` if the cluster has.
+    pub(crate) fn author(&self) -> Option<&str> {
+        let proposed = self.proposes.as_ref().map(|it| it.switch.by.as_str());
+        proposed.or_else(|| Some(&self.certifies.as_ref()?.by))
+    }
+
     /// Returns the question that operators see.
     pub fn question(&self) -> Reason {
         let Self { group, to, cause, certifies, .. } = self;

@@ -79,7 +79,9 @@ pub(super) fn next_of_drill(ledger: &Ledger, drill: &Drill) -> Option<NextDrillS
         (State::Leaving, Some(away)) => {
             next_of_leaving(drill, state, away).or_else(|| next_of_late(ledger, drill, away))
         }
-        (State::Away, _) => next_of_away(ledger, drill, state.frozen.is_some()),
+        (State::Away, _) => {
+            next_of_away(ledger, drill, state.frozen.is_some() && !ledger.owes_return(&drill.group))
+        }
         (State::Returning, Some(back)) => next_of_returning(ledger, drill, back),
         (State::Returning, None) | (State::Ended, _) => None,
     }

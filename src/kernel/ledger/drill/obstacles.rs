@@ -72,6 +72,7 @@ impl Ledger {
             obstacles.extend(holds.iter().map(Field::reason));
             return obstacles;
         }
+        obstacles.extend(self.against_unreturnable_drill(group));
         obstacles.extend(self.ignores_fault(group, kind));
         obstacles.extend(too_far_behind(self, group));
         obstacles

@@ -18,7 +18,7 @@ use crate::ledger::freeze::exclusion::place_drain;
 use crate::ledger::shift::apply::end_shift;
 use crate::ledger::split::comeback::expect_return;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::admit::admit;
+use crate::ledger::switchover::admit::{admit, admit_return};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
 use crate::ledger::switchover::step::{Transition, abort_event};
 use crate::ledger::{Applied, EventKind, Move, RefusalReason};
@@ -272,6 +272,9 @@ fn admit_way_back(
     let is_drilled = ledger.site_drill().is_some_and(|it| it.evacuation == Some(evacuation.id));
     if !is_drilled && ledger.takes_two(group) {
         return Err(RefusalReason::TwoPersons(group.clone()));
+    }
+    if ledger.owes_return(group) {
+        return admit_return(ledger, moved, Kind::Planned, by, cause);
     }
     // A person who freezes a group wants no drill to move it.
     let frozen = ledger.groups().get(group).and_then(|it| it.frozen.clone());

@@ -217,7 +217,8 @@ fn abandon_switchovers(
     let live: Vec<SwitchoverId> = last
         .filter(|id| {
             let switchover = ledger.switchovers().get(id);
-            let wanted = |s: &&Arc<Switchover>| all || s.drill.is_some();
+            let wanted =
+                |s: &&Arc<Switchover>| (all || s.drill.is_some()) && !ledger.is_owed_return(s);
             switchover.filter(wanted).is_some_and(|s| s.state.next(Event::Abandon).is_ok())
         })
         .collect();

@@ -22,6 +22,7 @@ use super::comparison::{ComparisonSettings, MetricSource};
 use crate::drill::{AbortRule, RegularDrill, RegularSiteDrill, SiteDrillKind};
 use crate::health::{Check, Require, Service};
 use crate::lease::{Exclusive, Terms};
+use crate::ledger::Audience;
 use crate::ledger::alarm::format::Format;
 use crate::policy::{Demand, OutWhen, Policy, Rule, WhenBothDown};
 use crate::schedule::{ScheduleSpec, Window};
@@ -340,6 +341,7 @@ fn group(group: &Group) -> Value {
         renamed_from,
         database,
         follows,
+        team,
     } = group;
     let out_when = match out_when {
         OutWhen::AnyCritical => json!("any_critical"),
@@ -370,6 +372,7 @@ fn group(group: &Group) -> Value {
     put(&mut words, "two_persons", two_persons.then(|| json!(true)));
     put(&mut words, "renamed_from", renamed_from.as_ref().map(|name| json!(name)));
     put(&mut words, "follows", follows.as_ref().map(|name| json!(name)));
+    put(&mut words, "team", team.as_ref().map(|name| json!(name)));
     words
 }
 
@@ -507,7 +510,8 @@ fn route(route: &GatewayRoute) -> Value {
 }
 
 fn notify(notify: &Notify) -> Value {
-    let Notify { kind, format, timeout, alive, console, site } = notify;
+    let Notify { kind, format, timeout, alive, console, site, audience } = notify;
+    let Audience { teams, groups, severity } = audience;
     let mut words = match kind {
         NotifyKind::Webhook { url } => json!({ "webhook": url }),
         NotifyKind::Program {} => json!({ "program": true }),
@@ -521,6 +525,9 @@ fn notify(notify: &Notify) -> Value {
     put(&mut words, "alive", alive.map(span));
     put(&mut words, "console", console.as_ref().map(|url| json!(url)));
     put(&mut words, "site", site.as_ref().map(|site| json!(site)));
+    put(&mut words, "teams", (!teams.is_empty()).then(|| json!(teams)));
+    put(&mut words, "groups", (!groups.is_empty()).then(|| json!(groups)));
+    put(&mut words, "severity", severity.map(|severity| json!(severity)));
     words
 }
 

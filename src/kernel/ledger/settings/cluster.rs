@@ -6,7 +6,7 @@ use std::time::Duration;
 use biplane_model::{
     Address, Affinity, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
     Network, NotifyName, OnSwitch, PlaneName, ProbeKind, ProxyProtocol, Quorum, RuleName,
-    ServiceName, SiteName, named,
+    ServiceName, SiteName, TeamName, named,
 };
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +14,7 @@ use super::comparison::ComparisonSettings;
 use crate::drill::{AbortRule, Exception, RegularDrill, RegularSiteDrill};
 use crate::health::Service;
 use crate::lease::{Database, Exclusive};
+use crate::ledger::alarm::audience::Audience;
 use crate::ledger::alarm::format::Format;
 use crate::policy::{OutWhen, Policy, Rule};
 use crate::schedule::ScheduleSpec;
@@ -138,6 +139,9 @@ pub struct Group {
     /// The group whose plane this one always moves to. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<GroupName>,
+    /// The team that owns the group. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub team: Option<TeamName>,
 }
 
 /// A gateway route: the group that it follows, and its upstream address on each plane.
@@ -207,6 +211,9 @@ pub struct Notify {
     /// The site with which the receiver would be lost, if the file names one. Since ruleset 13.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<SiteName>,
+    /// The alarms that it gets. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Audience::is_default")]
+    pub audience: Audience,
 }
 
 /// A fencing device, which cuts off hosts so that their services stop. Each controller configures
@@ -383,6 +390,16 @@ impl Cluster {
     pub fn device_for(&self, group: &GroupName, host: &HostName) -> Option<(&DeviceName, &Device)> {
         let mut all = self.devices.iter();
         all.find(|(_, device)| device.serves(group) && device.hosts.contains(host))
+    }
+
+    /// Returns the team of a group.
+    pub fn team_of(&self, group: &GroupName) -> Option<&TeamName> {
+        self.groups.get(group)?.team.as_ref()
+    }
+
+    /// Returns the teams that have a group.
+    pub fn teams(&self) -> BTreeSet<&TeamName> {
+        self.groups.values().filter_map(|group| group.team.as_ref()).collect()
     }
 
     /// Returns the controllers that serve DNS and the API.

@@ -23,7 +23,8 @@ use crate::ledger::alarm::format::Format;
 use crate::ledger::since::{
     ALARMS_SINCE, CHATS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE,
     KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, SERVERS_SINCE, SITES_SINCE,
-    SPLITS_SINCE, STANDBY_SINCE, USERS_SINCE, WAKE_SINCE, WATCHED_SINCE, WITNESS_SINCE,
+    SPLITS_SINCE, STANDBY_SINCE, TEAMS_SINCE, USERS_SINCE, WAKE_SINCE, WATCHED_SINCE,
+    WITNESS_SINCE,
 };
 use crate::policy::{
     ASK_EXPIRES, Budget, Demand, FlapLimit, Mode, OutWhen, Policy, Rule, WhenBothDown, WhenSlow,
@@ -34,6 +35,9 @@ use crate::zone::{CutOff, Fixed, FixedData, FixedSet, NameServer, Soa, ZoneName,
 
 /// The ruleset of a setting that is as old as the table that holds it. Never right for a new one.
 const ORIGINAL: u32 = 1;
+
+/// The most receivers in a cluster file that versions below ruleset 13 can read.
+const OLDER_RECEIVERS: usize = 16;
 
 /// Returns `ruleset` if a setting is used.
 const fn since(ruleset: u32, is_used: bool) -> u32 {
@@ -88,7 +92,7 @@ fields! {
         zones: zones.ruleset(),
         routes: routes.ruleset(),
         references: ORIGINAL,
-        notify: notify.ruleset(),
+        notify: notify.ruleset().max(since(TEAMS_SINCE, notify.len() > OLDER_RECEIVERS)),
         devices: devices.ruleset(),
         freezes: freezes.ruleset(),
         rules: rules.ruleset(),
@@ -172,6 +176,7 @@ fields! {
         renamed_from: since(SAFE_CHANGES_SINCE, renamed_from.is_some()),
         database: database.ruleset(),
         follows: since(DATABASES_SINCE, follows.is_some()),
+        team: since(TEAMS_SINCE, team.is_some()),
     }
     Policy {
         mode: mode.ruleset(),
@@ -312,6 +317,7 @@ fields! {
         alive: ORIGINAL,
         console: since(EVIDENCE_SINCE, console.is_some()),
         site: since(SITES_SINCE, site.is_some()),
+        audience: since(TEAMS_SINCE, !audience.is_default()),
     }
     Device {
         hosts: LEASES_SINCE,
@@ -385,6 +391,7 @@ variants! {
 impl Setting for Format {
     fn ruleset(&self) -> u32 {
         match self {
+            Self::Template(text) if text.contains("${team}") => TEAMS_SINCE,
             Self::Template(text) if text.contains("${sign}") || text.contains("${timestamp}") => {
                 CHATS_SINCE
             }

@@ -1,7 +1,5 @@
 //! Checks whether a requested switchover may start. The command and its dry run use the same
 //! functions: the command is refused with the first obstacle, and the dry run lists all of them.
-//!
-//! Under the two-person rule, a second operator must approve a switchover.
 
 use std::collections::BTreeSet;
 
@@ -55,23 +53,6 @@ impl Ledger {
         against.extend(against_move(self, moved, *kind, *accept_loss));
         against.extend(against_rules(self, moved, overrides));
         against
-    }
-
-    /// Returns whether a switchover of the group needs two operators. The two-person rule applies
-    /// only while the group is healthy on its active plane.
-    pub fn takes_two(&self, group: &GroupName) -> bool {
-        let settings = self.settings.group(group);
-        let users = self.routes().get(group).map(|route| &route.plane);
-        // The route of an exclusive group can point to a plane without the lease, where users are
-        // not served.
-        let served = self
-            .tenure(group)
-            .is_none_or(|lease| lease.active().is_some_and(|(plane, _)| Some(plane) == users));
-        settings.is_some_and(|settings| settings.two_persons)
-            && served
-            && self
-                .facts(group, Evidence::Reports)
-                .is_some_and(|facts| facts.source.rehearsed || facts.source.good())
     }
 }
 

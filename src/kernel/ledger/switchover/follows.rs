@@ -54,6 +54,14 @@ impl Ledger {
         self.settings.group(group)?.follows.as_ref()
     }
 
+    /// Returns the groups that follow `leader`.
+    pub fn followers_of<'a>(
+        &'a self,
+        leader: &'a GroupName,
+    ) -> impl Iterator<Item = &'a GroupName> {
+        self.settings.followers().iter().filter(move |(_, it)| it == leader).map(|(group, _)| group)
+    }
+
     /// Returns the hold against moving a follower to a plane that its leader is not on.
     pub(crate) fn against_leaving_leader(&self, group: &GroupName, to: &PlaneName) -> Option<Hold> {
         let leader = self.leader_of(group)?;

@@ -18,7 +18,7 @@ fn token_expiring_at(expires: Option<u64>) -> TokenChange {
     let TokenChange::Create { role, groups, hash, .. } = token() else {
         unreachable!("it was just made")
     };
-    TokenChange::Create { role, groups, hash, expires: expires.map(WallTime) }
+    TokenChange::Create { role, groups, teams: [].into(), hash, expires: expires.map(WallTime) }
 }
 
 fn refusal(outcome: Outcome) -> RefusalReason {
@@ -40,6 +40,7 @@ fn token_name_is_used_once_and_revocation_is_permanent() {
     let other = TokenChange::Create {
         role: AccessRole::Admin,
         groups: BTreeSet::new(),
+        teams: [].into(),
         hash: "11".repeat(32),
         expires: None,
     };
@@ -67,6 +68,7 @@ fn token_can_be_limited_only_to_existing_groups_and_never_for_admins() {
     let of = |role, name: &str| TokenChange::Create {
         role,
         groups: [group(name)].into(),
+        teams: [].into(),
         hash: "22".repeat(32),
         expires: None,
     };

@@ -48,6 +48,7 @@ mod standby;
 mod succession;
 mod switchovers;
 mod trials;
+mod two_persons;
 mod users;
 mod wakings;
 mod ways_in;
@@ -479,8 +480,15 @@ fn asking() -> Cluster {
         group.policy.mode = Mode::Ask;
     }
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/hook".to_owned() };
-    let notify =
-        Notify { kind, format: None, timeout: secs(5), alive: None, console: None, site: None };
+    let notify = Notify {
+        kind,
+        format: None,
+        timeout: secs(5),
+        alive: None,
+        console: None,
+        site: None,
+        audience: Default::default(),
+    };
     asking.notify.insert(NotifyName::new("pager").expect("a good name"), notify);
     asking
 }
@@ -500,6 +508,7 @@ fn token() -> TokenChange {
     TokenChange::Create {
         role: AccessRole::Operator,
         groups: [group("shop")].into(),
+        teams: [].into(),
         hash: "00ff".repeat(16),
         expires: Some(WallTime(1_000_000_000_000)),
     }

@@ -22,7 +22,7 @@ fn proposer_token() -> TokenChange {
     let role = AccessRole::Proposer;
     let groups = BTreeSet::new();
     let hash = "ab".repeat(32);
-    TokenChange::Create { role, groups, hash, expires: None }
+    TokenChange::Create { role, groups, teams: [].into(), hash, expires: None }
 }
 
 fn wish(book: &mut TestLedger, by: &str, name: &str) -> SwitchCommand {

@@ -62,7 +62,8 @@ fn drill(book: &mut TestLedger) {
 
 fn create_token(book: &mut TestLedger, name: &str, expires: WallTime) {
     let (role, groups, hash) = (AccessRole::Viewer, BTreeSet::new(), name.to_owned());
-    let change = TokenChange::Create { role, groups, hash, expires: Some(expires) };
+    let change =
+        TokenChange::Create { role, groups, teams: [].into(), hash, expires: Some(expires) };
     let command = book.token(name, change);
     book.log(vec![command]);
 }

@@ -33,6 +33,7 @@ pub(super) fn settings(services: &[&str]) -> Group {
         renamed_from: None,
         database: None,
         follows: None,
+        team: None,
         shared: Vec::new(),
     }
 }

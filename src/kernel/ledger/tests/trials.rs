@@ -221,8 +221,14 @@ fn failing_writes_are_tried_in_steps_or_need_approval() {
             (observation.failing_ms, observation.results) = (20_000, Results::default());
         }
         let (plane, users, checks) = (QUARTER, QUARTER, BTreeMap::new());
-        *context =
-            Some(ErrorContext { plane, users, only_writes_fail: true, allows_steps, checks });
+        *context = Some(ErrorContext {
+            plane,
+            users,
+            only_writes_fail: true,
+            allows_steps,
+            checks,
+            ..ErrorContext::default()
+        });
         book.log(vec![command]);
         assert_eq!(decision(&book), expected);
     }

@@ -258,3 +258,20 @@ fn evidence_ends_at_once_when_gateways_refute_it() {
     book.log(vec![command]);
     assert_eq!(decision(&book), Decision::Stay);
 }
+
+#[test]
+fn gateways_with_one_credential_are_one_witness() {
+    for (tokens, expected) in
+        [(["east", "west"], Decision::Switch), (["edge", "edge"], Decision::Ask)]
+    {
+        let mut book = watching(|_| {});
+        book.log(vec![Command::Raise { ruleset: TEAMS_SINCE }]);
+        let mut command = users_fail(&book, "east", 2);
+        let Command::UsersFail { gateways, context, .. } = &mut command else { unreachable!() };
+        let names = tokens.map(|it| PrincipalName::new(it).unwrap());
+        let credentials = gateways.keys().cloned().zip(names).collect();
+        *context = Some(ErrorContext { credentials, ..ErrorContext::default() });
+        book.log(vec![command]);
+        assert_eq!(decision(&book), expected, "{tokens:?}");
+    }
+}

@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_model::{DrillId, GatewayName, GroupName, LedgerTime, PlaneName, Reason, reasons};
+use biplane_model::{
+    DrillId, GatewayName, GroupName, LedgerTime, PlaneName, PrincipalName, Reason, reasons,
+};
 use serde::{Deserialize, Serialize};
 
 use super::UsersKey;
@@ -57,6 +59,9 @@ pub struct ErrorContext {
     /// The results of the gateways without users that have requested the failing pages.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub checks: BTreeMap<GatewayName, Results>,
+    /// The name under which each gateway has authenticated.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub credentials: BTreeMap<GatewayName, PrincipalName>,
 }
 
 impl Ledger {
@@ -141,8 +146,11 @@ impl Ledger {
             let ErrorContext { checks, only_writes_fail, .. } = context?;
             judge_further(gateways, checks, *only_writes_fail, max_errors)
         };
-        let proof =
+        let mut proof =
             judge(gateways, max_errors).or_else(further).filter(|_| applies && other_is_up)?;
+        if let Some(context) = context {
+            proof.count_by_credential(&context.credentials);
+        }
         if self.injecting_errors(group).is_some() {
             return (!proof.basis.is_unconfirmed && proof.basis.untested.is_none())
                 .then_some(proof);

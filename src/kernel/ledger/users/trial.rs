@@ -150,8 +150,8 @@ impl Ledger {
 
     /// Returns whether the users who fail could leave their plane with a shift.
     pub(super) fn can_try_in_steps(&self, group: &GroupName) -> bool {
-        let is_plain =
-            self.settings.group(group).is_some_and(|it| it.split.is_empty() && !it.two_persons);
+        let is_plain = self.settings.group(group).is_some_and(|it| it.split.is_empty())
+            && self.protected_by_two(group).next().is_none();
         let unhealthy = reasons::active_plane_unhealthy(&"");
         is_plain
             && self.last_setback(group) != Some(SetbackKind::Unmeasured)

@@ -3,6 +3,7 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
+    author_revoked(name) = "the access of {name} was revoked";
     authority_ending(authority, user, until) =
         "the certificate authority `{authority}` is valid until {until:time}, and {user} depends on it: renew the authority, \
          and put its new certificate into the files";

@@ -11,6 +11,8 @@ catalogue! {
     drill_check_failed(why) = "the check of `abort` fails: {why}";
     drill_connections_failed(failed, all, seconds) = "{failed} of {all} connections failed there within {seconds} s";
     drill_connections_lost(count, seconds) = "gateways lost {count} connections within {seconds} s";
+    drill_could_not_return(two, plane) =
+        "{two}, and the drill could not bring the group back: {plane} is excluded as a target, or flaps";
     drill_cut_short(id, why) = "{id}: {why}";
     drill_denied(by, id) = "{by} denied {id}";
     drill_ended_away(why, group, plane) = "{why}; {group} is on {plane}";
@@ -24,6 +26,8 @@ catalogue! {
     drill_license_expired(group, within_ms) =
         "no drill of {group} has succeeded within {within_ms:span}, so a failover needs a person's approval; run `biplane \
          drill start {group}`";
+    drill_must_return(drill, group, plane) =
+        "drill {drill} must bring {group} back to {plane}: the group needs two people to stay away, and this would prevent its return";
     drill_no_new_leader() = "no other member took over from the leader in time"
         => "no other controller took over from the leader in time";
     drill_not_due(group, at) = "no drill of {group} is due at {at:time}";

@@ -11,6 +11,7 @@ catalogue! {
     no_group_there() = "no group was active there";
     only_observer_at(site) = "it is the only observer at site {site}";
     site_failed(site, groups, observers) = "site {site} has failed: {groups}; no answer from {observers}";
+    site_lost_for_receiver(site, groups) = "site {site} is lost: {groups}";
     site_observer(role, name) = "{role} {name}";
     site_returned(site) = "site {site} no longer counts as lost; `biplane status` shows its health and where the groups are";
     site_unreachable(site, groups, observers) = "site {site} is unreachable: {groups}; no answer from {observers}";

@@ -59,6 +59,7 @@ catalogue! {
     no_such_rule(rule) = "there is no rule `{rule}`";
     no_such_shift(shift) = "there is no shift {shift}";
     no_such_switchover(switchover) = "there is no switchover {switchover}";
+    no_such_team(team) = "no group has the team `{team}`";
     no_way_back(plane) = "users were never sent to {plane}: there is no way back to it"
         => "users were never sent to {plane}, so the group cannot roll back to it";
     not_active(plane) = "plane {plane} may not act" => "plane {plane} is not active";

@@ -14,6 +14,8 @@ catalogue! {
     failure_server_error() = "with server errors";
     failure_timeout() = "with timeouts";
     failure_unusual() = "with redirects or 4xx statuses where successes are usual";
+    fault_with_one_credential(group, name) =
+        "the gateways of {group} share the credential `{name}`, so they count as one witness: give each a token of its own";
     impact_counted(first, last, failed, requests, saved) =
         "from {first:time} to {last:time}, {failed} of {requests} requests failed for users[, and retries saved {saved} more]";
     impact_none(requests) = "none of the {requests} requests at the gateways failed";
@@ -67,6 +69,7 @@ catalogue! {
             repaired";
     users_failures_began(plane, what) = "users fail on {plane}: {what}";
     users_failures_ended(impact) = "users are served again: {impact}";
+    users_one_credential(name) = "these gateways share the credential `{name}`, so they count as one witness";
     users_retried(passed, all, plane, other) = "{passed} of {all} requests that failed on {plane} passed on {other}";
     users_sampled(failed, all, plane, other_failed, other_all, other) =
         "in a random sample, {failed} of {all} failed on {plane} and {other_failed} of {other_all} on {other}";

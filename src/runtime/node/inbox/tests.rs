@@ -149,6 +149,7 @@ fn requests_hints_and_gateways_are_refused_when_there_are_too_many() {
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
         served: BTreeMap::new(),
+        credential: None,
     };
     let reports = (0..2 * GATEWAY_INPUTS).filter(|i| inbox.gateway(report(*i))).count();
     assert_eq!(reports, GATEWAY_INPUTS);
@@ -167,6 +168,7 @@ fn reports_of_two_processes_with_one_name_are_both_delivered() {
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
         served: BTreeMap::new(),
+        credential: None,
     };
     assert!(inbox.gateway(report(1)) && inbox.gateway(report(2)));
     assert_eq!(take(&inbox), Input::Gateway(report(1)));

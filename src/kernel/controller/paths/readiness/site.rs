@@ -139,14 +139,4 @@ impl Inspector<'_> {
         let text = |origin| reasons::name_servers_only_at_site(origin, site);
         lost.map(|zone| Finding::no(ReadinessTopic::Dns, text(&zone.origin), advice)).collect()
     }
-
-    /// A receiver that does not work has a finding of its own, so only the sites matter here.
-    fn receivers_at_site(&self, group: Subject<'_>) -> Option<Finding> {
-        let (receivers, site) = (&self.survey.config.notify, group.active_site);
-        let mut sites = receivers.values().map(|it| self.survey.site_of_receiver(it));
-        let advice = "add a receiver at another site, or outside all of them";
-        (!receivers.is_empty() && sites.all(|at| at.as_ref() == Some(site))).then(|| {
-            Finding::no(ReadinessTopic::Alarms, reasons::receivers_only_at_site(site), advice)
-        })
-    }
 }

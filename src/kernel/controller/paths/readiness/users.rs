@@ -22,6 +22,12 @@ impl Inspector<'_> {
                 };
                 let advice = "run two gateways with mode = \"http\" in [[listen]]";
                 Finding::unproven(ReadinessTopic::Gateway, text.into(), advice)
+            } else if let Some(shared) = self.survey.only_credential(name) {
+                let text = format!(
+                    "`max_errors` can only ask for approval: the gateways of {name} share the credential `{shared}`, so they count as one witness"
+                );
+                let advice = "give each gateway a token of its own: `biplane token create NAME --role gateway`";
+                Finding::unproven(ReadinessTopic::Gateway, text.into(), advice)
             } else {
                 let text = format!("{gateways} gateways in `http` mode watch for `max_errors`");
                 Finding::ok(ReadinessTopic::Gateway, text)

@@ -51,6 +51,7 @@ fn deliver(f: &mut Fixture, report: CarrierReport) {
         traffic: BTreeMap::new(),
         users: BTreeMap::new(),
         served: BTreeMap::new(),
+        credential: None,
     };
     f.pass(MS);
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows, report.kind);
@@ -212,8 +213,15 @@ fn name_servers_and_receivers_must_not_all_be_at_the_active_site() {
             let server = NameServer { name: name.into(), addresses: vec![host.parse().unwrap()] };
             with_servers.zones.values_mut().for_each(|it| it.name_servers.push(server.clone()));
             let kind = NotifyKind::Webhook { url: format!("http://{host}:9093/") };
-            let receiver =
-                Notify { kind, format: None, timeout: MS, alive: None, console: None, site: None };
+            let receiver = Notify {
+                kind,
+                format: None,
+                timeout: MS,
+                alive: None,
+                console: None,
+                site: None,
+                audience: Default::default(),
+            };
             with_receivers.notify.insert(NotifyName::new(name).unwrap(), receiver);
         }
         for cluster in [with_servers, with_receivers] {

@@ -4,7 +4,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use biplane_model::{GroupName, HealthState, Moment, PlaneName, ServiceName, WallTime, whole_ms};
+use biplane_model::{
+    GroupName, HealthState, Moment, PlaneName, ServiceName, TeamName, WallTime, whole_ms,
+};
 
 use crate::controller::drill::next::next_drill;
 use crate::controller::lease::contacts::HolderLiveness;
@@ -28,6 +30,7 @@ impl View {
     /// Serves `GET /v1/overview`, as of `now` on this node's clock.
     pub fn overview(&self, now: Moment, page: &GroupPage) -> Overview {
         let status = self.summary(now);
+        let team = page.team.as_ref();
         let mut overview = Overview {
             cluster: status.cluster,
             node: status.node,
@@ -41,13 +44,16 @@ impl View {
                 .map(|controller| MemberStatus { clock_ms: None, lag: None, ..controller })
                 .collect(),
             gateways: Vec::new(),
+            teams: Vec::new(),
             counts: Counts::default(),
             asks: Vec::new(),
             alarms: Vec::new(),
             switchovers: Vec::new(),
             groups: Vec::new(),
-            users: self.rates_by_plane(now),
-            events: (self.ledger.events().kept.iter().rev().take(limits::OVERVIEW_ITEMS))
+            users: self.rates_by_plane(now, team),
+            events: (self.ledger.events().kept.iter().rev())
+                .filter(|event| event.group.as_ref().is_none_or(|it| self.is_of_team(it, team)))
+                .take(limits::OVERVIEW_ITEMS)
                 .map(|event| event.shown())
                 .collect(),
         };
@@ -61,7 +67,9 @@ impl View {
         };
         overview.warnings.extend(self.evacuating().into_iter().chain(self.obstacles(now)));
         overview.warnings.truncate(limits::OVERVIEW_ITEMS);
-        let survey = OverviewBuilder { view: self, config, inspector: self.inspector(now), now };
+        overview.teams = config.teams().into_iter().take(limits::OVERVIEW_TEAMS).cloned().collect();
+        let survey =
+            OverviewBuilder { view: self, config, inspector: self.inspector(now), now, team };
         overview.gateways = survey.gateways(counts);
         overview.asks = survey.asks(counts);
         overview.alarms = survey.alarms(counts);
@@ -70,9 +78,18 @@ impl View {
         overview
     }
 
-    fn rates_by_plane(&self, now: Moment) -> BTreeMap<PlaneName, UserRates> {
+    /// Returns whether a group belongs to `team`. Without a team, every group does.
+    pub fn is_of_team(&self, group: &GroupName, team: Option<&TeamName>) -> bool {
+        team.is_none() || self.cluster.as_ref().and_then(|config| config.team_of(group)) == team
+    }
+
+    fn rates_by_plane(
+        &self,
+        now: Moment,
+        team: Option<&TeamName>,
+    ) -> BTreeMap<PlaneName, UserRates> {
         let mut planes: BTreeMap<PlaneName, UserRates> = BTreeMap::new();
-        for (group, route) in self.routes.iter() {
+        for (group, route) in self.routes.iter().filter(|(it, _)| self.is_of_team(it, team)) {
             let Some(shown) = self.paths.users(group, now) else { continue };
             let UserRates { per_minute, failed_per_minute, saved_per_minute } = shown.rates;
             let sum = planes.entry(route.plane.clone()).or_default();
@@ -91,9 +108,14 @@ struct OverviewBuilder<'a> {
     config: &'a Cluster,
     inspector: Option<Inspector<'a>>,
     now: Moment,
+    team: Option<&'a TeamName>,
 }
 
 impl OverviewBuilder<'_> {
+    fn lists(&self, group: &GroupName) -> bool {
+        self.view.is_of_team(group, self.team)
+    }
+
     fn gateways(&self, counts: &mut Counts) -> Vec<GatewayRow> {
         let View { gateways, routes, paths, .. } = self.view;
         let survey = self.view.survey(self.now);
@@ -113,7 +135,12 @@ impl OverviewBuilder<'_> {
 
     fn asks(&self, counts: &mut Counts) -> Vec<OpenAsk> {
         let ledger = &self.view.ledger;
-        let open = || ledger.asks().values().filter(|ask| ask.state == AskState::Open {});
+        let open = || {
+            ledger
+                .asks()
+                .values()
+                .filter(|ask| ask.state == AskState::Open {} && self.lists(&ask.group))
+        };
         counts.asks = open().count();
         let shown = |ask: &ApprovalRequest| {
             let mut status = self.view.ask(ask.id)?;
@@ -133,14 +160,22 @@ impl OverviewBuilder<'_> {
     }
 
     fn alarms(&self, counts: &mut Counts) -> Vec<AlarmStatus> {
+        let mut alarms = self.view.alarms();
+        // A team also sees the alarms of the cluster, such as that of a lost site.
+        alarms.retain(|it| {
+            self.team.is_none()
+                || it.team.as_ref() == self.team
+                || (it.team.is_none() && it.group.is_none())
+        });
         let (seen, unseen): (Vec<_>, Vec<_>) =
-            self.view.alarms().into_iter().rev().partition(|alarm| alarm.acknowledged.is_some());
+            alarms.into_iter().rev().partition(|alarm| alarm.acknowledged.is_some());
         counts.alarms = seen.len() + unseen.len();
         unseen.into_iter().chain(seen).take(limits::OVERVIEW_ITEMS).collect()
     }
 
     fn switchovers(&self, counts: &mut Counts) -> Vec<SwitchoverRecord> {
-        let all = || self.view.ledger.switchovers().values().rev().map(AsRef::as_ref);
+        let newest_first = self.view.ledger.switchovers().values().rev();
+        let all = || newest_first.clone().filter(|it| self.lists(&it.group)).map(AsRef::as_ref);
         let oldest = self.view.wall.0.saturating_sub(whole_ms(limits::OVERVIEW_RECENT));
         // After the cluster time was set back, a record may be dated in the future. Without this
         // bound, it would stay recent until that date.
@@ -166,7 +201,7 @@ impl OverviewBuilder<'_> {
         let ledger = &self.view.ledger;
         let search = page.search.trim().to_lowercase();
         let mut ranked = Vec::new();
-        for (name, state) in ledger.groups() {
+        for (name, state) in ledger.groups().iter().filter(|(it, _)| self.lists(it)) {
             let Some((unhealthy, exposed)) = self.trouble(name) else { continue };
             counts.groups += 1;
             counts.unhealthy += usize::from(unhealthy);
@@ -260,6 +295,7 @@ impl OverviewBuilder<'_> {
         let is_failing = ledger.failing_on(name, &group.plane).is_some();
         Some(GroupRow {
             name: group.name,
+            team: group.team,
             plane: group.plane,
             epoch: group.epoch,
             share: ledger.routes().get(name)?.share,
