@@ -6,7 +6,9 @@
 
 mod account;
 pub(super) mod browser;
+mod claims;
 pub(super) mod device;
+mod discovery;
 mod http;
 mod id_token;
 pub(super) mod passes;

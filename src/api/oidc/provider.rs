@@ -8,48 +8,26 @@ use std::time::Instant;
 use axum::http::{Request, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use biplane_model::bits::hex;
 use biplane_model::legible;
-use openidconnect::core::{
-    CoreAuthDisplay, CoreAuthenticationFlow, CoreClaimName, CoreClaimType, CoreClient,
-    CoreClientAuthMethod, CoreGrantType, CoreJsonWebKey, CoreJweContentEncryptionAlgorithm,
-    CoreJweKeyManagementAlgorithm, CoreResponseMode, CoreResponseType, CoreSubjectIdentifierType,
-};
+use openidconnect::core::{CoreAuthenticationFlow, CoreClient, CoreJsonWebKeySet};
 use openidconnect::url::{Url, form_urlencoded};
 use openidconnect::{
-    AdditionalProviderMetadata, ClaimsVerificationError, ClientId, CsrfToken,
-    DeviceAuthorizationUrl, DiscoveryError, HttpResponse, Nonce, PkceCodeChallenge,
-    PkceCodeVerifier, ProviderMetadata, RedirectUrl, Scope, SignatureVerificationError,
+    ClaimsVerificationError, ClientId, CsrfToken, DiscoveryError, HttpResponse, Nonce,
+    PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope, SignatureVerificationError,
 };
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use super::account::Account;
+use super::discovery::{Metadata, SecretPlace};
 use super::http::{Http, HttpError};
-use super::{CurrentOutbound, DeviceLogin, OidcSettings, id_token};
+use super::{CurrentOutbound, DeviceLogin, OidcSettings, claims, id_token};
 use crate::limits::{PROVIDER_METADATA_LASTS, PROVIDER_TEXT_CHARS};
 
-#[derive(Clone, Debug, Deserialize, Serialize)]
-struct DeviceMetadata {
-    device_authorization_endpoint: Option<DeviceAuthorizationUrl>,
-}
-
-impl AdditionalProviderMetadata for DeviceMetadata {}
-
-/// The discovery document, with the provider's keys.
-type Metadata = ProviderMetadata<
-    DeviceMetadata,
-    CoreAuthDisplay,
-    CoreClientAuthMethod,
-    CoreClaimName,
-    CoreClaimType,
-    CoreGrantType,
-    CoreJweContentEncryptionAlgorithm,
-    CoreJweKeyManagementAlgorithm,
-    CoreJsonWebKey,
-    CoreResponseMode,
-    CoreResponseType,
-    CoreSubjectIdentifierType,
->;
+/// Begins a device code that has the form `PREFIX VERIFIER.CODE`. The client carries the PKCE
+/// verifier in this way, because any controller may get its next poll.
+const WITH_VERIFIER: &str = "bpv_";
 
 /// The reason why the provider has not authenticated a person.
 #[derive(Debug)]
@@ -129,7 +107,7 @@ impl Provider {
     }
 
     async fn discover(&self) -> Result<Arc<Metadata>, ProviderError> {
-        let found = Metadata::discover_async(self.settings.issuer.0.clone(), &self.http).await;
+        let found = Metadata::fetch(&self.settings.issuer.0, &self.http).await;
         let metadata = Arc::new(found.map_err(|error| match error {
             DiscoveryError::Request(error) => error.into(),
             error => ProviderError::Unusable(format!(
@@ -145,10 +123,12 @@ impl Provider {
     /// Returns the URL at which a browser logs in.
     pub(super) async fn begin_code_flow(&self, flow: CodeFlow) -> Result<Url, ProviderError> {
         let CodeFlow { redirect, state, nonce, verifier } = flow;
-        let metadata = Metadata::clone(&*self.metadata().await?);
+        let metadata = self.metadata().await?;
         let id = ClientId::new(self.settings.client_id.clone());
         let client =
-            CoreClient::from_provider_metadata(metadata, id, None).set_redirect_uri(redirect);
+            CoreClient::new(id, self.settings.issuer.0.clone(), CoreJsonWebKeySet::default())
+                .set_auth_uri(metadata.authorization_endpoint.clone())
+                .set_redirect_uri(redirect);
         let (url, ..) = client
             .authorize_url(CoreAuthenticationFlow::AuthorizationCode, || state, || nonce)
             .add_scopes(self.settings.scopes.iter().cloned().map(Scope::new))
@@ -173,25 +153,70 @@ impl Provider {
             ("code_verifier", flow.verifier.secret().as_str()),
         ];
         let metadata = self.metadata().await?;
-        let tokens = self.post(&metadata, token_endpoint(&metadata)?, &form).await??;
+        let tokens = self.tokens(&metadata, &form).await??;
         self.account(&metadata, tokens, Some(&flow.nonce)).await
     }
 
     pub(super) async fn begin_device_flow(&self) -> Result<DeviceLogin, ProviderError> {
         let metadata = self.metadata().await?;
-        let endpoint = metadata.additional_metadata().device_authorization_endpoint.as_ref();
+        let endpoint = metadata.device_authorization_endpoint.as_ref();
         let none = "the identity provider does not offer the device flow";
         let endpoint = endpoint.ok_or_else(|| ProviderError::Unusable(none.to_owned()))?;
         let scopes =
             self.settings.scopes.iter().fold("openid".to_owned(), |all, it| all + " " + it);
-        Ok(self.post(&metadata, endpoint.url(), &[("scope", &scopes)]).await??)
+        // Dex reads the secret only from the form. It accepts a request without it, and fails later.
+        // A provider that wants the header refuses the form at once.
+        let in_form = self.request_device_code(endpoint, &scopes, SecretPlace::Form).await;
+        let has_other_place =
+            self.settings.client_secret.is_some() && metadata.secret_place() == SecretPlace::Header;
+        match in_form? {
+            Err(_) if has_other_place => {
+                self.request_device_code(endpoint, &scopes, SecretPlace::Header).await?
+            }
+            begun => begun,
+        }
+    }
+
+    /// Adds PKCE only if the provider refuses the request without it, as Keycloak may: RFC 8628 has
+    /// none. The outer error means that there was no response.
+    async fn request_device_code(
+        &self,
+        endpoint: &Url,
+        scopes: &str,
+        place: SecretPlace,
+    ) -> Result<Result<DeviceLogin, ProviderError>, ProviderError> {
+        match answer(&self.post(endpoint, &[("scope", scopes)], place).await?) {
+            Ok(Err(denial)) if denial.error == "invalid_request" => {}
+            other => return Ok(other.and_then(|begun| Ok(begun?))),
+        }
+        let mut entropy = [0; 32];
+        getrandom::fill(&mut entropy).map_err(unusable)?;
+        let verifier = PkceCodeVerifier::new(hex(&entropy));
+        let challenge = PkceCodeChallenge::from_code_verifier_sha256(&verifier);
+        let form = [
+            ("scope", scopes),
+            ("code_challenge", challenge.as_str()),
+            ("code_challenge_method", challenge.method().as_str()),
+        ];
+        let begun = answer::<DeviceLogin>(&self.post(endpoint, &form, place).await?);
+        Ok(begun.and_then(|begun| {
+            let begun = begun?;
+            let device_code = format!("{WITH_VERIFIER}{}.{}", verifier.secret(), begun.device_code);
+            Ok(DeviceLogin { device_code, ..begun })
+        }))
     }
 
     pub(super) async fn poll_device_flow(&self, code: &str) -> Result<Polled, ProviderError> {
         let grant = "urn:ietf:params:oauth:grant-type:device_code";
-        let form = [("grant_type", grant), ("device_code", code)];
+        let mut form = vec![("grant_type", grant)];
+        match code.strip_prefix(WITH_VERIFIER).and_then(|rest| rest.split_once('.')) {
+            Some((verifier, code)) => {
+                form.extend([("device_code", code), ("code_verifier", verifier)]);
+            }
+            None => form.push(("device_code", code)),
+        }
         let metadata = self.metadata().await?;
-        match self.post(&metadata, token_endpoint(&metadata)?, &form).await? {
+        match self.tokens(&metadata, &form).await? {
             Ok(tokens) => self.account(&metadata, tokens, None).await.map(Polled::Done),
             Err(denial) if denial.error == "authorization_pending" => Ok(Polled::Waiting),
             Err(denial) if denial.error == "slow_down" => Ok(Polled::SlowDown),
@@ -199,26 +224,34 @@ impl Provider {
         }
     }
 
-    /// Posts a form with the client's credentials.
-    async fn post<T: DeserializeOwned>(
+    async fn tokens(
         &self,
         metadata: &Metadata,
+        form: &[(&str, &str)],
+    ) -> Result<Result<Tokens, Denial>, ProviderError> {
+        let endpoint = metadata.token_endpoint.as_ref();
+        let endpoint =
+            endpoint.ok_or_else(|| unusable("the identity provider has no token endpoint"))?;
+        answer(&self.post(endpoint, form, metadata.secret_place()).await?)
+    }
+
+    /// Posts a form with the client's credentials.
+    async fn post(
+        &self,
         url: &Url,
         form: &[(&str, &str)],
-    ) -> Result<Result<T, Denial>, ProviderError> {
+        place: SecretPlace,
+    ) -> Result<HttpResponse, ProviderError> {
         let settings = Arc::clone(&self.settings);
         let secret = tokio::task::spawn_blocking(move || settings.secret()).await;
         let secret = secret.map_err(unusable)?.map_err(unusable)?;
         let id = self.settings.client_id.as_str();
-        let methods = metadata.token_endpoint_auth_methods_supported();
-        let has_basic =
-            methods.is_none_or(|it| it.contains(&CoreClientAuthMethod::ClientSecretBasic));
         let mut request = Request::post(url.as_str())
             .header(header::ACCEPT, "application/json")
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
         let mut form = [form, &[("client_id", id)]].concat();
         match &secret {
-            Some(secret) if has_basic => {
+            Some(secret) if place == SecretPlace::Header => {
                 let [id, secret]: [String; 2] =
                     [id, secret].map(|it| form_urlencoded::byte_serialize(it.as_bytes()).collect());
                 let login = STANDARD.encode(format!("{id}:{secret}"));
@@ -228,11 +261,7 @@ impl Provider {
             None => {}
         }
         let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
-        let response = self.http.send(request.body(body.into()).map_err(unusable)?).await?;
-        match serde_json::from_slice(response.body()) {
-            Ok(denial) if !response.status().is_server_error() => Ok(Err(denial)),
-            _ => json(&response).map(Ok),
-        }
+        Ok(self.http.send(request.body(body.into()).map_err(unusable)?).await?)
     }
 
     /// Verifies the ID token, and adds the claims that some providers give only as user info.
@@ -243,7 +272,7 @@ impl Provider {
         nonce: Option<&Nonce>,
     ) -> Result<Account, ProviderError> {
         let verify =
-            |it: &Metadata| id_token::verify(&self.settings, it.jwks(), &tokens.id_token, nonce);
+            |it: &Metadata| id_token::verify(&self.settings, &it.keys, &tokens.id_token, nonce);
         let verified = match verify(metadata) {
             // The provider may have rotated its keys since the last discovery.
             Err(ClaimsVerificationError::SignatureVerification(
@@ -256,9 +285,9 @@ impl Provider {
         })?;
         if account.is_incomplete(&self.settings)
             && let Some((url, token)) =
-                metadata.userinfo_endpoint().zip(tokens.access_token.as_ref())
+                metadata.userinfo_endpoint.as_ref().zip(tokens.access_token.as_ref())
         {
-            match self.user_info(url.url(), token).await {
+            match self.user_info(url, token).await {
                 Ok(more) => account.complete(more),
                 Err(ProviderError::Refused(why) | ProviderError::Unusable(why)) => {
                     tracing::warn!(
@@ -274,13 +303,19 @@ impl Provider {
         let request = Request::get(url.as_str())
             .header(header::ACCEPT, "application/json")
             .header(header::AUTHORIZATION, format!("Bearer {token}"));
-        json(&self.http.send(request.body(Vec::new()).map_err(unusable)?).await?).map(Account)
+        let response = self.http.send(request.body(Vec::new()).map_err(unusable)?).await?;
+        Ok(claims::account(json(&response)?, &self.settings.claim))
     }
 }
 
-fn token_endpoint(metadata: &Metadata) -> Result<&Url, ProviderError> {
-    let endpoint = metadata.token_endpoint().map(|it| it.url());
-    endpoint.ok_or_else(|| unusable("the identity provider has no token endpoint"))
+/// Parses the response to a form.
+fn answer<T: DeserializeOwned>(
+    response: &HttpResponse,
+) -> Result<Result<T, Denial>, ProviderError> {
+    match serde_json::from_slice(response.body()) {
+        Ok(denial) if !response.status().is_server_error() => Ok(Err(denial)),
+        _ => json(response).map(Ok),
+    }
 }
 
 /// Parses a successful response. An error quotes no value, because that may be a token.

@@ -159,6 +159,19 @@ fn command_line_logs_in_by_the_device_flow_and_one_person_never_counts_as_two() 
 
 #[test]
 #[ignore = "needs BIPLANE_OIDC_PROVIDER"]
+fn device_flow_meets_the_demands_and_claims_of_other_providers() {
+    let (world, provider) = provider::start(Path::Direct, |text| text);
+    let role = || whoami(&world, 2, &log_in(&world, &provider, 1, "vic").unwrap()).unwrap();
+    for demands in ["form", "header", "pkce,form", "pkce,header"] {
+        provider.control(&format!("demand?all={demands}"));
+        assert_eq!(role()["role"], "viewer", "{demands}");
+    }
+    provider.control("spoil?flaw=unusual");
+    assert_eq!(role()["role"], "operator");
+}
+
+#[test]
+#[ignore = "needs BIPLANE_OIDC_PROVIDER"]
 fn expired_foreign_and_altered_tokens_and_tickets_are_refused() {
     let (mut world, mut provider) = provider::start(Path::ByProxy, |text| text);
     for (flaw, why) in [

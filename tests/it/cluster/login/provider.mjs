@@ -2,7 +2,7 @@
 // Usage: node provider.mjs PACKAGE DIR HOST REDIRECT_URI…, where DIR has id.crt and id.key.
 // Prints its issuer, and the port of a proxy that leads only to the provider.
 
-import { createSign, generateKeyPairSync } from "node:crypto";
+import { createHash, createSign, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import http from "node:http";
@@ -76,9 +76,12 @@ function signed(claims, by = key) {
   return `${data}.${createSign("SHA256").update(data).sign(by, "base64url")}`;
 }
 
-/** Ways to spoil an ID token, given its claims and its three parts. `resigned` shows that signing alone spoils nothing. */
+/** Ways to spoil an ID token, given its claims and its three parts. `resigned` and `unusual` leave it valid. */
 const flaws = {
   resigned: claims => signed(claims),
+  unusual: claims => signed({
+    ...claims, email: ["vic@example.com", "alias@example.com"], amr: "pwd", address: "1 Main Street", groups: { sre: {} },
+  }),
   expired: claims => signed({ ...claims, iat: claims.iat - 7200, exp: claims.iat - 3600 }),
   issuer: claims => signed({ ...claims, iss: "https://other.test" }),
   audience: claims => signed({ ...claims, aud: "wiki" }),
@@ -90,6 +93,28 @@ const flaws = {
 };
 let nextFlaw = null;
 
+/** What other providers demand of a request for a device code. Each returns the error of one that lacks it. */
+const demands = {
+  pkce: ({ oidc }) => !oidc.body.code_challenge && "invalid_request",
+  form: ({ oidc }) => !oidc.body.client_secret && "invalid_client",
+  header: ({ headers }) => !headers.authorization && "invalid_client",
+};
+let demanded = [];
+const challenges = new Map();
+
+function checkDeviceFlow(ctx) {
+  const refuse = error => Object.assign(ctx, { status: 400, body: { error } });
+  if (ctx.oidc?.route === "device_authorization") {
+    challenges.set(ctx.body.device_code, ctx.oidc.body.code_challenge);
+    const error = demanded.map(name => demands[name](ctx)).find(Boolean);
+    if (error) refuse(error);
+  } else if (ctx.oidc?.body?.device_code) {
+    const { device_code: code, code_verifier: verifier } = ctx.oidc.body;
+    const proof = verifier && createHash("sha256").update(verifier).digest("base64url");
+    if (proof !== challenges.get(code)) refuse("invalid_grant");
+  }
+}
+
 /** What a test can do by a request to /test/NAME. */
 const controls = {
   async confirm({ code, login }) {
@@ -98,6 +123,7 @@ const controls = {
     await Object.assign(found, { accountId, scope, grantId: await grant(accountId, scope) }).save();
   },
   rename: ({ login, email }) => (accounts.get(subjectOf(login)).email = email),
+  demand: ({ all }) => (demanded = all.split(",")),
   spoil: ({ flaw }) => (nextFlaw = flaws[flaw]),
 };
 
@@ -108,6 +134,8 @@ provider.use(async (ctx, next) => {
     return (ctx.status = 204);
   }
   await next();
+  if (ctx.oidc?.route === "discovery") ctx.body.registration_endpoint = "";
+  checkDeviceFlow(ctx);
   if (nextFlaw && ctx.body?.id_token) {
     const parts = ctx.body.id_token.split(".");
     ctx.body.id_token = nextFlaw(JSON.parse(Buffer.from(parts[1], "base64url")), parts);
