@@ -79,6 +79,13 @@ fn agent_unit_allows_graceful_stop_and_does_not_sandbox_hooks() {
 }
 
 #[test]
+fn units_that_run_the_programs_of_users_allow_a_jit() {
+    for (unit, _) in UNITS.into_iter().filter(|(_, command)| *command != "gateway") {
+        assert!(!settings(unit).contains_key("MemoryDenyWriteExecute"), "{unit}");
+    }
+}
+
+#[test]
 #[ignore = "needs systemd-analyze"]
 fn systemd_analyze_accepts_every_unit() {
     let temp = tempfile::tempdir().unwrap();
