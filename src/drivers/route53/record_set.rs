@@ -53,7 +53,9 @@ impl RecordSet {
         };
         let content = match xml::elements(set, "AliasTarget").first() {
             Some(alias) => Content::Alias {
-                zone_id: xml::text(alias, "HostedZoneId"),
+                zone_id: xml::text(alias, "HostedZoneId")
+                    .trim_start_matches("/hostedzone/")
+                    .to_owned(),
                 name: plain(&xml::text(alias, "DNSName")),
                 evaluates_health: xml::text(alias, "EvaluateTargetHealth")
                     .eq_ignore_ascii_case("true"),
@@ -107,6 +109,7 @@ mod tests {
         for (from, to, is_same) in [
             ("lb.example.", "LB.Example", true),
             ("lb.example.", "dualstack.lb.example.", false),
+            ("Z2", "/hostedzone/Z2", true),
             ("Z2", "Z3", false),
             ("false", "true", false),
         ] {
