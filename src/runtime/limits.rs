@@ -121,6 +121,8 @@ pub const JOURNAL_PANIC_FLUSH: Duration = Duration::from_secs(2);
 
 /// Interval at which every controller resolves the host names that only a leader needs.
 pub const KNOWN_NAMES_EVERY: Duration = Duration::from_secs(30);
+/// Shortest interval between two searches for the host names of sleeping planes.
+pub(crate) const SLEEPING_NAMES_PAUSE: Duration = Duration::from_millis(50);
 /// Interval between two checks of the certificate files, and of an agent's token.
 pub const CERTIFICATE_FILES_EVERY: Duration = Duration::from_secs(1);
 /// Time for which a controller remembers a client's last login.

@@ -36,6 +36,7 @@ pub(crate) mod roster;
 pub(crate) mod routes;
 pub mod secrets;
 pub mod shell;
+mod sleeping_names;
 pub mod test_alarm;
 mod threads;
 pub(crate) mod upkeep;
@@ -499,6 +500,7 @@ fn start_background_tasks(
     joins: bool,
 ) -> impl Iterator<Item = AbortOnDropHandle<()>> + use<> {
     let names = known_names::keep_resolved(tools.names.clone(), shell.backend().view());
+    let sleeping = sleeping_names::follow(tools.names.clone(), shell.view());
     let rosters = shell.transport().rosters();
     let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
     let paths =
@@ -513,6 +515,7 @@ fn start_background_tasks(
         tokio::spawn(identity),
         tokio::spawn(expiries),
         tokio::spawn(names),
+        tokio::spawn(sleeping),
         tokio::spawn(links),
         tokio::spawn(paths.run(shell.inbox())),
     ];

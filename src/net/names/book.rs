@@ -1,6 +1,6 @@
 //! The cache of resolved addresses, and the rules for how long they are used.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::kept::KnownAddresses;
 use super::limits;
-use super::lookup::{Resolution, ResolvedAddresses};
+use super::lookup::{Families, Resolution, ResolvedAddresses};
 
 /// The result of a lookup, shared by all callers that wait for it.
 #[derive(Clone, Debug)]
@@ -26,6 +26,8 @@ pub(super) type Awaited = watch::Receiver<Option<Outcome>>;
 #[derive(Debug, Default)]
 pub(super) struct AddressCache {
     names: HashMap<String, Entry>,
+    /// The names whose absence is cached. Any other name must be seen as soon as it is back.
+    pub(super) sleeping: HashSet<String>,
     /// The time of the last warning that stale addresses are in use.
     last_warning: Option<Instant>,
 }
@@ -42,9 +44,19 @@ struct Entry {
     setup: u64,
     /// Whether name servers have since reported that the name does not exist.
     gone: bool,
+    /// The last lookup's negative answer, if it was certain.
+    absence: Option<Absence>,
     /// The time of the last inconclusive lookup, unless a later one was conclusive.
     failed: Option<Instant>,
     asking: Option<Awaited>,
+}
+
+#[derive(Debug)]
+struct Absence {
+    why: String,
+    until: Instant,
+    /// The version of `resolv.conf` under which the name was not found.
+    setup: u64,
 }
 
 /// The last known addresses of a name.
@@ -59,6 +71,8 @@ pub(super) struct LastKnown {
 pub(super) enum Next {
     /// Use these addresses.
     Take(LastKnown),
+    /// The name has no address, for this reason.
+    Absent(String),
     /// Wait for the lookup in flight, but only briefly if there are older addresses.
     Wait(Awaited, Option<LastKnown>),
 }
@@ -73,6 +87,7 @@ impl Entry {
             good_for: Duration::ZERO,
             setup: 0,
             gone: false,
+            absence: None,
             failed: None,
             asking: None,
         }
@@ -96,13 +111,19 @@ impl AddressCache {
         name: &str,
         setup: u64,
         now: Instant,
-        ask: impl FnOnce() -> Awaited,
+        ask: impl FnOnce(Families) -> Awaited,
     ) -> Next {
         if !self.names.contains_key(name) {
             self.make_room();
         }
         let entry = self.names.entry(name.to_owned()).or_insert_with(|| Entry::new(now));
         entry.used = now;
+        let absence = entry.absence.as_ref().filter(|it| it.setup == setup && now < it.until);
+        if let Some(absence) = absence.filter(|_| self.sleeping.contains(name)) {
+            return Next::Absent(absence.why.clone());
+        }
+        let families = if entry.gone { Families::Ipv4First } else { Families::Together };
+        let ask = || ask(families);
         // A lookup ends without an outcome if its runtime has shut down.
         let asking = entry.asking.take().filter(|asking| asking.has_changed().is_ok());
         let last = entry.last(now).filter(|_| !entry.gone);
@@ -168,7 +189,7 @@ impl AddressCache {
             entry.v6 = first(v6);
         }
         (entry.learned, entry.good_for, entry.setup) = (now, found.good_for, setup);
-        (entry.gone, entry.failed) = (false, None);
+        (entry.gone, entry.absence, entry.failed) = (false, None, None);
         entry.addresses()
     }
 
@@ -186,6 +207,12 @@ impl AddressCache {
         let now = Instant::now();
         let Some(entry) = self.names.get_mut(name) else { return settled };
         entry.asking = None;
+        entry.absence = match &settled {
+            Err(Resolution::No { why, sure: true, good_for }) => {
+                Some(Absence { why: why.clone(), until: now + *good_for, setup })
+            }
+            _ => None,
+        };
         let unsure = match &settled {
             Ok(_) => return settled,
             // A negative answer is uncertain if an earlier server failed to respond. It does not
@@ -250,7 +277,7 @@ mod tests {
         // Each name is used at a different time.
         let mut use_name = |number: usize, at: usize| {
             let now = start + Duration::from_micros(u64::try_from(at).expect("small"));
-            book.look(&name(number), 1, now, || watch::channel(None).1);
+            book.look(&name(number), 1, now, |_| watch::channel(None).1);
             let v4 = Some(vec![[192, 0, 2, 1].into()]);
             let good_for = Duration::from_secs(60);
             book.learn(&name(number), 1, ResolvedAddresses { v4, v6: None, good_for });

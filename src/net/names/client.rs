@@ -36,6 +36,8 @@ pub(super) enum ServerReply {
         /// False if an earlier server in the list failed to answer, since that one might know the
         /// name.
         sure: bool,
+        /// The answer's TTL (RFC 2308). Zero if it has none.
+        good_for: Duration,
     },
     /// No server gave a usable answer.
     Unknown {
@@ -105,7 +107,8 @@ impl Client {
                 let whole = empty.response_code == ResponseCode::NXDomain;
                 // A referral says nothing about the name (RFC 2308, section 2.2).
                 if whole || empty.soa.is_some() || empty.ns.is_none() {
-                    return ServerReply::No { whole, sure: true };
+                    let good_for = Duration::from_secs(empty.negative_ttl.unwrap_or(0).into());
+                    return ServerReply::No { whole, sure: true, good_for };
                 }
                 format!("{ip} refers to other name servers")
             }
@@ -127,7 +130,7 @@ fn addresses(lookup: &Lookup) -> ServerReply {
         Some(ttl) if !found.is_empty() => {
             ServerReply::Found(found, ttl.clamp(limits::TTL_LEAST, limits::TTL_MOST))
         }
-        _ => ServerReply::No { whole: false, sure: true },
+        _ => ServerReply::No { whole: false, sure: true, good_for: Duration::ZERO },
     }
 }
 

@@ -20,6 +20,9 @@ pub const FILE_BYTES: u64 = 16 << 20;
 pub const TTL_MOST: Duration = Duration::from_secs(10);
 /// Shortest time for which addresses are used without a new query, even if their TTL is shorter.
 pub const TTL_LEAST: Duration = Duration::from_secs(1);
+/// Longest time for which the name of a sleeping plane counts as absent without a new query, even
+/// if the negative answer's TTL is longer.
+pub const ABSENT_MOST: Duration = Duration::from_secs(5);
 /// A name server that has not answered within this time counts as silent.
 pub const SERVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time after which the next name server is queried too if one has not answered.

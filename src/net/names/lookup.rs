@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use futures_util::future::{Either, select};
+use futures_util::future::{Either, ready, select};
 use hickory_resolver::proto::rr::{Name, RecordType};
 use tokio::time::timeout;
 
@@ -31,9 +31,19 @@ pub(super) enum Resolution {
         /// False if a name server earlier in the list failed to answer, since that one might know
         /// the name.
         sure: bool,
+        /// The shortest TTL of the negative answers.
+        good_for: Duration,
     },
     /// No name server gave a usable answer.
     Unknown(String),
+}
+
+/// The order in which the two address families are queried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Families {
+    Together,
+    /// IPv6 is queried only if the name exists, which halves the queries for one that does not.
+    Ipv4First,
 }
 
 /// Tries each fully qualified candidate for `name` in turn. `early` gets the IPv4 addresses while
@@ -41,20 +51,23 @@ pub(super) enum Resolution {
 pub(super) async fn look_up(
     setup: &Setup,
     name: &str,
+    families: Families,
     place: &LookupPermit,
     early: &(dyn Fn(ResolvedAddresses) + Send + Sync),
 ) -> Resolution {
     let mut exists = false;
     let mut all_sure = true;
+    let mut good_for = limits::ABSENT_MOST;
     let mut tried = false;
     let mut failed = None;
     for candidate in setup.conf.candidates(name) {
         // With a long search domain, a name may become too long.
         let Ok(full) = Name::from_labels(candidate.split('.').map(str::as_bytes)) else { continue };
         tried = true;
-        match both(setup, &full, place, early).await {
+        match both(setup, &full, families, place, early).await {
             CandidateResult::Found(found) => return Resolution::Found(found),
-            CandidateResult::No { whole, sure } => {
+            CandidateResult::No { whole, sure, good_for: ttl } => {
+                good_for = good_for.min(ttl);
                 exists |= !whole;
                 all_sure &= sure;
             }
@@ -67,32 +80,43 @@ pub(super) async fn look_up(
     match failed {
         Some(why) => Resolution::Unknown(why),
         None if !tried => Resolution::Unknown("it cannot be a name".to_owned()),
-        None if exists => Resolution::No { why: format!("{name} has no address"), sure: all_sure },
-        None => Resolution::No { why: format!("there is no name {name}"), sure: all_sure },
+        None if exists => {
+            Resolution::No { why: format!("{name} has no address"), sure: all_sure, good_for }
+        }
+        None => {
+            Resolution::No { why: format!("there is no name {name}"), sure: all_sure, good_for }
+        }
     }
 }
 
 /// The result for one fully qualified name, over both families.
 enum CandidateResult {
     Found(ResolvedAddresses),
-    No { whole: bool, sure: bool },
+    No { whole: bool, sure: bool, good_for: Duration },
     Unknown { silent: bool, why: String },
 }
 
-/// Queries both families at once. IPv4 addresses count even if the IPv6 query fails.
+/// Queries both families. IPv4 addresses count even if the IPv6 query fails.
 async fn both(
     setup: &Setup,
     name: &Name,
+    families: Families,
     place: &LookupPermit,
     early: &(dyn Fn(ResolvedAddresses) + Send + Sync),
 ) -> CandidateResult {
     let four = setup.servers.ask(name, RecordType::A, place);
     if setup.conf.no_aaaa {
-        return joined(four.await, Some(ServerReply::No { whole: false, sure: true }));
+        let six = ServerReply::No { whole: false, sure: true, good_for: limits::ABSENT_MOST };
+        return joined(four.await, Some(six));
     }
+    let four = match families {
+        Families::Together => Either::Left(four),
+        Families::Ipv4First => Either::Right(ready(four.await)),
+    };
     let six = setup.servers.ask(name, RecordType::AAAA, place);
     let four = std::pin::pin!(four);
     let six = std::pin::pin!(six);
+    // `select` polls `four` first, so `six` sends nothing if `four` has already ended the search.
     match select(four, six).await {
         Either::Left((found @ ServerReply::Found(..), mut six)) => {
             if let Ok(six) = timeout(limits::OTHER_FAMILY_WAIT, &mut six).await {
@@ -130,10 +154,17 @@ fn joined(four: ServerReply, six: Option<ServerReply>) -> CandidateResult {
         });
     }
     match (four, six) {
-        (ServerReply::No { whole, sure }, Some(ServerReply::No { whole: both, sure: also })) => {
-            CandidateResult::No { whole: whole && both, sure: sure && also }
+        (
+            ServerReply::No { whole, sure, good_for },
+            Some(ServerReply::No { whole: both, sure: also, good_for: ttl }),
+        ) => CandidateResult::No {
+            whole: whole && both,
+            sure: sure && also,
+            good_for: good_for.min(ttl),
+        },
+        (ServerReply::No { whole, sure, good_for }, None) => {
+            CandidateResult::No { whole, sure, good_for }
         }
-        (ServerReply::No { whole, sure }, None) => CandidateResult::No { whole, sure },
         (ServerReply::Unknown { silent, why }, _) => CandidateResult::Unknown { silent, why },
         // Some firewalls drop AAAA queries, so this must not stop the search.
         (_, Some(ServerReply::Unknown { why, .. })) => {

@@ -15,7 +15,7 @@ use super::connect::{connect, own_fault};
 use super::files::{Files, Setup};
 use super::kept::KnownAddresses;
 use super::limits;
-use super::lookup::{Resolution, look_up};
+use super::lookup::{Families, Resolution, look_up};
 use super::sources;
 
 /// The reason why a name has no address.
@@ -137,6 +137,13 @@ impl Names {
         tokio::spawn(async move { names.addresses(&endpoint, Instant::now()).await });
     }
 
+    /// Sets the hosts that are expected to have no address. Only for them is a negative answer
+    /// cached, so a host that is left out is looked up again at once.
+    pub fn set_sleeping<'a>(&self, hosts: impl IntoIterator<Item = &'a str>) {
+        let hosts = hosts.into_iter().take(limits::NAMES).map(str::to_ascii_lowercase).collect();
+        self.0.book().sleeping = hosts;
+    }
+
     /// Returns every name with its last known addresses.
     pub(super) fn known(&self) -> KnownAddresses {
         self.0.book().known()
@@ -218,10 +225,11 @@ impl Names {
             last.map(|last| last.addresses).ok_or_else(|| unknown(why))
         };
         loop {
-            let start = || self.start(Arc::clone(setup), name.to_owned());
+            let start = |families| self.start(Arc::clone(setup), name.to_owned(), families);
             let next = self.0.book().look(name, setup.number, Instant::now(), start);
             let (mut awaited, last) = match next {
                 Next::Take(last) => return Ok(last.addresses),
+                Next::Absent(why) => return Err(NameFault::None(why)),
                 Next::Wait(awaited, last) => (awaited, last),
             };
             let time_limit = deadline.saturating_duration_since(called);
@@ -237,8 +245,8 @@ impl Names {
                 // A negative answer to a lookup that began before this call may be outdated, so
                 // look up again.
                 Err(Resolution::No { .. }) if asked < called => continue,
-                Err(Resolution::No { why, sure: true }) => Err(NameFault::None(why)),
-                Err(Resolution::No { why, sure: false }) => {
+                Err(Resolution::No { why, sure: true, .. }) => Err(NameFault::None(why)),
+                Err(Resolution::No { why, sure: false, .. }) => {
                     last.map(|last| last.addresses).ok_or(NameFault::None(why))
                 }
                 Err(Resolution::Unknown(why)) => or_last(last, why),
@@ -248,7 +256,7 @@ impl Names {
     }
 
     /// Starts a lookup, which continues even if no caller waits for it.
-    fn start(&self, setup: Arc<Setup>, name: String) -> Awaited {
+    fn start(&self, setup: Arc<Setup>, name: String, families: Families) -> Awaited {
         let (sender, awaited) = watch::channel(None);
         let shared = Arc::clone(&self.0);
         tokio::spawn(async move {
@@ -260,7 +268,7 @@ impl Names {
                 let found = shared.book().learn(&name, setup.number, found);
                 publish(Ok(found));
             };
-            let mut answer = look_up(&setup, &name, &Arc::new(place), &early).await;
+            let mut answer = look_up(&setup, &name, families, &Arc::new(place), &early).await;
             if matches!(
                 (&shared.by, &answer),
                 (ConfigSource::System(_), Resolution::No { sure: true, .. })

@@ -192,8 +192,8 @@ impl Round {
         let mut reasons = Vec::new();
         for (rank, (_, away)) in self.servers.iter().enumerate() {
             match self.replies.get(&rank) {
-                Some(ServerReply::No { whole, .. }) => {
-                    return Some(ServerReply::No { whole: *whole, sure });
+                Some(&ServerReply::No { whole, good_for, .. }) => {
+                    return Some(ServerReply::No { whole, sure, good_for });
                 }
                 Some(ServerReply::Unknown { silent, why }) => {
                     silence |= *silent;

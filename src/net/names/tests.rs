@@ -15,7 +15,7 @@ use biplane_model::Endpoint;
 use domain::base::iana::Rcode;
 use domain::base::message::Message;
 use domain::base::{MessageBuilder, Name, Rtype, Ttl};
-use domain::rdata::{A, Aaaa, Cname};
+use domain::rdata::{A, Aaaa, Cname, Soa};
 use tokio::net::UdpSocket;
 use tokio::time::Instant;
 
@@ -33,6 +33,8 @@ enum Reply {
     /// The name exists, but has no record of this type.
     Nothing,
     Error(Rcode),
+    /// NXDOMAIN, which may be cached for so many seconds.
+    AbsentFor(u32),
     Silence,
 }
 
@@ -89,6 +91,7 @@ fn answer(query: &Message<Vec<u8>>, name: &str, record: Rtype, reply: Reply) -> 
     let rcode = match &reply {
         Reply::Silence => return None,
         Reply::Error(rcode) => *rcode,
+        Reply::AbsentFor(_) => Rcode::NXDOMAIN,
         _ => Rcode::NOERROR,
     };
     let mut answer = MessageBuilder::new_vec().start_answer(query, rcode).expect("it fits");
@@ -102,6 +105,13 @@ fn answer(query: &Message<Vec<u8>>, name: &str, record: Rtype, reply: Reply) -> 
             answer.push((owner, ttl, Cname::new(full(other)))).expect("it fits");
             owner = full(other);
             addresses
+        }
+        Reply::AbsentFor(seconds) => {
+            let (zone, ttl) = (full("test"), Ttl::from_secs(seconds));
+            let soa = Soa::new(zone.clone(), zone.clone(), 1.into(), ttl, ttl, ttl, ttl);
+            let mut authority = answer.authority();
+            authority.push((zone, ttl, soa)).expect("it fits");
+            return Some(authority.into_message().into_octets());
         }
         _ => Vec::new(),
     };

@@ -81,3 +81,48 @@ async fn concurrent_lookups_share_one_query() {
     assert_eq!(found(&names, "long.test").await, "192.0.2.1");
     assert_eq!(server.asked_for("long.test"), 1);
 }
+
+#[tokio::test]
+async fn absence_is_cached_only_while_the_name_sleeps() {
+    let (port, [server]) = servers().await;
+    server.reply(|_, _| Reply::AbsentFor(60));
+    let etc = Etc::new("", &nameservers(1));
+    let names = etc.names(port);
+    names.set_sleeping(["Web.test"]);
+    let began = Instant::now();
+    for _ in 0..20 {
+        assert_eq!(found(&names, "web.test").await, "no: there is no name web.test");
+    }
+    let lookups = 1 + began.elapsed().as_secs() / limits::ABSENT_MOST.as_secs();
+    assert!(server.asked_for("web.test") as u64 <= lookups);
+    server.reply(|_, record| if record == Rtype::A { is("192.0.2.1") } else { Reply::Nothing });
+    names.set_sleeping([]);
+    assert_eq!(found(&names, "web.test").await, "192.0.2.1");
+}
+
+#[tokio::test]
+async fn sleeping_name_is_found_when_the_negative_answer_has_expired() {
+    let (port, [server]) = servers().await;
+    server.reply(|_, _| Reply::AbsentFor(1));
+    let etc = Etc::new("", &nameservers(1));
+    let names = etc.names(port);
+    names.set_sleeping(["web.test"]);
+    assert_eq!(found(&names, "web.test").await, "no: there is no name web.test");
+    server.reply(|_, record| if record == Rtype::A { is("192.0.2.1") } else { Reply::Nothing });
+    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    assert_eq!(found(&names, "web.test").await, "192.0.2.1");
+}
+
+#[tokio::test]
+async fn absent_name_costs_one_query_and_returns_with_only_ipv6() {
+    let (port, [server]) = servers().await;
+    let etc = Etc::new("", &nameservers(1));
+    let names = etc.names(port);
+    for _ in 0..5 {
+        assert_eq!(found(&names, "web.test").await, "no: there is no name web.test");
+    }
+    let asked = server.asked.lock().unwrap().clone();
+    assert!(asked.iter().filter(|(_, record, _)| *record == Rtype::AAAA).count() <= 1, "{asked:?}");
+    server.reply(|_, record| if record == Rtype::A { Reply::Nothing } else { is("2001:db8::1") });
+    assert_eq!(found(&names, "web.test").await, "2001:db8::1");
+}
