@@ -54,6 +54,8 @@ pub struct RunningGateway {
     gateway: Arc<Gateway>,
     parts: GatewayParts,
     files: Current<FilesInUse>,
+    /// Why the routes on disk are not current, if they are not.
+    unsaved: Current<Option<String>>,
     /// Cancels the tasks that run only while the gateway accepts connections, such as reports,
     /// leases and hints (notices to the controllers that connections to a plane fail).
     stop: CancellationToken,
@@ -123,6 +125,7 @@ impl RunningGateway {
         let gateway = Arc::new(gateway);
         gateway.told_by(source);
         let files = Current::new(FilesInUse::read(&parts));
+        let unsaved = Current::new(None);
 
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();
@@ -136,7 +139,7 @@ impl RunningGateway {
         let report = report(Arc::clone(&gateway), Arc::clone(&reports), path);
         tasks.spawn(stop.clone().run_until_cancelled_owned(report));
         let checks = carrier::run(
-            GatewayCarrier::new(Arc::clone(&gateway), files.clone()),
+            GatewayCarrier::new(Arc::clone(&gateway), files.clone(), unsaved.clone()),
             Arc::clone(&reports),
         );
         tasks.spawn(stop.clone().run_until_cancelled_owned(checks));
@@ -153,6 +156,7 @@ impl RunningGateway {
             gateway,
             parts,
             files,
+            unsaved,
             stop,
             tasks,
             following,
@@ -227,6 +231,7 @@ impl RunningGateway {
                 Arc::clone(&self.gateway),
                 self.followed.clone(),
                 stored,
+                self.unsaved.clone(),
             ))
         };
         self.stored = self.parts.stored().map(keep);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use biplane_gateway::{Gateway, RoutesFrom, StoredRoutes};
 use biplane_kernel::controller::RouteTable;
+use biplane_net::identity::Current;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -42,16 +43,16 @@ pub(crate) fn initial_routes(stored: Option<&StoredRoutes>) -> (RouteTable, Rout
     }
 }
 
-/// Writes the routes whenever they change, and records that a controller still confirms them. Runs
-/// until the future is dropped.
+/// Writes the routes whenever they change, and records that a controller still confirms them. While
+/// that fails, `unsaved` says why. Runs until the future is dropped.
 pub(crate) async fn save_routes(
     gateway: Arc<Gateway>,
     table: watch::Receiver<Arc<RouteTable>>,
     stored: StoredRoutes,
+    unsaved: Current<Option<String>>,
 ) {
     let mut changes = gateway.changes();
     let mut last = None;
-    let mut failed = false;
     loop {
         changes.mark_unchanged();
         // Unconfirmed routes must not get a newer timestamp.
@@ -66,12 +67,19 @@ pub(crate) async fn save_routes(
             let change = (last.as_ref() != Some(&now)).then(|| now.clone());
             let write = move || change.map_or_else(|| file.confirm(), |now| file.write(now));
             match tokio::task::spawn_blocking(write).await {
-                Ok(Ok(())) => (last, failed) = (Some(now), false),
+                Ok(Ok(())) => {
+                    last = Some(now);
+                    unsaved.set(None);
+                }
                 Ok(Err(error)) => {
-                    if !std::mem::replace(&mut failed, true) {
+                    if unsaved.get().is_none() {
                         let file = stored.file();
                         tracing::warn!("the routes are not kept: {}: {error}", file.display());
                     }
+                    unsaved.set(Some(format!(
+                        "it cannot write routes.json: {error}. After a restart it would follow old routes \
+                         until a controller answers: repair the disk of its `data_dir`"
+                    )));
                     last = None;
                 }
                 Err(error) => {

@@ -26,6 +26,8 @@ use crate::limits::{PATH_CHECK_EVERY, USERS_RECENT};
 pub(crate) struct GatewayCarrier {
     gateway: Arc<Gateway>,
     files: Current<FilesInUse>,
+    /// Why the routes on disk are not current, if they are not.
+    unsaved: Current<Option<String>>,
     changes: watch::Receiver<u64>,
     activity: BTreeMap<GroupName, Activity>,
     /// The cached addresses of this host, and their expiry time.
@@ -68,9 +70,14 @@ impl Activity {
 }
 
 impl GatewayCarrier {
-    pub(crate) fn new(gateway: Arc<Gateway>, files: Current<FilesInUse>) -> Self {
+    pub(crate) fn new(
+        gateway: Arc<Gateway>,
+        files: Current<FilesInUse>,
+        unsaved: Current<Option<String>>,
+    ) -> Self {
         Self {
             files,
+            unsaved,
             changes: gateway.changes(),
             gateway,
             activity: BTreeMap::new(),
@@ -169,7 +176,7 @@ impl Carrier for GatewayCarrier {
             mirrored: self.gateway.mirror_reports(),
             under_cut: self.gateway.copies_under_cut(),
             certificates,
-            rejected_files: rejected,
+            rejected_files: rejected.or_else(|| self.unsaved.get()),
             listeners: self.listeners(&public_addresses, &host_addresses),
             site,
             host_addresses,
