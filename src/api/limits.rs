@@ -110,7 +110,8 @@ pub const ANSWER_BYTES: usize = PROPOSAL_BYTES / 2 * 5 + (1 << 20);
 /// Responses up to this size, in bytes, do not count towards [`Limits::answer_bytes`]. The limits
 /// of requests and connections bound them.
 pub const UNCOUNTED_BYTES: usize = 64 * 1024;
-/// Maximum length of a reason, in characters.
+/// Maximum length of a reason that the API accepts, in characters. Only the first `REASON_MAX` are
+/// stored.
 pub const REASON_CHARS: usize = 1_024;
 /// Time window of [`Limits::failed_logins`].
 pub const FAILED_LOGINS_WITHIN: Duration = Duration::from_secs(60);

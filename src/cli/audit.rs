@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::BufReader;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -9,6 +10,7 @@ use serde::Serialize;
 mod file;
 mod judge;
 
+use biplane_files::PRIVATE;
 use biplane_kernel::ledger::{Audit, AuditHead, AuditLine, AuditPage};
 use biplane_runtime::clock::Clock;
 use file::{ExportWriter, FORMAT, Footer, Header};
@@ -109,7 +111,8 @@ impl Exported {
 }
 
 fn create(file: &Path) -> Result<ExportWriter, Failure> {
-    let created = File::create_new(file).map_err(|error| {
+    let created = File::options().write(true).create_new(true).mode(PRIVATE).open(file);
+    let created = created.map_err(|error| {
         let next = "name a new file in a directory that you may write to";
         Failure::failed(format!("{}: {error}", file.display()), next)
     })?;

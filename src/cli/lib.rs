@@ -451,6 +451,11 @@ fn write_out(text: &str) -> bool {
     false
 }
 
+/// Returns whether writing to standard output has failed.
+fn is_output_lost() -> bool {
+    STDOUT_ERROR.get().is_some()
+}
+
 /// Reports an earlier error on standard output, and turns a successful exit into a failure.
 fn report_stdout_error(exit: Exit, json: bool) -> Exit {
     let Some(why) = STDOUT_ERROR.get() else { return exit };

@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::table::Table;
-use crate::{Context, block_on, eprint_line, output, print, print_json, typed};
+use crate::{Context, block_on, eprint_line, is_output_lost, output, print, print_json, typed};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -72,6 +72,11 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
                 print_json(&CreatedToken { name: &body.name, role, token: &token, expires })?;
             } else {
                 print(&format!("{token}\n"));
+            }
+            if is_output_lost() {
+                return Err(lost(&body.name));
+            }
+            if !context.shared.json {
                 eprint_line(&format!(
                     "this is the token of {}, valid until {expires}; it is not shown again",
                     body.name
@@ -125,6 +130,15 @@ pub(super) fn in_days(days: u16) -> WallTime {
 
 fn days_after(start: WallTime, days: u16) -> WallTime {
     WallTime(start.0.saturating_add(u64::from(days) * DAY_MS))
+}
+
+fn lost(name: &PrincipalName) -> Failure {
+    Failure::failed(
+        format!(
+            "the token of {name} now exists, but could not be written, and cannot be shown again"
+        ),
+        format!("run `biplane token revoke {name}`, and create a token with another name"),
+    )
 }
 
 fn unsettled(error: ApiError) -> Failure {

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use biplane_model::legible;
 use rustix::fs::{Access, access};
 use serde::{Serialize, Serializer};
 
@@ -104,6 +105,10 @@ impl AccessLog {
         let now = jiff::Timestamp::now();
         serde_json::to_writer(&mut line, &Line { time: format_args!("{now:.3}"), fields })
             .expect("the fields of a line are a struct");
+        // JSON leaves characters such as U+009B as they are, and a terminal would obey them.
+        if line.iter().any(|byte| *byte > b'~') {
+            line = legible::lines(&String::from_utf8_lossy(&line)).into_owned().into_bytes();
+        }
         line.push(b'\n');
         let mut lines = self.queue.lines();
         if lines.len() + line.len() <= limits::ACCESS_LOG_BYTES {
@@ -200,6 +205,14 @@ impl Writer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn characters_that_steer_a_terminal_are_escaped() {
+        let log = AccessLog { queue: Arc::default(), dropped: metrics::Counter::noop() };
+        log.write(&serde_json::json!({ "user_agent": "ä\u{9b}\u{202e}" }));
+        let line = String::from_utf8(log.queue.lines().clone()).expect("text");
+        assert!(line.ends_with("\"ä\\u009b\\u202e\"}\n"), "{line}");
+    }
 
     #[test]
     fn stalled_reader_costs_lines_but_neither_time_nor_memory() {

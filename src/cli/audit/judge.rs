@@ -1,7 +1,8 @@
 //! Verifies an exported audit log.
 
-use std::io::BufRead;
+use std::io::{BufRead, Read as _};
 
+use biplane_api::limits::ANSWER_BYTES;
 use biplane_kernel::ledger::{AuditLine, Restored};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
@@ -42,8 +43,13 @@ pub(super) fn judge(mut file: impl BufRead, noted: &[String]) -> Verified {
     let mut bytes = Vec::new();
     for place in 1.. {
         bytes.clear();
-        match file.read_until(b'\n', &mut bytes) {
+        // Each entry of an export has come in one response of the API.
+        match file.by_ref().take(ANSWER_BYTES as u64 + 1).read_until(b'\n', &mut bytes) {
             Ok(0) => break,
+            Ok(length) if length > ANSWER_BYTES => {
+                judge.fault(format!("line {place} is longer than any entry: the file is damaged"));
+                break;
+            }
             Ok(_) => {}
             Err(error) => {
                 judge.fault(format!("line {place} cannot be read: {error}"));

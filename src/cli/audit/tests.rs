@@ -214,3 +214,9 @@ fn chain_that_only_starts_from_a_noted_head_is_rejected() {
     forged.push(serde_json::to_string(&footer).unwrap());
     assert!(faults(&summed(forged), &[noted])[0].starts_with("the noted head"));
 }
+
+#[test]
+fn endless_line_is_refused() {
+    let faults = judge(BufReader::new(std::io::repeat(0)), &[]).faults;
+    assert!(faults[0].starts_with("line 1 is longer than any entry"), "{faults:?}");
+}

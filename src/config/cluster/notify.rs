@@ -127,16 +127,17 @@ fn notes_on_gaps(cluster: &Cluster) -> Vec<String> {
 pub(super) fn notes(cluster: &Cluster) -> Vec<String> {
     let mut notes = notes_on_gaps(cluster);
     for (name, notify) in &cluster.notify {
-        let (NotifyKind::Webhook { url }, Some(chat)) = (&notify.kind, notify.chat()) else {
-            continue;
-        };
-        let (service, format) = (chat.service.name(), notify.wording(name).format);
-        if chat.at_vendor && !url.contains("${token}") {
+        let NotifyKind::Webhook { url } = &notify.kind else { continue };
+        if let Some(service) =
+            keyed_service(name, notify, url).filter(|_| !url.contains("${token}"))
+        {
             notes.push(format!(
                 "notify.{name}.webhook holds the key of a {service} webhook, which every reader \
                  of the API can see: write ${{token}} in its place, and set `token` in node.toml"
             ));
         }
+        let Some(chat) = notify.chat() else { continue };
+        let (service, format) = (chat.service.name(), notify.wording(name).format);
         if notify.alive.is_some() && format.for_people() {
             notes.push(format!("notify.{name}.alive has no effect: {service} gets no heartbeats"));
         }
@@ -149,6 +150,19 @@ pub(super) fn notes(cluster: &Cluster) -> Vec<String> {
         }
     }
     notes
+}
+
+/// Returns the chat to which `url` belongs, if such a URL is all that a sender needs.
+fn keyed_service(name: &NotifyName, notify: &Notify, url: &str) -> Option<&'static str> {
+    let by_address = Notify { format: None, ..notify.clone() }.wording(name);
+    let is_for_slack = by_address.chat.is_some() || notify.format == Some(Format::Slack);
+    match by_address.format {
+        Format::Slack | Format::Discord if url.contains("/webhooks/") => Some("Discord"),
+        Format::Slack => Some("Slack"),
+        _ if url.contains("://hooks.slack.com/") => Some("Slack"),
+        _ if is_for_slack && url.contains("/hooks/") => Some("chat"),
+        _ => notify.chat().filter(|chat| chat.at_vendor).map(|chat| chat.service.name()),
+    }
 }
 
 /// Validates the console URL: a scheme, a host and a port only. The console cannot be served below
@@ -201,6 +215,27 @@ fn format(section: &Section<'_>, has_webhook: bool) -> Option<Format> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn key_of_a_chat_in_the_cluster_file_is_named() {
+        let warns = |url: &str| {
+            let example = include_str!("../../../config/cluster.toml");
+            let text = format!("{example}\n[notify.chat]\nwebhook = '{url}'\n");
+            let warnings = crate::parse_cluster("cluster.toml", &text).unwrap().warnings;
+            warnings.iter().any(|it| it.starts_with("notify.chat.webhook holds the key"))
+        };
+        for url in [
+            "https://hooks.slack.com/services/T0/B0/KEY",
+            "https://hooks.slack.com/triggers/T0/1/KEY",
+            "https://discord.com/api/webhooks/1/KEY",
+            "https://mattermost.example/hooks/KEY",
+            "https://qyapi.weixin.qq.com/cgi-bin/webhook/send?key=KEY",
+        ] {
+            assert!(warns(&url.replace("KEY", &"k".repeat(26))), "{url}");
+            assert!(!warns(&url.replace("KEY", "${token}")), "{url}");
+        }
+        assert!(!warns("https://ops.example/hooks/biplane"));
+    }
 
     #[test]
     fn console_url_allows_only_scheme_host_and_port() {

@@ -1,9 +1,12 @@
 //! Sets up logging: one line per event, on standard error.
 
 use std::ffi::OsStr;
+use std::io;
 
+use biplane_model::legible;
 use serde::{Deserialize, Serialize};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
@@ -44,8 +47,8 @@ pub fn init_logging(format: LogFormat, filter: &str) -> Result<(), LoggingError>
     let filter = parse(filter)?;
     let registry = tracing_subscriber::registry().with(filter);
     let installed = match format {
-        LogFormat::Text => registry.with(text_layer(std::io::stderr)).try_init(),
-        LogFormat::Json => registry.with(json_layer(std::io::stderr)).try_init(),
+        LogFormat::Text => registry.with(text_layer(io::stderr)).try_init(),
+        LogFormat::Json => registry.with(json_layer(io::stderr)).try_init(),
     };
     installed.map_err(|error| LoggingError::Twice(error.to_string()))
 }
@@ -74,12 +77,12 @@ type Registry<F> = tracing_subscriber::layer::Layered<F, tracing_subscriber::Reg
 
 fn text_layer<W>(writer: W) -> impl tracing_subscriber::Layer<Registry<EnvFilter>> + Send + Sync
 where
-    W: for<'a> tracing_subscriber::fmt::MakeWriter<'a> + Send + Sync + 'static,
+    W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
     let variable = |name| std::env::var_os(name).unwrap_or_default();
-    let colours = std::io::IsTerminal::is_terminal(&std::io::stderr())
+    let colours = io::IsTerminal::is_terminal(&io::stderr())
         && takes_colours(&variable("NO_COLOR"), &variable("TERM"));
-    tracing_subscriber::fmt::layer().with_ansi(colours).with_writer(writer)
+    tracing_subscriber::fmt::layer().with_ansi(colours).with_writer(Escaping { writer, colours })
 }
 
 /// Returns whether to use colours: not if `NO_COLOR` is set (no-color.org) or `TERM` is `dumb`.
@@ -89,21 +92,50 @@ fn takes_colours(no_color: &OsStr, term: &OsStr) -> bool {
 
 fn json_layer<W>(writer: W) -> impl tracing_subscriber::Layer<Registry<EnvFilter>> + Send + Sync
 where
-    W: for<'a> tracing_subscriber::fmt::MakeWriter<'a> + Send + Sync + 'static,
+    W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
     tracing_subscriber::fmt::layer()
         .json()
         .flatten_event(true)
         .with_current_span(false)
         .with_span_list(false)
-        .with_writer(writer)
+        .with_writer(Escaping { writer, colours: false })
+}
+
+/// Escapes the characters that would control a terminal or reverse a line, because events quote hooks
+/// and servers. It gets each event in one piece.
+struct Escaping<W> {
+    writer: W,
+    /// Whether the formatter writes escape sequences of its own.
+    colours: bool,
+}
+
+impl<'a, W: MakeWriter<'a>> MakeWriter<'a> for Escaping<W> {
+    type Writer = Escaping<W::Writer>;
+
+    fn make_writer(&'a self) -> Self::Writer {
+        Escaping { writer: self.writer.make_writer(), colours: self.colours }
+    }
+}
+
+impl<W: io::Write> io::Write for Escaping<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let text = String::from_utf8_lossy(bytes);
+        let parts: Vec<_> =
+            text.split(|c| self.colours && c == '\u{1b}').map(legible::lines).collect();
+        self.writer.write_all(parts.join("\u{1b}").as_bytes())?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.writer.flush()
+    }
 }
 
 #[cfg(test)]
 pub(super) mod capture {
     //! Captures log output for tests.
 
-    use std::io;
     use std::sync::{Arc, Mutex};
 
     use super::*;
@@ -125,10 +157,13 @@ pub(super) mod capture {
     }
 
     impl Captured {
+        pub(in super::super) fn text(&self) -> String {
+            String::from_utf8(self.0.lock().unwrap().clone()).unwrap()
+        }
+
         /// Parses each captured line as JSON.
         pub(in super::super) fn lines(&self) -> Vec<serde_json::Value> {
-            let text = String::from_utf8(self.0.lock().unwrap().clone()).unwrap();
-            text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+            self.text().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
         }
     }
 
@@ -166,6 +201,18 @@ mod tests {
         assert_eq!(lines[0]["group"], "shop");
         assert_eq!(lines[0]["epoch"], "1.7");
         assert_eq!(lines[0]["level"], "INFO");
+    }
+
+    #[test]
+    fn both_formats_escape_characters_that_steer() {
+        let captured = capture::Captured::default();
+        let (text, json) = (captured.clone(), captured.clone());
+        let registry = || tracing_subscriber::registry().with(parse("info").unwrap());
+        let log = || tracing::info!(said = %"a\u{202e}b", "c\u{202e}d");
+        tracing::subscriber::with_default(registry().with(text_layer(move || text.clone())), log);
+        tracing::subscriber::with_default(registry().with(json_layer(move || json.clone())), log);
+        let logged = captured.text();
+        assert_eq!(logged.matches("\\u202e").count(), 4, "{logged}");
     }
 
     #[test]

@@ -94,6 +94,7 @@ impl Backups {
     fn write(&self, bytes: &[u8], at: WallTime) -> io::Result<()> {
         let BackupSettings { directory, keep, .. } = &self.settings;
         DirBuilder::new().mode(0o700).recursive(true).create(directory)?;
+        self.remove_drafts()?;
         let time: String =
             at.to_string().chars().take(19).filter(char::is_ascii_alphanumeric).collect();
         let file = directory.join(format!("{}{time}{SUFFIX}", self.prefix));
@@ -107,17 +108,31 @@ impl Backups {
         others.skip(keep.saturating_sub(1)).try_for_each(fs::remove_file)
     }
 
+    /// Deletes the unfinished backups that a killed process of this controller has left.
+    fn remove_drafts(&self) -> io::Result<()> {
+        let is_draft =
+            |name: &str| name.rsplit_once(".new-").is_some_and(|(of, _)| self.is_own(of));
+        self.files(is_draft)?.into_iter().try_for_each(fs::remove_file)
+    }
+
     /// Returns this controller's backups, oldest first.
     fn own_files(&self) -> io::Result<Vec<PathBuf>> {
+        self.files(|name| self.is_own(name))
+    }
+
+    fn is_own(&self, name: &str) -> bool {
+        let time = name.strip_prefix(&self.prefix).and_then(|rest| rest.strip_suffix(SUFFIX));
+        time.is_some_and(|time| {
+            time.len() == 15 && time.bytes().all(|byte| byte.is_ascii_digit() || byte == b'T')
+        })
+    }
+
+    /// Returns the files of the directory whose names are `wanted`, sorted.
+    fn files(&self, wanted: impl Fn(&str) -> bool) -> io::Result<Vec<PathBuf>> {
         let mut files = Vec::new();
         for entry in fs::read_dir(&self.settings.directory)? {
             let entry = entry?;
-            let name = entry.file_name().to_string_lossy().into_owned();
-            let time = name.strip_prefix(&self.prefix).and_then(|rest| rest.strip_suffix(SUFFIX));
-            let is_time = |time: &str| {
-                time.len() == 15 && time.bytes().all(|byte| byte.is_ascii_digit() || byte == b'T')
-            };
-            if time.is_some_and(is_time) {
+            if wanted(&entry.file_name().to_string_lossy()) {
                 files.push(entry.path());
             }
         }
@@ -176,6 +191,18 @@ mod tests {
         let kept = ["x-a-19700101T000001Z.backup", "x-a-19700101T000004Z.backup"];
         assert_eq!(own.own_files().unwrap(), kept.map(|name| temp.path().join("new").join(name)));
         assert_eq!(other.own_files().unwrap().len(), 1);
+    }
+
+    #[test]
+    fn only_the_unfinished_backups_of_this_controller_are_deleted() {
+        let temp = tempfile::tempdir().unwrap();
+        let draft = |of| temp.path().join(format!("x-{of}-19700101T000001Z.backup.new-7"));
+        let [own, other] = ["a", "b"].map(draft);
+        for file in [&own, &other] {
+            fs::write(file, "").unwrap();
+        }
+        backups(temp.path().to_owned(), "a").write(b"", WallTime(2000)).unwrap();
+        assert!(!own.exists() && other.exists());
     }
 
     #[test]

@@ -7,9 +7,9 @@ use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_files::write_through;
 use biplane_io::telemetry::{LABELLED_GROUPS, record_comparison};
 use biplane_kernel::controller::{Learned, View};
-use biplane_storage::write_whole;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
@@ -43,7 +43,7 @@ pub(crate) fn load(data_dir: &Path) -> Arc<Learned> {
 pub(crate) async fn save(data_dir: &Path, learned: Arc<Learned>) {
     let file = data_dir.join(FILE);
     let write = move || {
-        if let Err(error) = write_whole(&file, &learned.to_json()) {
+        if let Err(error) = write_through(&file, &file.with_extension("new"), &learned.to_json()) {
             tracing::warn!(
                 "cannot write {}: {error}. After a restart, the comparison of the planes learns again",
                 file.display()

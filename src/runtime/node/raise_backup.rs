@@ -4,10 +4,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_files::write_through;
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::{Backup, Ledger};
 use biplane_model::WallTime;
-use biplane_storage::{read_backup, write_whole};
+use biplane_storage::read_backup;
 use tokio::sync::watch;
 
 /// Writes the backup into the data directory once every controller supports a newer ruleset, and
@@ -49,7 +50,7 @@ fn write(file: &Path, ledger: Ledger, now: WallTime) {
     }
     let file_name = file.display();
     let ruleset = backup.header.ruleset;
-    match write_whole(file, &backup.to_bytes()) {
+    match write_through(file, &file.with_extension("new"), &backup.to_bytes()) {
         Ok(()) => {
             tracing::info!("wrote {file_name}: a backup under ruleset {ruleset}, for a downgrade")
         }

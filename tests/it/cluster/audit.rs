@@ -1,6 +1,8 @@
 //! Tests that the audit log of a running cluster can be exported and verified, and that tampering
 //! is detected.
 
+use std::os::unix::fs::PermissionsExt as _;
+
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, World};
 use super::config::run_ok;
@@ -28,6 +30,7 @@ fn audit_export_is_complete_and_verify_detects_tampering() {
             Err(output)
         }
     });
+    assert_eq!(std::fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
     let (code, again) = world.biplane(&["audit", "export", &file]);
     assert!(
         code == Some(1) && again.contains("name a new file"),

@@ -1,6 +1,8 @@
-//! Tests a node whose disk fills up while it is running.
+//! Tests processes whose disks fill up while they are running.
 
-use super::super::process::until;
+use std::process::Command;
+
+use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 
 #[test]
@@ -46,6 +48,48 @@ fn node_with_full_disk_leaves_consensus_and_rejoins_after_restart() {
     world.start_node(full);
     world.wait_until_healthy(to);
     assert_eq!(world.switchovers().len(), count, "nothing was lost");
+}
+
+#[test]
+fn gateway_that_cannot_store_its_routes_raises_an_alarm_until_it_can() {
+    let world = World::steady();
+    let wait_for_alarm = |is_open: bool| {
+        until(LIMIT, || {
+            let alarms = world.api().get("/v1/alarms")?.to_string();
+            if alarms.contains("cannot write routes.json") == is_open {
+                Ok(())
+            } else {
+                Err(alarms)
+            }
+        });
+    };
+    // On a busy machine, a switchover may be abandoned.
+    let switch = |name: &str, plane: usize| {
+        until(LIMIT, || {
+            world.biplane(&["switch", "shop", "--to", name]);
+            world.through_gateway().is(plane)
+        });
+    };
+    // A directory in the place of the draft fails each write, as a full disk does.
+    let draft = world.file("gateway-1/routes.json.new");
+    until(LIMIT, || std::fs::create_dir(&draft).map_err(|error| error.to_string()));
+    switch("west", WEST);
+    wait_for_alarm(true);
+    std::fs::remove_dir(&draft).unwrap();
+    switch("east", EAST);
+    wait_for_alarm(false);
+}
+
+#[test]
+fn token_that_cannot_be_written_is_reported_as_lost() {
+    let world = World::steady();
+    super::access::admin(&world, &["token", "create", "first", "--role", "viewer"]);
+    let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+    let mut command = Command::new(BIPLANE);
+    command.args(["token", "create", "ann", "--role", "viewer"]);
+    let ended = command.env("BIPLANE_DIR", world.cluster_dir()).stdout(full).output().unwrap();
+    let output = String::from_utf8_lossy(&ended.stderr);
+    assert!(ended.status.code() == Some(1) && output.contains("token revoke ann"), "{output}");
 }
 
 fn plane_now(world: &World) -> usize {

@@ -56,8 +56,12 @@ fn cut(text: String, most: usize) -> String {
 /// Escapes the three characters that Slack requires. Also neutralises `@`, which would mention
 /// users in Mattermost.
 fn for_slack(text: &str) -> String {
-    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    text.replace('@', "@\u{200b}")
+    without_mentions(&text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"))
+}
+
+/// Neutralises `@everyone` and `<!channel>` with an invisible space, and changes nothing else.
+pub(super) fn without_mentions(text: &str) -> String {
+    text.replace('@', "@\u{200b}").replace("<!", "<\u{200b}!")
 }
 
 /// Escapes Markdown characters, except between backticks, where they have no meaning.

@@ -97,6 +97,10 @@ fn with_chat_fields(body: &str, chat: Option<&Format>) -> Result<String, String>
     let mut own: Value = serde_json::from_str(body).map_err(broken)?;
     let bundle = message::single(body)?;
     let Some(table) = own.as_object_mut() else { return Ok(body.to_owned()) };
+    // These chats show the message's own `text`, which may quote a server.
+    if let (Format::Slack, Some(Value::String(text))) = (chat, table.get_mut("text")) {
+        *text = chat::without_mentions(text);
+    }
     for (key, value) in chat::chat_fields(&bundle, *chat == Format::Discord) {
         table.entry(key).or_insert(value);
     }

@@ -268,6 +268,18 @@ fn every_format_includes_console_link() {
 }
 
 #[test]
+fn own_json_mentions_nobody_in_a_chat() {
+    let quoted = message(Phase::Raised, "held", "a < b @everyone <!channel>");
+    let body = |name| letter(name, None, &quoted).body;
+    let chat = body("mattermost");
+    assert!(
+        !chat.contains("@everyone") && !chat.contains("<!") && chat.contains("a < b"),
+        "{chat}"
+    );
+    assert_eq!(body("ops"), quoted.to_string());
+}
+
+#[test]
 fn chat_links_survive_text_truncation() {
     let many = bundle(&vec![linked(&"*".repeat(1_000)); limits::CHAT_LINES + 1]);
     for (format, field, most) in [
