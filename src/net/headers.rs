@@ -120,6 +120,11 @@ impl RequestHeaders {
         self.secrets.extend(secrets::in_headers(&self.headers));
     }
 
+    /// Returns whether there is no header.
+    pub fn is_empty(&self) -> bool {
+        self.headers.is_empty()
+    }
+
     /// Returns a copy of the headers. Extending a request's headers with it replaces those of the
     /// same name.
     pub fn to_map(&self) -> HeaderMap {

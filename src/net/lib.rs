@@ -16,6 +16,7 @@ pub mod identity;
 pub mod names;
 pub mod outbound;
 pub mod program;
+pub mod secret_hosts;
 mod secrets;
 pub mod signature;
 pub mod stream;

@@ -90,6 +90,7 @@ async fn run_until_stopped(
         in_flight: PROBES,
         exec: settings.exec.clone(),
         secrets: settings.secrets.clone(),
+        secret_hosts: settings.secret_hosts.clone(),
         ..ProbeSettings::default()
     };
     let names = Names::of_system();

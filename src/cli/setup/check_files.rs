@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use biplane_config::line_of;
 use biplane_kernel::ledger::Cluster;
-use biplane_model::ProbeKind;
+use biplane_model::{Endpoint, ProbeKind};
+use biplane_net::secret_hosts::{SecretHosts, UnlistedHost};
 
 /// A file that a health check refers to.
 struct ReferencedFile {
@@ -15,34 +16,48 @@ struct ReferencedFile {
     path: String,
     /// Whether the check sends the file's contents, as opposed to using it as a CA.
     secret: bool,
+    /// The endpoints of the check.
+    endpoints: Vec<Endpoint>,
 }
 
-/// Returns every check in a cluster file, with its key path.
-fn checks(cluster: &Cluster) -> impl Iterator<Item = (Vec<String>, &ProbeKind)> {
+/// A check in the cluster file.
+struct Check<'a> {
+    keys: Vec<String>,
+    kind: &'a ProbeKind,
+    endpoints: Vec<Endpoint>,
+}
+
+/// Returns every check in a cluster file.
+fn checks(cluster: &Cluster) -> impl Iterator<Item = Check<'_>> {
     let of_services = cluster.services.iter().flat_map(|(name, service)| {
         service.checks.iter().filter_map(move |(check, settings)| {
             let target = settings.targets.values().next()?;
             let keys = ["services", name.as_str(), "checks", check.as_str()];
-            Some((keys.map(str::to_owned).to_vec(), &target.kind))
+            let endpoints = settings.targets.values().map(|it| it.endpoint.clone()).collect();
+            Some(Check { keys: keys.map(str::to_owned).to_vec(), kind: &target.kind, endpoints })
         })
     });
     let of_drills = cluster.groups.iter().filter_map(|(name, group)| {
         let check = group.abort.as_ref()?.check.as_ref()?;
         let keys = ["groups", name.as_str(), "abort", "check"];
-        Some((keys.map(str::to_owned).to_vec(), &check.kind))
+        let endpoints = vec![check.endpoint.clone()];
+        Some(Check { keys: keys.map(str::to_owned).to_vec(), kind: &check.kind, endpoints })
     });
     let of_doors = cluster.routes.iter().filter_map(|(name, route)| {
         let keys = ["routes", name.as_str(), "public_endpoint"];
-        Some((keys.map(str::to_owned).to_vec(), &route.door_check.as_ref()?.kind))
+        let (kind, endpoints) =
+            (&route.door_check.as_ref()?.kind, Vec::from_iter(route.front_door.clone()));
+        Some(Check { keys: keys.map(str::to_owned).to_vec(), kind, endpoints })
     });
     of_services.chain(of_drills).chain(of_doors)
 }
 
 fn named_by(cluster: &Cluster) -> Vec<ReferencedFile> {
     let mut named = Vec::new();
-    for (keys, kind) in checks(cluster) {
+    for Check { keys, kind, endpoints } in checks(cluster) {
         let mut note = |path: &str, secret| {
-            named.push(ReferencedFile { keys: keys.clone(), path: path.to_owned(), secret });
+            let (keys, endpoints) = (keys.clone(), endpoints.clone());
+            named.push(ReferencedFile { keys, path: path.to_owned(), secret, endpoints });
         };
         if kind.ca().starts_with('/') {
             note(kind.ca(), false);
@@ -56,14 +71,15 @@ fn named_by(cluster: &Cluster) -> Vec<ReferencedFile> {
 }
 
 /// Returns a warning, with its line in the cluster file, for each file that this node cannot read
-/// or may not send. `secrets` lists the directories whose files it may send.
+/// or may not send. `secrets` lists the directories whose files it may send to `hosts`.
 pub(crate) fn missing(
     (file, text): (&Path, &str),
     cluster: &Cluster,
     secrets: &[PathBuf],
+    hosts: &SecretHosts,
 ) -> Vec<String> {
     let describe = |named: ReferencedFile| {
-        let why = obstacle(&named, secrets)?;
+        let why = obstacle(&named, secrets).or_else(|| unlisted(&named, hosts))?;
         let keys: Vec<&str> = named.keys.iter().map(String::as_str).collect();
         let line = line_of(text, &keys).map(|line| format!(":{line}")).unwrap_or_default();
         Some(format!(
@@ -88,6 +104,11 @@ fn obstacle(
     elsewhere.then(|| {
         format!("this node may not send {path}: add its directory to `secrets` in the node's file")
     })
+}
+
+fn unlisted(named: &ReferencedFile, hosts: &SecretHosts) -> Option<String> {
+    let why = named.endpoints.iter().find_map(|endpoint| hosts.check(endpoint).err())?;
+    named.secret.then(|| format!("{why}: {} in the node's file", UnlistedHost::ADVICE))
 }
 
 /// Returns a hint if checks refer to files, which cannot be verified without `node.toml`.

@@ -129,7 +129,12 @@ fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
         let found = [obstacle(Path::new(&program)), outside];
         warnings.extend(found.iter().flatten().map(|why| source.warning_at(&keys, why)));
     }
-    warnings.extend(check_files::missing((file, &text), &checked.cluster, &settings.secrets));
+    warnings.extend(check_files::missing(
+        (file, &text),
+        &checked.cluster,
+        &settings.secrets,
+        &settings.secret_hosts,
+    ));
     warnings
 }
 

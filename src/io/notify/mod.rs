@@ -24,6 +24,7 @@ use biplane_model::{EventId, NotifyName, Url};
 use biplane_net::headers::RequestHeaders;
 use biplane_net::names::Names;
 use biplane_net::outbound::{Outbound, Proxy};
+use biplane_net::secret_hosts::{SecretHosts, UnlistedHost};
 pub use preflight::PreflightError;
 
 use std::collections::BTreeMap;
@@ -99,11 +100,13 @@ pub struct Local {
     pub program: Vec<String>,
     /// Further headers of a webhook's requests. They replace the format's headers of the same name.
     pub headers: RequestHeaders,
+    /// The hosts that may get the token, the headers, and signatures by the secret.
+    pub hosts: SecretHosts,
 }
 
 impl Local {
     /// Returns the webhook's address with this node's token substituted. Fails if the node lacks a
-    /// secret or a token that the format needs.
+    /// secret or a token that the format needs, or may not send them there.
     fn address_for(
         &self,
         target: &NotifyName,
@@ -128,9 +131,14 @@ impl Local {
             return Err(lacks("token"));
         }
         // The parse error would quote the URL, and with it the token.
-        Url::parse(&url.replace(TOKEN, self.token.as_deref().unwrap_or_default())).map_err(|_| {
+        let address = Url::parse(&url.replace(TOKEN, self.token.as_deref().unwrap_or_default())).map_err(|_| {
             format!("the webhook of `{target}` is no URL with this node's token: percent-encode the token in its file")
-        })
+        })?;
+        if self.secret.is_some() || self.token.is_some() || !self.headers.is_empty() {
+            let unlisted = |why| format!("{why}: {} in node.toml", UnlistedHost::ADVICE);
+            self.hosts.check(&address.endpoint()).map_err(unlisted)?;
+        }
+        Ok(address)
     }
 
     /// Returns the configured headers, set up to redact the token as well.

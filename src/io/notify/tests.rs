@@ -334,3 +334,28 @@ async fn delivery_falls_back_to_second_address_when_first_is_silent() {
     hook().with_names(names).tell(told(NotifyKind::Webhook { url })).await.expect("a receipt");
     assert!(asked.await.unwrap().to_lowercase().contains("\r\nhost: hook.test:"));
 }
+
+#[tokio::test]
+async fn secrets_go_only_to_listed_hosts() {
+    let mut headers = RequestHeaders::default();
+    headers.put("x-key", "s3cret").unwrap();
+    let only = |host: &str| SecretHosts::Only(vec![host.parse().unwrap()]);
+    let (kind, asked) = receiver(b"HTTP/1.1 204 No Content\r\n\r\n").await;
+    let mut notification = told(kind.clone());
+    notification.settings.format = Some(Format::Slack);
+    for local in [
+        Local { secret: Some(SECRET.to_vec()), ..Local::default() },
+        Local { token: Some("s3cret".to_owned()), ..Local::default() },
+        Local { headers, ..Local::default() },
+    ] {
+        let notifier = notifier(Local { hosts: only("corp.example"), ..local });
+        let refused = notifier.tell(notification.clone()).await.unwrap_err();
+        assert!(format!("{refused:?}").contains("127.0.0.1 is not in `secret_hosts`"));
+        let checked = notifier.preflight(&name(), &notification.settings).await;
+        assert!(matches!(checked, Err(PreflightError::Settings(_))), "{checked:?}");
+    }
+    let local =
+        Local { secret: Some(SECRET.to_vec()), hosts: only("127.0.0.1"), ..Local::default() };
+    notifier(local).tell(told(kind)).await.expect("a receipt");
+    assert!(!asked.await.unwrap().contains("s3cret"));
+}

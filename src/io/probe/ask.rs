@@ -12,6 +12,7 @@ use biplane_model::{
     ProbeTimings,
 };
 use biplane_net::names::{self, Names};
+use biplane_net::secret_hosts::SecretHosts;
 use biplane_net::stream::Stream;
 use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
@@ -30,6 +31,7 @@ pub(super) struct ProbeEnv {
     pub(super) tls: Tls,
     pub(super) programs: Programs,
     pub(super) files: Files,
+    pub(super) secret_hosts: SecretHosts,
     pub(super) meters: Meters,
 }
 
@@ -118,7 +120,7 @@ impl ProbeEnv {
             progress.stage = Stage::Target;
             return Box::pin(self.programs.run(endpoint, probe, target.timeout)).await;
         }
-        progress.sent = sent::headers(&self.files, target.kind.fields()).await?;
+        progress.sent = sent::headers(&self.files, &self.secret_hosts, target).await?;
         let trust = match over_tls(&target.kind) {
             Some(tls) => Some(self.tls.trust(&self.files, tls.verify, target.kind.ca()).await?),
             None => None,

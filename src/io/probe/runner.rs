@@ -7,6 +7,7 @@ use biplane_model::{
     MetricSample, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget,
 };
 use biplane_net::names::{Names, Unconnected};
+use biplane_net::secret_hosts::SecretHosts;
 use rustls::RootCertStore;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -33,13 +34,16 @@ pub struct ProbeSettings {
     pub exec: Vec<PathBuf>,
     /// Directories from which checks may read secrets to send.
     pub secrets: Vec<PathBuf>,
+    /// The hosts to which checks may send them.
+    pub secret_hosts: SecretHosts,
 }
 
 impl Default for ProbeSettings {
     fn default() -> Self {
         let in_flight = limits::IN_FLIGHT;
         let a_second = limits::A_SECOND;
-        Self { in_flight, a_second, exec: Vec::new(), secrets: Vec::new() }
+        let secret_hosts = SecretHosts::Any;
+        Self { in_flight, a_second, exec: Vec::new(), secrets: Vec::new(), secret_hosts }
     }
 }
 
@@ -116,8 +120,8 @@ impl ProbeRunner {
         let rate = Rate::new(settings.a_second);
         let programs = Programs::new(settings.exec);
         let files = Files::new(settings.secrets);
-        let senses =
-            Arc::new(ProbeEnv { now, names, tls, programs, files, meters: Meters::default() });
+        let (secret_hosts, meters) = (settings.secret_hosts, Meters::default());
+        let senses = Arc::new(ProbeEnv { now, names, tls, programs, files, secret_hosts, meters });
         let backlog = ProbeBacklog::default();
         let world = Arc::new(RunnerState { senses, results, room, rate, backlog });
         let (queue, queued) = mpsc::unbounded_channel();

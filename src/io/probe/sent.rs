@@ -2,18 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use biplane_model::{ProbeFault, RequestFields};
+use biplane_model::{ProbeFault, ProbeTarget};
 use biplane_net::headers::RequestHeaders;
+use biplane_net::secret_hosts::{SecretHosts, UnlistedHost};
 
 use super::fault::short;
 use super::files::{FilePurpose, Files};
 
-/// Builds the headers, with secrets from the directories that checks may read.
+/// Builds the headers, with secrets from the directories that checks may read, for a host that
+/// may get them.
 pub(super) async fn headers(
     files: &Files,
-    fields: Option<&RequestFields>,
+    hosts: &SecretHosts,
+    target: &ProbeTarget,
 ) -> Result<RequestHeaders, ProbeFault> {
-    let Some(fields) = fields else { return Ok(RequestHeaders::default()) };
+    let Some(fields) = target.kind.fields() else { return Ok(RequestHeaders::default()) };
+    if fields.secret_files().next().is_some() {
+        hosts.check(&target.endpoint).map_err(|why| {
+            let advice = UnlistedHost::ADVICE;
+            ProbeFault::NotProbed(short(format_args!("{why}: {advice} in this node's file")))
+        })?;
+    }
     let mut contents = BTreeMap::new();
     for path in fields.secret_files().collect::<Vec<_>>() {
         contents.insert(path, files.read(FilePurpose::Secret, path).await?.to_vec());

@@ -30,7 +30,7 @@ pub struct Proxy {
     pub except: Vec<Exception>,
 }
 
-/// Hosts that are reached without the proxy.
+/// An entry in a list of hosts, such as those that are reached without the proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Exception {
     /// A name and all names below it, in lower case and without the final dot.
@@ -68,15 +68,9 @@ impl Proxy {
     /// Returns whether connections to `endpoint` go through this proxy. Those to the loopback
     /// interface never do, because the proxy would connect to its own.
     pub(super) fn serves(&self, endpoint: &Endpoint) -> bool {
-        let name = endpoint.host.trim_end_matches('.').to_ascii_lowercase();
-        let address = endpoint.ip();
-        let is_loopback = address.is_some_and(|it| it.to_canonical().is_loopback())
-            || is_within(&name, "localhost");
-        let is_excepted = self.except.iter().any(|exception| match exception {
-            Exception::Domain(domain) => address.is_none() && is_within(&name, domain),
-            Exception::Network(network) => address.is_some_and(|it| network.contains(it)),
-        });
-        !is_loopback && !is_excepted
+        let is_loopback = endpoint.ip().is_some_and(|it| it.to_canonical().is_loopback())
+            || Exception::Domain("localhost".to_owned()).covers(endpoint);
+        !is_loopback && !self.except.iter().any(|exception| exception.covers(endpoint))
     }
 
     /// Checks that the password can be read.
@@ -166,8 +160,18 @@ impl Proxy {
     }
 }
 
-fn is_within(name: &str, domain: &str) -> bool {
-    name.strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+impl Exception {
+    /// Returns whether the endpoint's host, as it is written, is one of these.
+    pub(crate) fn covers(&self, endpoint: &Endpoint) -> bool {
+        match (self, endpoint.ip()) {
+            (Self::Network(network), Some(address)) => network.contains(address),
+            (Self::Domain(domain), None) => {
+                let name = endpoint.host.trim_end_matches('.').to_ascii_lowercase();
+                name.strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+            }
+            _ => false,
+        }
+    }
 }
 
 impl FromStr for Exception {

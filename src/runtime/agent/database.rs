@@ -4,6 +4,7 @@
 //! - `steps`: the steps that change the server, and the rule that nothing changes before adoption.
 //! - `queries`: `state` and `mark`, which run beside those steps.
 //! - `stored`: what the guard and the agent's next process need on disk.
+//! - `topology`: the servers' addresses, as far as they may get the login.
 //! - `peer`: the exchange with the other plane's agent.
 //! - `problems`: where `agent.toml` and the cluster file disagree.
 //! - `preflight`: the checks of `biplane database check`.
@@ -18,15 +19,17 @@ mod queries;
 mod review;
 mod steps;
 mod stored;
+mod topology;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
-use biplane_database::{Engine, EngineContext, Topology};
+use biplane_database::{Engine, EngineContext, EngineSettings};
 use biplane_io::agent::{AgentStoreError, DatabaseFiles};
 use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry};
-use biplane_model::{Address, GroupName, PlaneName};
+use biplane_model::{Address, EngineKind, GroupName, PlaneName};
+use biplane_net::secret_hosts::SecretHosts;
 
 use crate::config::AgentSettings;
 pub(super) use peer::{PeerAsker, answer_peer};
@@ -48,6 +51,9 @@ pub(super) struct Database {
     plane: PlaneName,
     /// `None` if the user's hooks control the server.
     engine: Option<Arc<dyn Engine>>,
+    /// The engine that `agent.toml` names.
+    kind: EngineKind,
+    secret_hosts: SecretHosts,
     hooks: Arc<HookRunner>,
     pub(super) files: DatabaseFiles,
     /// The group's last entry in the lease table.
@@ -76,6 +82,8 @@ pub(super) fn open(settings: &AgentSettings, hooks: &Arc<HookRunner>) -> Databas
             group: group.clone(),
             plane: settings.plane.clone(),
             engine: database.engine.clone().map(|engine| engine.open(context)),
+            kind: database.engine.as_ref().map_or(EngineKind::Hooks, EngineSettings::kind),
+            secret_hosts: settings.secret_hosts.clone(),
             hooks: Arc::clone(hooks),
             entry: watch::Sender::new(files.entry().ok().flatten()),
             files,
@@ -109,21 +117,6 @@ impl Database {
     fn cluster(&self) -> Option<Box<DatabaseEntry>> {
         self.entry.borrow().as_ref()?.database.clone()
     }
-
-    fn topology(&self) -> Option<Topology> {
-        topology(self.cluster().as_deref()?, &self.plane)
-    }
-
-    /// Returns the variables that all hooks of a database get.
-    fn environment(&self) -> Vec<(&'static str, String)> {
-        self.topology().as_ref().map(endpoints).unwrap_or_default()
-    }
-}
-
-fn topology(database: &DatabaseEntry, plane: &PlaneName) -> Option<Topology> {
-    let own = database.endpoints.get(plane)?.clone();
-    let (_, other) = other_plane(&database.endpoints, plane)?;
-    Some(Topology { own, other: other.clone(), max_loss: database.max_loss })
 }
 
 fn other_plane<'a>(
@@ -131,11 +124,4 @@ fn other_plane<'a>(
     own: &PlaneName,
 ) -> Option<(&'a PlaneName, &'a Address)> {
     addresses.iter().find(|(plane, _)| *plane != own)
-}
-
-fn endpoints(topology: &Topology) -> Vec<(&'static str, String)> {
-    vec![
-        ("BIPLANE_OWN_ENDPOINT", topology.own.to_string()),
-        ("BIPLANE_OTHER_ENDPOINT", topology.other.to_string()),
-    ]
 }

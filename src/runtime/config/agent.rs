@@ -16,9 +16,11 @@ use biplane_config::{AGENT_PORT, Faults, limits};
 use biplane_io::packet_filter::GateSettings;
 use biplane_kernel::lease::CheckRule;
 use biplane_model::{Address, GroupName, HolderName, HostName, PlaneName, labelled};
+use biplane_net::secret_hosts::SecretHosts;
 
 pub use self::databases::AgentDatabase;
 use super::files::{LogSettings, read_controllers, read_log};
+use super::hosts::read_secret_hosts;
 use super::packet_filter::{read_kernel_gate, read_nft};
 
 /// The settings in `agent.toml`.
@@ -57,6 +59,8 @@ pub struct AgentSettings {
     pub groups: BTreeMap<GroupName, Hooks>,
     /// The databases, each under the name of its group.
     pub databases: BTreeMap<GroupName, AgentDatabase>,
+    /// The hosts that may get the logins of the databases.
+    pub secret_hosts: SecretHosts,
     pub log: LogSettings,
 }
 
@@ -133,6 +137,7 @@ pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
         let kernel_gate = read_kernel_gate(top, Some(plane.as_ref()));
         check_pass_groups(top, kernel_gate.as_ref(), &groups);
         let isolation = top.section("isolation").map(|section| read_isolation(&section));
+        let secret_hosts = read_secret_hosts(top);
         let log = read_log(top);
         let own = || name.as_ref().and_then(|name| HostName::new(name.as_str()).ok());
         Some(AgentSettings {
@@ -152,6 +157,7 @@ pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
             isolation,
             groups,
             databases,
+            secret_hosts,
             log,
         })
     })

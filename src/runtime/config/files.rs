@@ -20,8 +20,10 @@ use biplane_model::{
 };
 use biplane_net::identity::CompanyFiles;
 use biplane_net::outbound::Proxy;
+use biplane_net::secret_hosts::SecretHosts;
 
 use super::console::read_console;
+use super::hosts::read_secret_hosts;
 use super::lifecycle::{BackupSettings, read_backup, read_raise};
 use super::listen::read_listen;
 use super::oidc::read_oidc;
@@ -78,6 +80,8 @@ pub struct NodeSettings {
     pub exec: Vec<PathBuf>,
     /// Directories whose files checks may send as secrets.
     pub secrets: Vec<PathBuf>,
+    /// The hosts that may get this process's secrets.
+    pub secret_hosts: SecretHosts,
     /// The settings of scheduled backups, if enabled.
     pub backup: Option<BackupSettings>,
     /// A separate certificate to present to browsers, if any.
@@ -112,6 +116,8 @@ pub struct ObserverSettings {
     pub exec: Vec<PathBuf>,
     /// Directories whose files checks may send as secrets.
     pub secrets: Vec<PathBuf>,
+    /// The hosts that may get this process's secrets.
+    pub secret_hosts: SecretHosts,
     pub log: LogSettings,
 }
 
@@ -212,6 +218,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
         let journal_mib = top.number("journal_mib", &limits::JOURNAL_MIB);
         let exec = read_exec(top);
         let secrets = read_secrets(top);
+        let secret_hosts = read_secret_hosts(top);
         let log = read_log(top);
         let backup = read_backup(file, top);
         let raise = read_raise(top);
@@ -237,6 +244,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
             journal_mib: journal_mib?,
             exec,
             secrets,
+            secret_hosts,
             backup,
             console,
             oidc,
@@ -260,6 +268,7 @@ pub fn parse_observer(file: &Path, text: &str) -> Result<ObserverSettings, Fault
         let key = path(file, top, "key", "the path of the observer's key");
         let exec = read_exec(top);
         let secrets = read_secrets(top);
+        let secret_hosts = read_secret_hosts(top);
         let log = read_log(top);
         Some(ObserverSettings {
             observer: observer?,
@@ -270,6 +279,7 @@ pub fn parse_observer(file: &Path, text: &str) -> Result<ObserverSettings, Fault
             key: key?,
             exec,
             secrets,
+            secret_hosts,
             log,
         })
     })

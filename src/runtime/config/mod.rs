@@ -5,6 +5,7 @@ mod client;
 mod console;
 mod driver;
 mod files;
+mod hosts;
 mod http_mode;
 mod in_flight;
 mod lifecycle;

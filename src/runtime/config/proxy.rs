@@ -4,16 +4,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use biplane_config::cluster::read_local_basic_auth;
-use biplane_config::limits;
 use biplane_config::reader::Section;
 use biplane_model::{Endpoint, Url};
-use biplane_net::outbound::{Exception, Proxy};
+use biplane_net::outbound::Proxy;
+
+use super::hosts::read_hosts;
 
 pub(super) fn read_proxy(file: &Path, top: &Section<'_>) -> Option<Arc<Proxy>> {
     let section = top.section("proxy")?;
     let address = section.parsed("url", "\"http://HOST:PORT\"", address);
     let basic_auth = read_local_basic_auth(file, &section);
-    let except = read_except(&section);
+    let except = read_hosts(&section, "except");
     section.finish();
     Some(Arc::new(Proxy { address: address?, basic_auth, except }))
 }
@@ -39,24 +40,6 @@ fn address(text: &str) -> Result<Endpoint, &'static str> {
         return Err("has no port");
     }
     Ok(Endpoint { host: url.host, port: url.port })
-}
-
-fn read_except(section: &Section<'_>) -> Vec<Exception> {
-    let write = "a list of domains and networks, for example [\"corp.example\", \"10.0.0.0/8\"]";
-    let list = section.list("except", write);
-    let most = limits::PROXY_EXCEPTIONS.max;
-    if list.len() as u64 > most {
-        let what = format!("has {} entries; the limit is {most}", list.len());
-        section.fault(&section.place_of("except"), "except", what, "write larger domains");
-    }
-    let mut except = Vec::new();
-    for item in list {
-        match item.value.parse() {
-            Ok(exception) => except.push(exception),
-            Err(why) => section.fault(&item.place, "except", why, &format!("write {write}")),
-        }
-    }
-    except
 }
 
 #[cfg(test)]

@@ -153,6 +153,7 @@ impl NodeParts {
                 in_flight: PROBES,
                 exec: settings.exec.clone(),
                 secrets: settings.secrets.clone(),
+                secret_hosts: settings.secret_hosts.clone(),
                 ..ProbeSettings::default()
             },
             member,
@@ -195,7 +196,8 @@ pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
         let program = local.program.clone();
         let headers = RequestHeaders::read(&local.fields)
             .map_err(|error| NodeError::Receiver { name: name.clone(), error })?;
-        all.insert(name.clone(), notify::Local { secret, token, tls, program, headers });
+        let hosts = settings.secret_hosts.clone();
+        all.insert(name.clone(), notify::Local { secret, token, tls, program, headers, hosts });
     }
     if let Some(proxy) = &settings.proxy {
         proxy.check_files().map_err(NodeError::Proxy)?;

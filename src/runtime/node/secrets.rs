@@ -174,7 +174,7 @@ fn needs_restart(old: &NodeSettings, new: &NodeSettings) -> Vec<&'static str> {
     }
     let differ = changed!(
         member, cluster, data_dir, ca, certificate, key, tokens, member_listen, api_listen,
-        dns_listen, dns_threads, audit_mib, journal_mib, exec, secrets;
+        dns_listen, dns_threads, audit_mib, journal_mib, exec, secrets, secret_hosts;
         devices as "[devices]", backup as "[backup]", console as "[console]", oidc as "[oidc]",
         pull as "[pull]", secondaries as "[secondaries]", raise as "[upgrade]", log as "[log]"
     );

@@ -208,6 +208,7 @@ impl World {
             api_listen: None,
             dns_listen: None,
             secrets: Vec::new(),
+            secret_hosts: biplane_net::secret_hosts::SecretHosts::Any,
             exec: Vec::new(),
             dns_threads: 1,
             notify: BTreeMap::new(),

@@ -194,6 +194,33 @@ async fn secrets_from_local_files_are_sent_in_headers() {
 }
 
 #[tokio::test]
+async fn check_with_a_secret_runs_only_against_listed_hosts() {
+    let home = tempfile::tempdir().expect("a directory");
+    let password = home.path().join("password");
+    std::fs::write(&password, "s3cr3t").expect("written");
+    let password_file = password.to_str().expect("plain").to_owned();
+    let basic_auth = Some(BasicAuth { user: "probe".to_owned(), password_file });
+    let fields = Some(Box::new(RequestFields { basic_auth, ..RequestFields::default() }));
+    let address = server("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
+    let with_only = |host: &str| {
+        let hosts = vec![host.parse().expect("a host")];
+        let secret_hosts = biplane_net::secret_hosts::SecretHosts::Only(hosts);
+        let settings = ProbeSettings { secret_hosts, ..sending(home.path()) };
+        probing_by(settings, &[], RootCertStore::empty())
+    };
+    let http = ProbeKind::Http(HttpProbe { fields: fields.clone(), ..get() });
+    assert_eq!(with_only("127.0.0.0/8").amply(address, http.clone()).await, Ok(()));
+    let mut probing = with_only("corp.example");
+    for kind in [http, ProbeKind::Grpc(GrpcProbe { fields, ..GrpcProbe::default() })] {
+        let outcome = probing.amply(address, kind).await;
+        let is_refused =
+            matches!(&outcome, Err(ProbeFault::NotProbed(why)) if why.contains("`secret_hosts`"));
+        assert!(is_refused, "{outcome:?}");
+    }
+    assert_eq!(probing.amply(address, ProbeKind::Http(get())).await, Ok(()), "it has no secret");
+}
+
+#[tokio::test]
 async fn secret_echoed_by_target_is_redacted() {
     let home = tempfile::tempdir().expect("a directory");
     let token = home.path().join("token");

@@ -83,7 +83,7 @@ impl Database {
             && entry.database.is_some_and(|it| it.adopted)
             && !self.is_left_alone()
             && self.steps.try_write().is_ok();
-        match self.engine.as_ref().zip(self.topology()).filter(|_| is_due) {
+        match self.engine.as_ref().zip(self.topology().ok()).filter(|_| is_due) {
             Some((engine, topology)) => engine.tend(&topology).await,
             None => Ok(()),
         }

@@ -77,8 +77,11 @@ async fn check(
         return vec![problem(&why)];
     }
     database.follow_entry(entry);
+    if let Some(concern) = database.unlisted_endpoint() {
+        return vec![concern.into()];
+    }
     let cluster = entry.and_then(|entry| entry.database.as_deref());
-    let (Some(entry), Some(cluster), Some(topology)) = (entry, cluster, database.topology()) else {
+    let (Some(entry), Some(cluster), Ok(topology)) = (entry, cluster, database.topology()) else {
         let text = format!("the cluster has no exclusive group {group}");
         let advice = "add the database to the cluster file, and `biplane config apply` it";
         return vec![finding(Severity::Error, text, advice)];

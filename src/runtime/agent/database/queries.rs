@@ -26,6 +26,7 @@ impl Database {
         // Read first, so that the state is newer than the order's effect.
         let obeyed = *locked(&self.obeyed);
         let mut state = DatabaseState { obeyed, ..self.state().await };
+        state.concerns.extend(self.unlisted_endpoint());
         locked(&self.review).complete(&mut state);
         // A `follow` that failed is out of date once the standby streams, unless an order is open.
         let has_followed = state.streaming && self.open_order().is_none();

@@ -85,7 +85,8 @@ impl Database {
                 (due, last) = (Clock.now() + REVIEW_AGAIN / 2, Vec::new());
             }
             let began = Clock.now();
-            let Some(topology) = self.topology().filter(|_| run.is_some() && due <= began) else {
+            let Some(topology) = self.topology().ok().filter(|_| run.is_some() && due <= began)
+            else {
                 continue;
             };
             let found = engine.review(&topology).await.into_iter();

@@ -3,7 +3,7 @@
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::Ordering;
 
-use biplane_database::{Engine, EngineError, Topology};
+use biplane_database::{Engine, EngineError};
 use biplane_io::telemetry::names::AGENT_HOOK_FAILURES;
 use biplane_kernel::lease::HookKind;
 use biplane_model::DatabaseRole;
@@ -113,18 +113,16 @@ impl Database {
 
     async fn execute(&self, order: HookOrder, kill: &CancellationToken) -> Result<(), String> {
         let discard = self.cluster().and_then(|database| database.discard);
-        let topology = || {
-            let why = "the cluster file has no database in this group on this plane";
-            self.topology().ok_or_else(|| EngineError(why.to_owned()))
-        };
         if let Some(engine) = &self.engine {
-            let step =
-                self.engine_step(engine.as_ref(), order.hook, topology(), discard.as_deref());
+            let step = self.engine_step(engine.as_ref(), order.hook, discard.as_deref());
             // The state machine waits for the end of every step, even after a panic.
             let ended = kill.run_until_cancelled(AssertUnwindSafe(step).catch_unwind()).await;
             let ended =
                 ended.ok_or(CANCELLED)?.map_err(|_| "it ended in a panic: this is a bug")?;
             return ended.map_err(|error| error.0);
+        }
+        if let Some(why) = self.unlisted_endpoint().filter(|_| order.hook == HookKind::Follow) {
+            return Err(why.to_string());
         }
         let mut environment = self.environment();
         environment.extend(match order.hook {
@@ -163,14 +161,13 @@ impl Database {
         &self,
         engine: &dyn Engine,
         hook: HookKind,
-        topology: Result<Topology, EngineError>,
         discard: Option<&str>,
     ) -> Result<(), EngineError> {
         match hook {
-            HookKind::Activate => engine.activate(&topology?).await,
+            HookKind::Activate => engine.activate(&self.topology_for_activation()?).await,
             HookKind::Deactivate => engine.deactivate().await,
             HookKind::Fence => engine.fence().await,
-            HookKind::Follow => self.obey_and_follow(engine, &topology?, discard).await,
+            HookKind::Follow => self.obey_and_follow(engine, &self.topology()?, discard).await,
             HookKind::Synchronous => engine.set_synchronous(true).await,
             HookKind::Asynchronous => engine.set_synchronous(false).await,
             HookKind::Check | HookKind::State | HookKind::Mark => {
