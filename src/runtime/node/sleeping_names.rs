@@ -64,7 +64,7 @@ mod tests {
         let text = r#"
             cluster = "test"
             planes = { east.site = "east", west.site = "west" }
-            controllers.a = { id = 1, site = "east", peer = "192.0.2.1:1", api = "192.0.2.1:2" }
+            controllers.a = { id = 1, site = "east", peer = "192.0.2.1:1", api = "192.0.2.1:2", dns = "192.0.2.1:3" }
             services.web.endpoints = { east = "east.test:80", west = "west.test:80" }
             services.web.checks.port.kind = "tcp"
             services.api.endpoints = { east = "both.test:80", west = "both.test:81" }
