@@ -214,21 +214,25 @@ fn typed(status: StatusCode, kind: &'static str, body: String) -> Response<Full<
     response
 }
 
-/// Serves `/readyz`: the gateway is ready once every listener has a route.
+/// Serves `/readyz`: the gateway is ready once any listener has a route. All gateways of a site load
+/// a new listener at once, so waiting for its route would take the others' users out of service.
+/// The alarm `gateway-behind` tells of a route that the configuration lacks.
 fn ready(shared: &GatewayState) -> Response<Full<Bytes>> {
     let waiting = shared.unknown_routes();
     let waiting: Vec<&str> = waiting.iter().map(ServiceName::as_str).collect();
-    if waiting.is_empty() {
-        let source = shared.source();
-        let old = source.age().map(|age| {
-            let from =
-                if matches!(source, RoutesFrom::Disk(_)) { ", read from the disk" } else { "" };
-            format!("; no controller has confirmed the routes for {} s{from}", age.as_secs())
-        });
-        return text(StatusCode::OK, format!("ok{}\n", old.unwrap_or_default()));
+    let lacking =
+        (!waiting.is_empty()).then(|| format!("no route yet for: {}", waiting.join(", ")));
+    let serves = shared.routes.borrow().values().any(|route| route.entry.borrow().is_some());
+    if let Some(why) = lacking.as_ref().filter(|_| !serves) {
+        return text(StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n"));
     }
-    let why = format!("no route yet for: {}\n", waiting.join(", "));
-    text(StatusCode::SERVICE_UNAVAILABLE, why)
+    let source = shared.source();
+    let old = source.age().map(|age| {
+        let from = if matches!(source, RoutesFrom::Disk(_)) { ", read from the disk" } else { "" };
+        format!("no controller has confirmed the routes for {} s{from}", age.as_secs())
+    });
+    let parts: Vec<String> = ["ok".to_owned()].into_iter().chain(old).chain(lacking).collect();
+    text(StatusCode::OK, format!("{}\n", parts.join("; ")))
 }
 
 fn routes(shared: &GatewayState) -> Response<Full<Bytes>> {

@@ -54,6 +54,19 @@ async fn changing_listeners_keeps_open_connections() {
 }
 
 #[tokio::test]
+async fn gateway_is_ready_while_any_listener_has_a_route() {
+    let world = World::start([plane("east").await, plane("west").await]).await;
+    let blog = || Listen::new(local(), name(ServiceName::new("blog")));
+    let both = vec![Listen::new(local(), web()), blog()];
+    world.gateway().change(settings(both)).expect("the ports are free");
+    let ready = world.get("/readyz").await;
+    assert!(ready.starts_with("HTTP/1.1 200 "), "{ready}");
+    assert!(ready.ends_with("ok; no route yet for: blog\n"), "{ready}");
+    world.gateway().change(settings(vec![blog()])).expect("the port is free");
+    assert!(world.get("/readyz").await.starts_with("HTTP/1.1 503 "));
+}
+
+#[tokio::test]
 async fn plane_receives_proxy_header_before_client_data() {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let east = listener.local_addr().expect("an address");
