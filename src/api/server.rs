@@ -104,12 +104,9 @@ impl ApiListener {
                     continue;
                 }
             };
-            let Some(seat) = room.enter(from.ip()) else { continue };
-            connections.spawn(self.clone().connection(
-                stream,
-                from.ip(),
-                ConnectionSlot::new(seat),
-            ));
+            let from = from.ip().to_canonical();
+            let Some(seat) = room.enter(from) else { continue };
+            connections.spawn(self.clone().connection(stream, from, ConnectionSlot::new(seat)));
         }
         drop(listener);
         let ended = async { while connections.join_next().await.is_some() {} };

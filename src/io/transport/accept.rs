@@ -38,7 +38,8 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<TransportState>) {
         };
         match accepted {
             Ok((socket, from)) => {
-                let from = from.ip();
+                // A listener on `[::]` sees IPv4 peers in their mapped form.
+                let from = from.ip().to_canonical();
                 // A controller that is configured by host name may connect from any address.
                 let links = shared.links.all();
                 let mut peers = links.values().map(|link| link.peer.address.socket());
@@ -171,7 +172,7 @@ async fn greet(
     // content.
     let nobody = |why: &str| RefusedHandshake { who: None, why: why.to_owned() };
     tune(&socket).map_err(|_| RefusedHandshake::QUIETLY)?;
-    let from = socket.peer_addr().map_err(|_| RefusedHandshake::QUIETLY)?.ip();
+    let from = socket.peer_addr().map_err(|_| RefusedHandshake::QUIETLY)?.ip().to_canonical();
     // Observers test reachability by connecting and closing at once, so do not log that.
     if !matches!(socket.peek(&mut [0]).await, Ok(1)) {
         return Err(RefusedHandshake::QUIETLY);

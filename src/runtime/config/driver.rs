@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use biplane_config::cluster::{named_sections, socket};
+use biplane_config::cluster::named_sections;
 use biplane_config::reader::{Reader, Section, path};
 use biplane_config::{Faults, limits};
 use biplane_drivers::TargetSettings;
@@ -15,6 +15,7 @@ use biplane_kernel::driver::Timing;
 use biplane_model::{Address, GatewayName, MemberName, ServiceName, SiteName};
 
 use super::files::{LogSettings, read_controllers, read_log, read_site};
+use super::listen_address::listen_address;
 use super::proxy::read_proxy;
 
 /// The default of `admin`.
@@ -56,7 +57,7 @@ pub fn parse_driver(file: &Path, text: &str) -> Result<DriverSettings, Faults> {
         let ca = path(file, top, "ca", "the path of ca.crt");
         let token = path(file, top, "token", "the path of a file that holds a token");
         let data_dir = path(file, top, "data_dir", "the path of a directory");
-        let admin = top.parsed_or_none("admin", "ADDRESS:PORT", socket).unwrap_or(ADMIN);
+        let admin = top.parsed_or_none("admin", "ADDRESS:PORT", listen_address).unwrap_or(ADMIN);
         let targets = read_targets(file, top, name.as_ref());
         let log = read_log(top);
         Some(DriverSettings {

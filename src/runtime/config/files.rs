@@ -26,6 +26,7 @@ use super::console::read_console;
 use super::hosts::read_secret_hosts;
 use super::lifecycle::{BackupSettings, read_backup, read_raise};
 use super::listen::read_listen;
+use super::listen_address::listen_address;
 use super::oidc::read_oidc;
 use super::packet_filter::read_kernel_gate;
 use super::proxy::read_proxy;
@@ -197,7 +198,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
         let certificate = at(top, "certificate", "the path of the controller's certificate");
         let key = at(top, "key", "the path of the controller's key");
         let tokens = at(top, "tokens", "the path of the file with hashed tokens");
-        let listen = |key| top.parsed_or_none(key, "ADDRESS:PORT", biplane_config::cluster::socket);
+        let listen = |key| top.parsed_or_none(key, "ADDRESS:PORT", listen_address);
         let member_listen = listen(top.key(PEER_LISTEN));
         let api_listen = listen("api_listen");
         let dns_listen = listen("dns_listen");
@@ -345,7 +346,7 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
         let controllers = read_controllers(top);
         let ca = path(file, top, "ca", "the path of ca.crt");
         let token = path(file, top, "token", "the path of a file that holds a token");
-        let admin = top.parsed_or_none("admin", "ADDRESS:PORT", biplane_config::cluster::socket);
+        let admin = top.parsed_or_none("admin", "ADDRESS:PORT", listen_address);
         let admin = admin.unwrap_or(GATEWAY_ADMIN);
         let listen = read_listen(file, top, admin);
         let in_flight = super::in_flight::read_limits(top, &listen);

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use biplane_config::cluster::{PROXY_WORDS, proxy_protocol, read_networks, socket};
+use biplane_config::cluster::{PROXY_WORDS, proxy_protocol, read_networks};
 use biplane_config::limits;
 use biplane_config::reader::Section;
 use biplane_config::taken::ListenAddresses;
@@ -13,6 +13,7 @@ use biplane_model::ServiceName;
 
 use super::http_mode::{Upstreams, read_http};
 use super::in_flight::read_priority;
+use super::listen_address::listen_address;
 
 /// Reads the listeners of a gateway, each with its address and routes.
 pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> Vec<Listen> {
@@ -23,7 +24,7 @@ pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> 
     let entries = top.tables("listen");
     let upstreams = Upstreams::read(file, top);
     for entry in &entries {
-        let address = entry.parsed("address", "ADDRESS:PORT", socket);
+        let address = entry.parsed("address", "ADDRESS:PORT", listen_address);
         let route = entry.parsed("route", "the name of a route", ServiceName::new);
         let proxies = read_proxies(entry);
         let proxy_protocol = entry.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);

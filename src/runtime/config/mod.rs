@@ -10,6 +10,7 @@ mod http_mode;
 mod in_flight;
 mod lifecycle;
 mod listen;
+mod listen_address;
 mod oidc;
 mod packet_filter;
 mod proxy;
