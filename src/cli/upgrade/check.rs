@@ -129,7 +129,8 @@ fn problems_of(status: &Status, all: &[Controller], next: Option<&Controller>) -
             unwell.join(", ")
         ));
     }
-    for group in &status.groups {
+    // A controller that is down can disturb no switchover by its restart.
+    for group in status.groups.iter().filter(|_| next.role != ControllerState::Lost) {
         if let Some(id) = &group.switchover {
             problems.push(format!("switchover {id} of {} has not ended", group.name));
         }
