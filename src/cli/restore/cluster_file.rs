@@ -1,6 +1,7 @@
 //! Builds the cluster file of a restored cluster: the old file with new Raft ids for the
 //! controllers.
 
+use std::io::ErrorKind;
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::path::Path;
 use std::time::Duration;
@@ -76,14 +77,19 @@ impl NewFile {
     }
 
     /// Fails if anything listens at the Raft address of an old or a new controller.
-    pub(super) fn check_controllers_stopped(&self, backup: &Backup) -> Result<(), Failure> {
+    pub(super) fn check_controllers_stopped(
+        &self,
+        backup: &Backup,
+        behind_balancers: bool,
+    ) -> Result<(), Failure> {
         let old = old_configs(backup);
         let controllers =
             old.iter().take(1).chain([&self.cluster]).flat_map(|it| it.members.values());
         let running = std::thread::scope(|scope| {
             let ask = |controller| {
                 scope.spawn(move || {
-                    Some(controller).filter(|it: &&Member| answers(&it.member_address))
+                    Some(controller)
+                        .filter(|it: &&Member| answers(&it.member_address, behind_balancers))
                 })
             };
             let asked: Vec<_> = controllers.map(ask).collect();
@@ -99,7 +105,17 @@ impl NewFile {
     }
 }
 
-fn answers(address: &Address) -> bool {
+fn answers(address: &Address, behind_balancer: bool) -> bool {
     let mut sockets = address.to_string().to_socket_addrs().into_iter().flatten();
-    sockets.any(|socket| TcpStream::connect_timeout(&socket, CONNECT_TIMEOUT).is_ok())
+    sockets.any(|socket| {
+        let connected = TcpStream::connect_timeout(&socket, CONNECT_TIMEOUT);
+        connected.is_ok_and(|stream| !(behind_balancer && is_closed_unasked(&stream)))
+    })
+}
+
+/// Returns whether the other side hangs up before a byte is sent. Some load balancers accept a
+/// connection although no pod runs, and then do so. A controller waits for the TLS handshake.
+fn is_closed_unasked(stream: &TcpStream) -> bool {
+    let read = stream.set_read_timeout(Some(CONNECT_TIMEOUT)).and_then(|()| stream.peek(&mut [0]));
+    read.map_or_else(|error| error.kind() == ErrorKind::ConnectionReset, |count| count == 0)
 }

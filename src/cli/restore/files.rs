@@ -16,6 +16,7 @@ use crate::setup::init::{
     InitError, InitOptions, NO_TOKENS, NewMember, Writer, write_clients, write_controller,
     write_observer, write_token,
 };
+use crate::setup::kubernetes::{JobTokens, write_secrets};
 use crate::setup::new_cluster::entropy;
 use crate::token::{day_of, in_days};
 
@@ -109,13 +110,20 @@ fn write_all(
     writer.public("ca.crt", &plan.authority.issued.certificate)?;
     write_clients(writer, &options, cluster)?;
     let tokens = shared_tokens(plan, writer)?;
+    // The Jobs' earlier tokens are only in the old Secrets, which may be lost.
+    let suffix = format!("-{}", plan.lineage.generation());
+    let jobs = plan.new.kubernetes.then(|| JobTokens::new(&suffix));
     let ids: Vec<_> = cluster.members.keys().copied().collect();
     for controller in &options.members {
         let own = token_file(plan, controller.name.as_str())
             .map(|file| reach::read(&file))
             .transpose()?;
-        let tokens =
-            if controller.api.is_some() { own.as_deref().unwrap_or(&tokens) } else { NO_TOKENS };
+        let kept = own.as_deref().unwrap_or(&tokens);
+        let tokens = &match (&controller.api, &jobs) {
+            (None, _) => NO_TOKENS.to_owned(),
+            (Some(_), None) => kept.to_owned(),
+            (Some(_), Some(jobs)) => format!("{}\n{}", kept.trim_end(), jobs.lines),
+        };
         let birth =
             with_lineage(&birth_token(&entropy(16)[..16], ids.clone()), plan.ledger.lineage());
         write_controller(writer, &plan.authority, &options, controller, tokens, &birth)?;
@@ -130,6 +138,9 @@ fn write_all(
     }
     for observer in cluster.observers.values() {
         write_observer(writer, &plan.authority, &options, observer)?;
+    }
+    if let Some(jobs) = &jobs {
+        write_secrets(writer, &options.members, cluster, jobs)?;
     }
     Ok(())
 }

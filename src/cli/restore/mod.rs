@@ -33,7 +33,7 @@ pub struct RestoreArgs {
     #[command(flatten)]
     new: NewCluster,
     /// Rehearse: the new cluster gets another name and its own CA, so it cannot disturb the one that runs
-    #[arg(long, conflicts_with = "authority")]
+    #[arg(long, conflicts_with_all = ["authority", "kubernetes"])]
     isolated: bool,
     /// Keep the backup's ruleset, so that the version from before an upgrade can run the new cluster
     #[arg(long)]
@@ -51,6 +51,9 @@ struct NewCluster {
     /// Cluster file with other controllers or addresses [default: the one in the backup]
     #[arg(long, value_name = "FILE")]
     cluster_file: Option<PathBuf>,
+    /// The cluster runs with the Helm chart: also write its Secrets, and print the steps for it
+    #[arg(long)]
+    kubernetes: bool,
     #[command(flatten)]
     routes: RouteArgs,
     /// Your name, stored in the audit log [default: $USER]
@@ -105,7 +108,7 @@ impl<'a> Plan<'a> {
             (Authority::create(file.cluster.name.as_str())?, Vec::new())
         } else {
             let authority = crate::certificate::open_authority(&new.authority)?;
-            file.check_controllers_stopped(backup)?;
+            file.check_controllers_stopped(backup, new.kubernetes)?;
             let warnings = [
                 authority::of_another_cluster(&new.authority, &backup.ledger),
                 cut_short(&authority, files::certificates_until()),

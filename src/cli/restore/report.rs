@@ -88,12 +88,30 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
         next.push(format!("start each controller: biplane controller {out}/NAME/node.toml"));
     } else {
         let authority = plan.new.authority.display();
+        if plan.new.kubernetes {
+            next.extend([
+                format!(
+                    "if the Secrets are lost, or a controller has a new name or address,\n     \
+                     apply each site's secrets.yaml from {out}"
+                ),
+                format!(
+                    "at each site, run `helm upgrade --no-hooks` with {out}/cluster.toml,\n     \
+                     delete the controller's volume and pod, and run:\n     \
+                     config/chart/first-start {out}/NAME -n NAMESPACE"
+                ),
+            ]);
+        } else {
+            next.extend([
+                format!(
+                    "add your own settings to each {out}/NAME/node.toml that you install:\n     \
+                     permitted programs, secrets, notifications, fencing devices, [backup]"
+                ),
+                format!(
+                    "give each controller {out}/cluster.toml and {out}/NAME/data, and start it"
+                ),
+            ]);
+        }
         next.extend([
-            format!(
-                "add your own settings to each {out}/NAME/node.toml that you install:\n     \
-                 permitted programs, secrets, notifications, fencing devices, [backup]"
-            ),
-            format!("give each controller {out}/cluster.toml and {out}/NAME/data, and start it"),
             format!("copy {out}/cluster.toml to the authority's directory: it has the new ids"),
             format!("if {authority} is a copy, copy its file `restores` back to the original"),
         ]);

@@ -1,5 +1,5 @@
 //! `biplane init --kubernetes`: adds the values and Secrets of the Helm chart to the files of a new
-//! cluster.
+//! cluster. A restored cluster gets the Secrets too.
 //!
 //! Birth tokens stay out of these files. People apply them again, by hand or by GitOps, and a token
 //! in them would let an empty volume vote under an old id.
@@ -47,9 +47,38 @@ struct Release<'a> {
 
 /// The tokens of the chart's Jobs. They are not those of a person, so that the audit log tells
 /// them apart.
-struct JobTokens {
+pub(crate) struct JobTokens {
     viewer: String,
     admin: String,
+    /// Their lines for a controller's token file.
+    pub(crate) lines: String,
+}
+
+impl JobTokens {
+    /// Creates the tokens `helm-check` and `helm`, each with `suffix` after its name.
+    pub(crate) fn new(suffix: &str) -> Self {
+        let (viewer, viewer_hash) = new_token(Clock.entropy());
+        let (admin, admin_hash) = new_token(Clock.entropy());
+        let lines =
+            format!("helm-check{suffix} viewer {viewer_hash}\nhelm{suffix} admin {admin_hash}\n");
+        Self { viewer, admin, lines }
+    }
+}
+
+/// Adds `secrets.yaml` of each release to the files of a restored cluster.
+pub(crate) fn write_secrets(
+    writer: &Writer<'_>,
+    members: &[NewMember],
+    cluster: &Cluster,
+    tokens: &JobTokens,
+) -> Result<(), InitError> {
+    // Only the controllers of a trial are addressed by the names of their Services.
+    let is_trial =
+        members.iter().all(|it| it.member.endpoint().host.rsplit('.').next() == Some("svc"));
+    writer.public(".gitignore", GITIGNORE)?;
+    releases(members, cluster, is_trial).iter().try_for_each(|release| {
+        writer.secret(&format!("{}secrets.yaml", release.dir), &secrets(writer, release, tokens)?)
+    })
 }
 
 impl Kubernetes {
@@ -69,20 +98,17 @@ impl Kubernetes {
         if has_example {
             options.cluster_toml = Some(self.trial_cluster(&options));
         }
-        let (viewer, viewer_hash) = new_token(Clock.entropy());
-        let (admin, admin_hash) = new_token(Clock.entropy());
-        let lines = format!("helm-check viewer {viewer_hash}\nhelm admin {admin_hash}\n");
-        let mut report = init_with_tokens(&options, &lines)?;
+        let tokens = JobTokens::new("");
+        let mut report = init_with_tokens(&options, &tokens.lines)?;
 
         let writer = Writer { dir: &options.dir };
         let cluster = parse_cluster("cluster.toml", &read(&writer, "cluster.toml")?)
             .map_err(|faults| InitError::Cluster(faults.to_string()))?
             .cluster;
         writer.public(".gitignore", GITIGNORE)?;
-        let tokens = JobTokens { viewer, admin };
         let dir = options.dir.display().to_string();
         report.next = vec![format!("biplane config check {dir}/cluster.toml")];
-        for release in self.releases(&options.members, &cluster) {
+        for release in releases(&options.members, &cluster, self.is_trial(&options.members)) {
             let values = self.values(&release, has_example);
             writer.public(&format!("{}values.yaml", release.dir), &values)?;
             let secrets = secrets(&writer, &release, &tokens)?;
@@ -96,37 +122,6 @@ impl Kubernetes {
             format!("biplane --dir {dir} status")
         });
         Ok(report)
-    }
-
-    /// Returns one release for a trial, or else one for each controller. An observer joins the
-    /// first release at its site, or gets its own.
-    fn releases<'a>(&self, members: &'a [NewMember], cluster: &'a Cluster) -> Vec<Release<'a>> {
-        let release = |dir, site, controllers| Release {
-            dir,
-            site,
-            controllers,
-            observers: Vec::new(),
-            applies: false,
-        };
-        let mut all = if self.is_trial(members) {
-            vec![release(String::new(), None, members.iter().collect())]
-        } else {
-            let own = |it: &'a NewMember| {
-                release(format!("{}/", it.name), Some(it.site.as_str()), vec![it])
-            };
-            members.iter().map(own).collect()
-        };
-        all[0].applies = true;
-        for observer in cluster.observers.values() {
-            let site = observer.site.as_str();
-            let near = all.iter().position(|it| it.site.is_none_or(|own| own == site));
-            let place = near.unwrap_or_else(|| {
-                all.push(release(format!("{}/", observer.name), Some(site), Vec::new()));
-                all.len() - 1
-            });
-            all[place].observers.push(observer.name.as_str());
-        }
-        all
     }
 
     fn values(&self, release: &Release<'_>, has_example: bool) -> String {
@@ -164,7 +159,7 @@ impl Kubernetes {
         if has_example {
             text.push_str(
                 "examplePlanes: true\ngateways:\n  gateway:\n    settings: |\n      [[listen]]\n      \
-                 address = \"0.0.0.0:80\"\n      mode = \"http\"\n      route = \"web\"\n",
+                 address = \"[::]:80\"\n      mode = \"http\"\n      route = \"web\"\n",
             );
         }
         text
@@ -208,6 +203,40 @@ impl Kubernetes {
     }
 }
 
+/// Returns one release for a trial, or else one for each controller. An observer joins the
+/// first release at its site, or gets its own.
+fn releases<'a>(
+    members: &'a [NewMember],
+    cluster: &'a Cluster,
+    is_trial: bool,
+) -> Vec<Release<'a>> {
+    let release = |dir, site, controllers| Release {
+        dir,
+        site,
+        controllers,
+        observers: Vec::new(),
+        applies: false,
+    };
+    let mut all = if is_trial {
+        vec![release(String::new(), None, members.iter().collect())]
+    } else {
+        let own =
+            |it: &'a NewMember| release(format!("{}/", it.name), Some(it.site.as_str()), vec![it]);
+        members.iter().map(own).collect()
+    };
+    all[0].applies = true;
+    for observer in cluster.observers.values() {
+        let site = observer.site.as_str();
+        let near = all.iter().position(|it| it.site.is_none_or(|own| own == site));
+        let place = near.unwrap_or_else(|| {
+            all.push(release(format!("{}/", observer.name), Some(site), Vec::new()));
+            all.len() - 1
+        });
+        all[place].observers.push(observer.name.as_str());
+    }
+    all
+}
+
 /// Returns the values that give a controller's Services the addresses of the cluster file.
 fn services(controller: &NewMember) -> String {
     let service = |key: &str, host: &str| {
@@ -244,7 +273,10 @@ fn secrets(
         }
     };
     add("ca", "Opaque", &[("ca.crt", &read(writer, "ca.crt")?)]);
-    add("gateway-token", "Opaque", &[("token", &read(writer, "gateway.token")?)]);
+    // A restore keeps the hash of the gateways' token even if the token itself is not at hand.
+    if writer.dir.join("gateway.token").exists() {
+        add("gateway-token", "Opaque", &[("token", &read(writer, "gateway.token")?)]);
+    }
     add("viewer-token", "Opaque", &[("token", &tokens.viewer)]);
     if release.applies {
         add("admin-token", "Opaque", &[("token", &tokens.admin)]);
@@ -268,7 +300,7 @@ fn secrets(
     Ok(text)
 }
 
-/// Reads a file that `init` has just written.
+/// Reads a file that this command has just written.
 fn read(writer: &Writer<'_>, name: &str) -> Result<String, InitError> {
     let path = writer.dir.join(name);
     fs::read_to_string(&path).map_err(|error| writer.fault(path, error))

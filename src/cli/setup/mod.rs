@@ -6,7 +6,7 @@ pub(crate) mod config_check;
 mod config_endpoints;
 pub(crate) mod ignored;
 pub mod init;
-mod kubernetes;
+pub(crate) mod kubernetes;
 pub(crate) mod member_text;
 pub(crate) mod new_cluster;
 pub(crate) mod programs;
