@@ -27,6 +27,17 @@ test_build() {
             tar -xO ".$(grep -om 1 "/usr/[a-z/]*/${example##*/}" "$example")" | cmp - "$example"
     done
 
+    step "both packages have the chart"
+    mkdir unpacked
+    dpkg-deb -x first/*.deb unpacked
+    tar -x -f first/*.tar.gz -C unpacked --strip-components=1
+    local chart
+    for chart in unpacked/{usr/,}share/biplane/chart; do
+        diff -r "$tree/config/chart" "$chart"
+        exits 2 "$chart/first-start"
+    done
+    rm -r unpacked
+
     exits 2 "$build" --colour
     exits 2 "$build" --binary
     exits 2 "$build" --revision ../2
