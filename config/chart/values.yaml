@@ -2,6 +2,12 @@
 
 # The text of cluster.toml, the same at every site: --set-file clusterFile=prod/cluster.toml
 clusterFile: ""
+# More files of the configuration, by name: --set-file teamFiles.pay=teams/pay.toml
+# `cluster`, [controllers] and [observers] stay in clusterFile.
+teamFiles: {}
+
+# Stops this site's controller without a check, and keeps its pod in the container `birth`, from which you can copy its data.
+maintenance: false
 
 # Allows several controllers in this release. They fail together with this Kubernetes cluster, and restart together in an upgrade.
 # Their pods get the admin token, so that `kubectl exec` can run commands.
@@ -17,17 +23,23 @@ controllers: {}
 #      secret = "/etc/biplane/mounts/pager/key"
 #    tlsSecret: ""          # with tls.crt and tls.key; default: biplane-NAME-tls
 #    service:               # has the ports of the cluster file. Its address must be the one in that file
-#      type: LoadBalancer
+#      type: LoadBalancer   # or NodePort, ClusterIP
 #      loadBalancerIP: 192.0.2.10
-#      annotations: {}      # also: labels, loadBalancerClass, loadBalancerSourceRanges, clusterIP, externalIPs, externalTrafficPolicy
+#      nodePorts: { "7410": 30410 }   # by the Service's port. With NodePort, a controller's port from 30000 to 32767 is its own
+#      annotations: {}      # also: labels, loadBalancerClass, loadBalancerSourceRanges, clusterIP, externalIPs,
+#                           # externalTrafficPolicy, ipFamilies, ipFamilyPolicy
 #    dnsService: {}         # the same keys. If set, DNS has its own Service, for example a public one
+#    backup:                # scheduled backups, in /var/backups/biplane
+#      claim: backups       # a PersistentVolumeClaim of your own
+#      interval: 1h
+#      keep: 24
 gateways: {}
 #  edge-east:               # unique among all sites. The controllers know the pods as edge-east-0, edge-east-1, …
 #    replicas: 2
-#    settings: |            # more lines for gateway.toml. The Service gets the port of each listener
+#    settings: |            # more lines for gateway.toml. The Service gets the port of each listener, and the pod time for `stop_timeout`
 #      site = "east"
 #      [[listen]]
-#      address = "0.0.0.0:443"
+#      address = "[::]:443"
 #      route = "web"
 #    service: {}
 observers: {}
@@ -63,6 +75,14 @@ defaults:
     requests: { cpu: 100m, memory: 128Mi }
   # The probe fails only if the process hangs.
   livenessProbe: { initialDelaySeconds: 60, periodSeconds: 20, timeoutSeconds: 15, failureThreshold: 3 }
+  # Only here, not for one process. null removes a key: OpenShift assigns runAsUser, runAsGroup and fsGroup itself.
+  podSecurityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: { type: RuntimeDefault }
   nodeSelector: {}
   tolerations: []
   affinity: {}
@@ -93,11 +113,13 @@ tokensSecret: biplane-tokens
 gatewayTokenSecret: biplane-gateway-token
 
 # With an issuer, cert-manager issues the certificates of controllers and observers. Its root must be in `ca` at every site.
+# Its certificates can give the rights of an admin, so use an issuer for Biplane alone.
 certManager:
   issuerRef: {}
   duration: 2160h
 
-# Before an upgrade, a Job checks the new files with the new program, and that the cluster can spare this site's controller.
+# Before an upgrade, a Job checks the new files with the new program. If this site's controller will restart, it also checks that
+# the cluster can spare it.
 upgradeCheck:
   enabled: true
   # With the role viewer, under the key `token`.
@@ -111,5 +133,5 @@ applyConfig:
   enabled: false
   # With the role admin, under the key `token`.
   tokenSecret: biplane-admin-token
-  # Without this, the Job fails if the file removes something or causes a failover.
+  # The Job fails if the file removes something or causes a failover. A list of names allows their removal, and true allows all.
   allowRemovals: false

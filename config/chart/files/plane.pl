@@ -1,10 +1,12 @@
 # A web server for trials that answers each request with its first argument. It needs only the perl-base of Biplane's image.
 use strict;
 use warnings;
-use IO::Socket::INET;
+use IO::Socket::IP;
 
 my $plane = shift;
-my $server = IO::Socket::INET->new(LocalPort => 8080, Listen => 128, ReuseAddr => 1) or die "cannot listen on port 8080: $!\n";
+my @port = (LocalPort => 8080, Listen => 128, ReuseAddr => 1);
+my $server = IO::Socket::IP->new(LocalHost => '::', V6Only => 0, @port) || IO::Socket::IP->new(LocalHost => '0.0.0.0', @port)
+    or die "cannot listen on port 8080: $!\n";
 $SIG{TERM} = sub { exit };
 $SIG{CHLD} = 'IGNORE';
 while (1) {

@@ -1,14 +1,18 @@
-{{/* The lines that the chart sets in each process's file. They have no table, so that `settings` can follow with any key. */}}
+{{/* The lines that the chart sets in each process's file. They have no table, so that `settings` can follow with any key.
+`written` has the keys of `settings`. The address [::] includes IPv4. */}}
 
 {{- define "biplane.file.controller" -}}
 member = {{ quote .name }}
 tokens = "/etc/biplane/tokens/tokens"
-member_listen = "0.0.0.0:7410"
+member_listen = "[::]:7410"
 {{- if .member.api }}
-api_listen = "0.0.0.0:7400"
+api_listen = "[::]:7400"
 {{- end }}
 {{- if .member.dns }}
-dns_listen = "0.0.0.0:5353"
+dns_listen = "[::]:5353"
+{{- end }}
+{{- with .backup }}
+backup = { directory = "/var/backups/biplane"{{ with .interval }}, interval = {{ quote . }}{{ end }}{{ with .keep }}, keep = {{ int . }}{{ end }} }
 {{- end }}
 {{ include "biplane.file.voter" . }}
 {{- end }}
@@ -19,29 +23,29 @@ observer = {{ quote .name }}
 {{- end }}
 
 {{- define "biplane.file.voter" -}}
-cluster = "/etc/biplane/config/cluster.toml"
+cluster = "{{ include "biplane.clusterPath" .root }}"
 data_dir = "/var/lib/biplane"
 ca = "/etc/biplane/ca/ca.crt"
 certificate = "/etc/biplane/tls/tls.crt"
 key = "/etc/biplane/tls/tls.key"
-{{- if and .programs (not (hasKey (fromToml (.settings | default "")) "exec")) }}
+{{- if and .programs (not (hasKey .written "exec")) }}
 exec = ["/usr/lib/biplane/programs"]
 {{- end }}
 {{- end }}
 
 {{- define "biplane.file.gateway" -}}
 name = "{{ .name }}-{{ .ordinal }}"
-admin = "0.0.0.0:7460"
+admin = "[::]:7460"
 data_dir = "/var/lib/biplane"
 {{ include "biplane.clientFile" .root }}
 {{- end }}
 
 {{- define "biplane.file.driver" -}}
 name = {{ quote .name }}
-{{- if not (hasKey (fromToml (.settings | default "")) "owner") }}
+{{- if not (hasKey .written "owner") }}
 owner = {{ quote .cluster.cluster }}
 {{- end }}
-admin = "0.0.0.0:7465"
+admin = "[::]:7465"
 data_dir = "/var/lib/biplane"
 {{ include "biplane.clientFile" .root }}
 {{- end }}

@@ -4,9 +4,26 @@
 {{- if eq .kind "gateway" -}}
   {{- /* A gateway reads its other settings again, and keeps its connections. */ -}}
   {{- pick .parsed "host" "log" "kernel_gate" | toJson | sha256sum -}}
+{{- else if eq .kind "controller" -}}
+  {{- /* A controller reads these tables again. */ -}}
+  {{- list (omit .parsed "notify" "proxy") $members | toJson | sha256sum -}}
 {{- else -}}
   {{- list .parsed $members | toJson | sha256sum -}}
 {{- end -}}
+{{- end }}
+
+{{/* What the next upgrade compares to learn whether it restarts a running process. */}}
+{{- define "biplane.podDigest" -}}
+{{- if and .root.Values.maintenance (eq .kind "controller") }}stopped{{ else }}{{ include "biplane.pod" . | sha256sum }}{{ end -}}
+{{- end }}
+
+{{/* The seconds that a gateway needs to stop: 5 for preStop, its `stop_timeout`, and 5 to end. At least Kubernetes' default. */}}
+{{- define "biplane.gatewayGrace" -}}
+{{- $units := dict "d" 86400 "h" 3600 "m" 60 "s" 1 "ms" 0.001 }}{{ $seconds := 10 -}}
+{{- range regexFindAll "[0-9.]+ *(ms|[dhms])" (.parsed.stop_timeout | toString) -1 -}}
+  {{- $seconds = mulf (regexFind "[0-9.]+" .) (get $units (regexFind "[a-z]+" .)) | addf $seconds -}}
+{{- end -}}
+{{- ceil $seconds | max 30 -}}
 {{- end }}
 
 {{/* The pod template of a process. */}}
@@ -23,6 +40,9 @@ spec:
   {{- include "biplane.podBasics" . | nindent 2 }}
   serviceAccountName: {{ .fullname }}
   automountServiceAccountToken: {{ or .serviceAccount.mountToken (not (empty .serviceAccount.roles)) }}
+  {{- if eq .kind "gateway" }}
+  terminationGracePeriodSeconds: {{ include "biplane.gatewayGrace" . }}
+  {{- end }}
   {{- if .affinity }}
   affinity: {{ toJson .affinity }}
   {{- else }}
@@ -39,11 +59,14 @@ spec:
   initContainers:
     - name: birth
       {{- include "biplane.containerBasics" . | nindent 6 }}
-      command: [sh, /etc/biplane/config/birth, wait]
+      command: [sh, /etc/biplane/config/birth, {{ $values.maintenance | ternary "hold" "wait" }}]
       env: [{ name: MEMBER, value: {{ quote .name }} }]
       volumeMounts:
         - { name: config, mountPath: /etc/biplane/config, readOnly: true }
         - { name: data, mountPath: /var/lib/biplane }
+        {{- if .backup }}
+        - { name: backups, mountPath: /var/backups/biplane, readOnly: true }
+        {{- end }}
   {{- end }}
   containers:
     - name: biplane
@@ -104,6 +127,12 @@ spec:
         {{- if $isController }}
         - { name: tokens, mountPath: /etc/biplane/tokens, readOnly: true }
         {{- end }}
+        {{- if and $hasCertificate $values.teamFiles }}
+        - { name: cluster, mountPath: /etc/biplane/cluster, readOnly: true }
+        {{- end }}
+        {{- if .backup }}
+        - { name: backups, mountPath: /var/backups/biplane }
+        {{- end }}
         {{- if $token }}
         - { name: token, mountPath: /etc/biplane/token, readOnly: true }
         {{- end }}
@@ -123,6 +152,12 @@ spec:
     - { name: tmp, emptyDir: { sizeLimit: 64Mi } }
     - { name: config, configMap: { name: {{ .fullname }} } }
     {{- include "biplane.caVolume" . | nindent 4 }}
+    {{- if and $hasCertificate $values.teamFiles }}
+    - { name: cluster, configMap: { name: {{ .root.Release.Name }}.cluster } }
+    {{- end }}
+    {{- with .backup }}
+    - { name: backups, persistentVolumeClaim: { claimName: {{ quote .claim }} } }
+    {{- end }}
     {{- $secrets := dict "token" $token "check-secret" .checkSecret }}
     {{- if $hasCertificate }}{{ $_ := set $secrets "tls" (include "biplane.tlsSecret" .) }}{{ end }}
     {{- if $isController }}{{ $_ := set $secrets "tokens" $values.tokensSecret }}{{ end }}

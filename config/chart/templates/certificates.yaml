@@ -21,6 +21,10 @@ spec:
   secretName: {{ include "biplane.tlsSecret" . | quote }}
   issuerRef: {{ toJson $.Values.certManager.issuerRef }}
   duration: {{ $.Values.certManager.duration | quote }}
+  {{- /* Issuers such as Vault and Venafi demand a common name, which has at most 64 characters. */}}
+  {{- if le (len (first $names)) 64 }}
+  commonName: {{ first $names | quote }}
+  {{- end }}
   dnsNames: {{ uniq $names | toJson }}
   {{- with $addresses }}
   ipAddresses: {{ uniq . | toJson }}

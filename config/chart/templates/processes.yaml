@@ -1,12 +1,23 @@
+{{- if .Values.teamFiles }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .Release.Name }}.cluster
+  namespace: {{ .Release.Namespace | quote }}
+data: {{- include "biplane.clusterDirectory" . | nindent 2 }}
+{{- end }}
 {{- range include "biplane.processes" . | fromJsonArray }}
 {{- $_ := set . "root" $ }}
+{{- $digest := include "biplane.podDigest" . }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "biplane.metadata" . | nindent 2 }}
 data:
   {{- toYaml .files | nindent 2 }}
-  {{- if has .kind (list "controller" "observer") }}
+  # The next upgrade's check reads this if Helm cannot read the StatefulSet.
+  pod: {{ quote $digest }}
+  {{- if and (has .kind (list "controller" "observer")) (not $.Values.teamFiles) }}
   cluster.toml: {{ include "biplane.clusterFile" $ | toJson }}
   {{- end }}
   {{- if eq .kind "controller" }}
@@ -16,14 +27,13 @@ data:
   {{- end }}
   {{- end }}
 ---
-{{- $pod := include "biplane.pod" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "biplane.metadata" . | nindent 2 }}
   annotations:
     # Tells the next upgrade whether it restarts the pod.
-    biplane/pod: {{ sha256sum $pod | quote }}
+    biplane/pod: {{ quote $digest }}
 spec:
   replicas: {{ int (.replicas | default 1) }}
   serviceName: {{ $.Release.Name }}
@@ -31,7 +41,7 @@ spec:
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "biplane.selector" . | nindent 6 }}
-  template: {{- $pod | nindent 4 }}
+  template: {{- include "biplane.pod" . | nindent 4 }}
   # The claims outlive the release.
   volumeClaimTemplates:
     - apiVersion: v1

@@ -15,6 +15,11 @@ metadata:
 spec:
   type: {{ $type }}
   selector: {{- include "biplane.selector" $it | nindent 4 }}
+  {{- range $port := .ports }}
+    {{- /* Others reach a controller at the port of the cluster file, so that is the node's port if it can be one. */}}
+    {{- $own := and (eq $type "NodePort") (eq $it.kind "controller") (ge .port 30000) (le .port 32767) | ternary .port 0 }}
+    {{- with get ($.values.nodePorts | default dict) (toString .port) | default $own }}{{ $_ := set $port "nodePort" (int .) }}{{ end }}
+  {{- end }}
   ports: {{ toJson .ports }}
   {{- if eq $it.kind "controller" }}
   # Without a quorum no controller is ready. They must still reach each other, and DNS and the console must still answer.
@@ -24,7 +29,7 @@ spec:
   # Local keeps the client's address, which shifts and rate limits use.
   externalTrafficPolicy: {{ .values.externalTrafficPolicy | default "Local" }}
   {{- end }}
-  {{- with pick .values "loadBalancerIP" "loadBalancerClass" "loadBalancerSourceRanges" "clusterIP" "externalIPs" }}
+  {{- with pick .values "loadBalancerIP" "loadBalancerClass" "loadBalancerSourceRanges" "clusterIP" "externalIPs" "ipFamilies" "ipFamilyPolicy" }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end }}
@@ -64,7 +69,7 @@ spec:
   {{- range .parsed.listen }}
     {{- $address := .address | default "" }}
     {{- if not (has (include "biplane.host" $address) (list "0.0.0.0" "::")) }}
-      {{- fail (printf "gateways.%s listens on %q, which its Service cannot reach: write 0.0.0.0:PORT" $it.name $address) }}
+      {{- fail (printf "gateways.%s listens on %q, which its Service cannot reach: write [::]:PORT" $it.name $address) }}
     {{- end }}
     {{- $port := include "biplane.port" $address | int }}
     {{- $ports = append $ports (dict "name" (printf "tcp-%d" $port) "protocol" "TCP" "port" $port) | uniq }}

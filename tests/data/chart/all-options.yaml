@@ -8,6 +8,7 @@ defaults:
   envFrom: [{ secretRef: { name: cloud } }]
   resources: { limits: { memory: 1Gi } }
   livenessProbe: { periodSeconds: 60 }
+  podSecurityContext: { runAsUser: null, runAsGroup: null, fsGroup: null }
   nodeSelector: { pool: system }
   tolerations: [{ key: system, operator: Exists }]
   priorityClassName: high
@@ -26,7 +27,10 @@ controllers:
     checkSecret: checks
     programs: hooks
     storage: { size: 5Gi }
+    backup: { claim: backups, interval: 30m, keep: 48 }
     service:
+      nodePorts: { "443": 30043 }
+      ipFamilyPolicy: PreferDualStack
       annotations: { internal: "true" }
       labels: { pool: private }
       loadBalancerClass: example.com/balancer
@@ -72,6 +76,6 @@ drivers:
           rules: [{ apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [get, patch] }]
 ca: { configMap: roots, key: bundle.pem }
 certManager:
-  issuerRef: { name: company, kind: ClusterIssuer }
-applyConfig: { allowRemovals: true }
+  issuerRef: { name: biplane, kind: Issuer }
+applyConfig: { allowRemovals: [blog] }
 upgradeCheck: { turnSeconds: 30 }

@@ -1,5 +1,7 @@
 //! Runs the scripts of the chart's pods with real controllers.
 
+use std::net::TcpListener;
+
 use super::{Desk, LIMIT};
 use crate::process::{Running, until};
 use crate::room::in_own_namespaces;
@@ -31,6 +33,98 @@ fn empty_volume_waits_for_a_token_and_a_used_one_takes_none() {
 
         desk.run("rm -r prod/a/data/*");
         wait();
+    });
+}
+
+#[test]
+#[ignore = "needs namespaces"]
+fn restored_store_reaches_an_empty_volume_whole_or_not_at_all() {
+    in_own_namespaces(|| {
+        let desk = Desk::new();
+        desk.run("biplane init prod --members a");
+        let mut old = Running::start(&mut desk.command("exec biplane node prod/a/node.toml"));
+        until(LIMIT, || desk.output("biplane --dir prod backup shop.backup"));
+        let restore =
+            "biplane restore shop.backup new --kubernetes --authority prod --routes backup";
+        desk.refuses(restore, "controller a answers");
+        old.kill();
+
+        // A load balancer without a pod behind it accepts a connection, and closes it.
+        let peer = desk.run(r#"sed -n 's/^peer = "\(.*\)"/\1/p' prod/cluster.toml"#);
+        let balancer = TcpListener::bind(peer.trim()).unwrap();
+        balancer.set_nonblocking(true).unwrap();
+        let mut restoring = desk.command(&format!("{restore} >restored")).spawn().unwrap();
+        until(LIMIT, || {
+            drop(balancer.accept());
+            restoring.try_wait().unwrap().ok_or_else(|| "the restore runs".to_owned())
+        });
+        drop(balancer);
+        desk.run("grep -F 'first-start new/NAME' restored");
+
+        let unpack = "MEMBER=a DATA_DIR=new/a/data sh config/chart/files/birth unpack";
+        desk.run(
+            "tar -czf whole -C new/a/data .; tar -czf part -C new/a/data audit; rm -r new/a/data/*",
+        );
+        for input in ["head -c -4 whole", "cat part"] {
+            desk.refuses(&format!("{input} | {unpack}"), "not a complete data directory");
+            assert_eq!(desk.run("ls new/a/data"), "");
+        }
+        // This is what an interrupted attempt leaves.
+        desk.run("mkdir new/a/data/{incoming,audit}; touch new/a/data/audit/half");
+        desk.run(&format!("{unpack} <whole; [ ! -e new/a/data/audit/half ]"));
+        assert_eq!(desk.run("ls new/a/data"), "audit\nbiplane.redb\n");
+        desk.refuses(&format!("{unpack} <whole"), "is not empty");
+
+        let _new = Running::start(&mut desk.command("exec biplane node new/a/node.toml"));
+        for (secret, command) in [("viewer", "upgrade check"), ("admin", "thaw --all")] {
+            desk.run(&format!("grep -A4 biplane-{secret}-token new/a/secrets.yaml | awk 'END {{ print $1 }}' >new/token"));
+            until(LIMIT, || desk.output(&format!("biplane --dir new {command}")));
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs namespaces"]
+fn change_without_a_restart_passes_during_an_outage_and_a_switchover() {
+    in_own_namespaces(|| {
+        let desk = Desk::new();
+        desk.run(
+            r#"biplane init prod; mkdir hooks installed
+               printf '#!/bin/sh\nexec sleep 300\n' | install /dev/stdin hooks/slow
+               printf '[groups.web.hooks]\nbefore = ["%s"]\nbefore_timeout = "5m"\n' $PWD/hooks/slow >>prod/cluster.toml
+               sed -i "1i exec = ['$PWD/hooks']" prod/?/node.toml"#,
+        );
+        let _planes =
+            ["127.0.0.11:7490", "127.0.0.12:7490"].map(|at| TcpListener::bind(at).unwrap());
+        desk.run(
+            r#"sed -i -e 's/^kind = "http"/kind = "tcp"/' -e '/^path = /d' prod/cluster.toml"#,
+        );
+        let mut nodes = ["a", "b", "c"].map(|name| {
+            Running::start(&mut desk.command(&format!("exec biplane node prod/{name}/node.toml")))
+        });
+        until(LIMIT, || desk.output("biplane --dir prod config show"));
+        nodes[2].kill();
+        until(LIMIT, || desk.output("biplane --dir prod controller list | grep '^c .* lost'"));
+        until(LIMIT, || desk.output("biplane --dir prod switch web --to west --no-wait"));
+        desk.run("biplane --dir prod upgrade check");
+
+        let job = "BIPLANE_DIR=prod INSTALLED_DIR=installed NEW_POD=new RESTART=a TURN_SECONDS=0 \
+                   sh config/chart/files/check-upgrade node.toml";
+        desk.run("{ cat prod/a/node.toml; printf '[backup]\\ndirectory = \"node.toml\"\\n'; } >node.toml");
+        let first = desk.run(job);
+        assert!(first.contains("first installation") && first.contains("warning: "), "{first}");
+        // An older chart has left no digest.
+        for change in ["touch installed/birth", "echo old >installed/pod"] {
+            desk.run(change);
+            let refused = desk.output(job).unwrap_err();
+            assert!(
+                refused.contains("no quorum") && refused.contains("has not ended"),
+                "{refused}"
+            );
+        }
+        for digest in ["new", "stopped"] {
+            desk.run(&format!("printf {digest} >installed/pod; {job}"));
+        }
     });
 }
 

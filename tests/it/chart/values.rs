@@ -67,7 +67,9 @@ fn chart_refuses_mistakes_and_names_them() {
         ("--set drivers.a.settings=", "drivers.a has the name of controllers.a"),
         ("--set 'controllers.a.settings=data_dir = 1'", "repeats a key that the chart sets"),
         ("--set gateways.edge.settings=", "needs a [[listen]]"),
-        (loopback, "write 0.0.0.0:PORT"),
+        (loopback, "write [::]:PORT"),
+        ("--set teamFiles.cluster=x", "would replace clusterFile"),
+        ("--set controllers.a.backup.keep=3", "claim"),
         ("--set-literal clusterFile=prod/cluster.toml", "as from --set-file"),
     ] {
         desk.refuses(&format!("{site} {mistake}"), words);
@@ -80,10 +82,78 @@ fn chart_refuses_mistakes_and_names_them() {
         "helm -n other template biplane config/chart -f trial/values.yaml --set-file clusterFile=trial/cluster.toml",
         "its Service would be biplane-a.other.svc",
     );
+    desk.run("helm lint --strict config/chart");
     let services = format!("{site} --show-only templates/services.yaml");
     let plain = desk.run(&services);
     desk.run(r"sed -i -e 's/$/\r/' -e '1s/^/\xef\xbb\xbf/' prod/cluster.toml");
     assert_eq!(desk.run(&services), plain, "with a byte order mark and CRLF");
+}
+
+/// Returns a desk with the files of three sites, and those of a gateway in `edge.yaml`.
+fn desk_with_gateway() -> Desk {
+    require_programs(&["helm"]);
+    let desk = Desk::new();
+    desk.run(
+        r#"biplane init prod --kubernetes --cluster-file data/cluster.toml
+           printf '[routes.blog]\ngroup = "web"\n' >blog.toml
+           printf 'gateways:\n  edge:\n    settings: |\n      stop_timeout = "1m0.5s"\n' >edge.yaml
+           printf '      [[listen]]\n      address = "[::]:80"\n      route = "blog"\n' >>edge.yaml"#,
+    );
+    desk
+}
+
+fn render(desk: &Desk, options: &str) -> String {
+    desk.run(&format!(
+        "helm template biplane config/chart -f prod/a/values.yaml --set-file clusterFile=prod/cluster.toml {options}"
+    ))
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn new_receiver_or_team_changes_no_pod() {
+    let desk = desk_with_gateway();
+    let digest = |options: &str| {
+        let all = render(&desk, options);
+        all.lines().find(|line| line.contains("biplane/pod:")).unwrap().to_owned()
+    };
+    let team = "--set-file teamFiles.blog=blog.toml";
+    let before = digest(team);
+    let more =
+        "--set-literal 'controllers.a.settings=notify.chat.token = \"t\"' --set teamFiles.pay=#";
+    assert_eq!(digest(&format!("{team} {more}")), before);
+    assert_ne!(digest(&format!("{team} --set 'controllers.a.settings=dns_threads = 3'")), before);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn values_reach_the_manifests() {
+    let desk = desk_with_gateway();
+    let warning = "gateways.edge listens for the route `blog`";
+    let plain = render(&desk, "-f edge.yaml");
+    for part in [warning, "terminationGracePeriodSeconds: 71", "runAsUser: 10001"] {
+        assert!(plain.contains(part), "{part}\n{plain}");
+    }
+    let changed = render(
+        &desk,
+        "-f edge.yaml --set-file teamFiles.blog=blog.toml --set 'applyConfig.allowRemovals={x,y}' \
+         --set defaults.podSecurityContext.runAsUser=null --set controllers.a.service.type=NodePort \
+         --set-json 'controllers.a.service.nodePorts={\"443\":30443}' \
+         --set-file clusterFile=<(sed s/:7510/:30510/ prod/cluster.toml)",
+    );
+    for part in [
+        r#""--no-removals","--allow-removal","x","--allow-removal","y"]"#,
+        r#""apply","/etc/biplane/cluster","#,
+        r#""nodePort":30443"#,
+        r#""nodePort":30510"#,
+    ] {
+        assert!(changed.contains(part), "{part}\n{changed}");
+    }
+    assert_eq!(changed.matches("  blog.toml: ").count(), 3, "for the pods, and for each Job");
+    assert!(!changed.contains(warning) && !changed.contains("runAsUser"), "{changed}");
+
+    let stopped = render(&desk, "--set maintenance=true");
+    assert!(stopped.contains("birth, hold]") && stopped.contains("name: FILES_ONLY"), "{stopped}");
+    assert!(!stopped.contains("biplane-apply"), "{stopped}");
 }
 
 #[test]
