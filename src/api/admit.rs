@@ -19,7 +19,6 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::ApiState;
 use super::console::{self, cookie};
 use super::extract::read_body;
-use super::limits::BODY_BYTES;
 use super::login_rate::LoginFailure;
 use super::oidc;
 use super::parties::Visit;
@@ -181,9 +180,8 @@ async fn enter(
             "try again in a second, or ask another node",
         )
     })?;
-    if let Allowed::DryRun { otherwise } = allowed {
-        let body =
-            read_body(std::mem::take(request.body_mut()), BODY_BYTES, state.limits.body).await?;
+    if let Allowed::DryRun { otherwise, bytes } = allowed {
+        let body = read_body(std::mem::take(request.body_mut()), bytes, state.limits.body).await?;
         if !serde_json::from_slice::<DryRun>(&body).is_ok_and(|body| body.dry_run) {
             return Err(otherwise);
         }
@@ -199,6 +197,8 @@ enum Allowed {
     /// Only dry runs are allowed. Any other request is refused with `otherwise`.
     DryRun {
         otherwise: Problem,
+        /// The size limit of the body.
+        bytes: usize,
     },
 }
 
@@ -238,7 +238,7 @@ fn authorize(principal: &Principal, method: &Method, route: &str) -> Result<Allo
         return Err(refusal);
     }
     let next = format!("ask for a dry run, or {}", refusal.next);
-    Ok(Allowed::DryRun { otherwise: Problem { next, ..refusal } })
+    Ok(Allowed::DryRun { otherwise: Problem { next, ..refusal }, bytes: row.dry_run_bytes })
 }
 
 /// Counts a failed login and returns the problem to respond with. The failure is logged unless the

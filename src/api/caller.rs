@@ -28,13 +28,14 @@ impl Caller {
     ///
     /// # Errors
     /// 403 if the caller's role forbids it. The role `viewer` may only request the dry run of a
-    /// switch. The role `proposer` may also propose a planned switch, for an operator to approve.
+    /// switch or a configuration. The role `proposer` may also propose a planned switch, for an operator to approve.
     /// Every person may end their own logins.
     fn may(&self, action: &Action) -> Result<(), Problem> {
         let Principal { name, role, .. } = &self.principal;
         let why = match (role, action) {
             (AccessRole::Gateway | AccessRole::Operator | AccessRole::Admin, _) => return Ok(()),
             (_, Action::Switch(switch)) if switch.dry_run => return Ok(()),
+            (_, Action::Configure(change)) if change.dry_run => return Ok(()),
             (_, Action::Token { name: revoked, change: TokenChange::Revoke {} })
                 if revoked == name && PersonId::in_name(name.as_str()).is_some() =>
             {

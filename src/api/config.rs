@@ -8,7 +8,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use biplane_kernel::controller::{Action, ConfigPlan, ConfigRequest, Response as Reply};
 use biplane_kernel::ledger::{Cluster, KeptConfig, Ledger};
-use biplane_model::WallTime;
+use biplane_model::{AccessRole, WallTime};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::SemaphorePermit;
@@ -188,9 +188,28 @@ pub(super) async fn put(
     principal: Caller,
     payload: Payload,
 ) -> Result<Response, Problem> {
+    if principal.role == AccessRole::Admin {
+        let _turn = one_at_a_time(&state)?;
+        return configure(&state, &principal, payload).await;
+    }
+    // The pipelines of several teams may ask at once, so they wait for their turn.
+    let turn = tokio::time::timeout(state.limits.ask, Arc::clone(&state.comparing).acquire_owned());
+    let turn = turn.await.ok().and_then(Result::ok).ok_or_else(busy)?;
+    // A task keeps the turn until the work has ended, even if the client hangs up.
+    let compared = tokio::spawn(async move {
+        let _turn = turn;
+        configure(&state, &principal, payload).await
+    });
+    compared.await.map_err(|error| internal(&error.to_string()))?
+}
+
+async fn configure(
+    state: &ApiState,
+    principal: &Caller,
+    payload: Payload,
+) -> Result<Response, Problem> {
     let base =
         entity_tag(&payload.headers, "the number of a configuration", "/v1/config", "\"3\"")?;
-    let _turn = one_at_a_time(&state)?;
     let ConfigWish { text, reason: why, dry_run } = payload.json(CONFIG_BYTES).await?;
     let base = match base {
         Condition::Tag(version) => Some(version),
@@ -201,16 +220,16 @@ pub(super) async fn put(
         let next = "send back the ETag of GET /v1/config, for example If-Match: \"3\"";
         return Err(Problem::new(ProblemKind::NoCondition, why, next));
     }
-    let (text, parsed) = checked(&state, text).await?;
-    let renewed = with_active_controllers(&state, &text, &parsed.0).await;
+    let (text, parsed) = checked(state, text).await?;
+    let renewed = with_active_controllers(state, &text, &parsed.0).await;
     let note = renewed.is_some().then(|| CONTROLLERS_RENEWED.to_owned());
     let (text, (cluster, warnings)) = match renewed {
-        Some(text) => checked(&state, text).await?,
+        Some(text) => checked(state, text).await?,
         None => (text, parsed),
     };
     let request =
         ConfigRequest { text, cluster: Arc::new(cluster), base, dry_run, reason: reason(why)? };
-    match reply(&state, &principal, Action::Configure(Arc::new(request))).await? {
+    match reply(state, principal, Action::Configure(Arc::new(request))).await? {
         Reply::ConfigPlan(mut plan) => {
             plan.notes.extend(note);
             rendered(StatusCode::OK, &ConfigDryRun { plan, warnings })
@@ -235,10 +254,12 @@ async fn with_active_controllers(state: &ApiState, text: &str, file: &Cluster) -
 /// Takes the permit to parse a configuration. There is only one, because a cluster file can have
 /// megabytes and is held in several copies.
 pub(super) fn one_at_a_time(state: &ApiState) -> Result<SemaphorePermit<'_>, Problem> {
-    state.configuring.try_acquire().map_err(|_| {
-        let why = "this node is already checking another configuration";
-        Problem::new(ProblemKind::Busy, why, "try again in a second")
-    })
+    state.configuring.try_acquire().map_err(|_| busy())
+}
+
+fn busy() -> Problem {
+    let why = "this node is already checking another configuration";
+    Problem::new(ProblemKind::Busy, why, "try again in a second")
 }
 
 /// Parses a cluster file on a blocking thread. Returns its text, settings and warnings.

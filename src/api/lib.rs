@@ -174,6 +174,8 @@ struct ApiState {
     with_members_of: fn(&str, &str) -> Option<String>,
     /// Ensures that only one configuration is parsed at a time.
     configuring: Semaphore,
+    /// The same for the dry runs of other roles than `admin`, which must not delay a real change.
+    comparing: Arc<Semaphore>,
     limits: Limits,
     requests: Arc<Semaphore>,
     response_memory: response_memory::ResponseMemory,
@@ -197,6 +199,7 @@ impl ApiState {
             read_config: Arc::clone(&settings.read_config),
             with_members_of: settings.with_members_of,
             configuring: Semaphore::new(1),
+            comparing: Arc::new(Semaphore::new(1)),
             limits,
             requests: Arc::new(Semaphore::new(limits.requests)),
             response_memory: response_memory::ResponseMemory::new(limits.answer_bytes),

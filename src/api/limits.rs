@@ -102,6 +102,9 @@ pub const SPAN_MAX_MS: u64 = 365 * 24 * 3600 * 1000;
 pub const MAINTENANCE_MAX_MS: u64 = 7 * 24 * 3600 * 1000;
 /// Maximum size of a configuration in a request, in bytes of JSON. A log entry can hold this size.
 pub const CONFIG_BYTES: usize = 24 * 1024 * 1024;
+/// Maximum size of a configuration in the dry run of a role other than `admin`, in bytes of JSON. The
+/// comparison runs on the kernel's thread.
+pub const CONFIG_DIFF_BYTES: usize = 1024 * 1024;
 /// Maximum size of a response, or of an event of a watch, that a client accepts, in bytes. It is
 /// 2.5 times the largest log entry. A page of the audit log encodes an entry as JSON once more,
 /// which at most doubles it. The route table is at most 2.5 times as large as the configuration,

@@ -11,6 +11,7 @@ use biplane_model::AccessRole;
 use futures_util::future::BoxFuture;
 
 use super::ApiState;
+use super::limits::BODY_BYTES;
 use crate::schema::JsonSchema;
 
 /// The schema generator for a body type.
@@ -38,6 +39,8 @@ pub struct Route {
     pub roles: &'static [AccessRole],
     /// Further roles that may use it, but only with `"dry_run": true` in the body.
     pub dry_run: &'static [AccessRole],
+    /// The size limit of the body of their requests, in bytes.
+    pub(super) dry_run_bytes: usize,
     pub(super) handler: MethodRouter<Arc<ApiState>>,
     pub(super) summary: &'static str,
     /// The request body, and whether it is required.
@@ -93,13 +96,29 @@ impl Route {
         let summary = "";
         let body = None;
         let answers = Vec::new();
-        Self { method, path, roles, dry_run: &[], handler, summary, body, answers, problems: &[] }
+        Self {
+            method,
+            path,
+            roles,
+            dry_run: &[],
+            dry_run_bytes: BODY_BYTES,
+            handler,
+            summary,
+            body,
+            answers,
+            problems: &[],
+        }
     }
 
     /// Allows dry runs for these roles. Use it only where a dry run starts no program, writes no
     /// log entry and delays no other request.
     pub(super) fn dry_run_for(self, dry_run: &'static [AccessRole]) -> Self {
         Self { dry_run, ..self }
+    }
+
+    /// Accepts a larger body from the roles that may only make dry runs.
+    pub(super) fn dry_run_up_to(self, dry_run_bytes: usize) -> Self {
+        Self { dry_run_bytes, ..self }
     }
 
     pub(super) fn about(self, summary: &'static str) -> Self {

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use biplane_api::Problem;
 use biplane_api::client::ApiError;
-use biplane_config::Faults;
+use biplane_config::{Faults, ReadError};
 use biplane_model::ReasonKind;
 use serde::Serialize;
 
@@ -152,6 +152,15 @@ impl From<Faults> for Failure {
             faults.to_string(),
             "correct the file, then check it with `biplane config check FILE`",
         )
+    }
+}
+
+impl From<ReadError> for Failure {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Unreadable { what, next } => Self::failed(what, next),
+            ReadError::Invalid(faults) => faults.into(),
+        }
     }
 }
 

@@ -5,6 +5,8 @@ use std::ops::Range;
 
 use biplane_model::legible::one_line;
 
+use crate::origins::{Origin, Origins};
+
 /// Maximum number of configuration errors that are printed. Further ones are only counted.
 const SHOWN: usize = 200;
 /// Maximum number of characters of a source line in a configuration error. A longer line is cut to
@@ -35,7 +37,7 @@ pub struct Position {
     pub column: usize,
 }
 
-/// All errors in one file, sorted by position.
+/// All errors in one file or directory, sorted by position.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Faults {
     file: String,
@@ -45,6 +47,16 @@ pub struct Faults {
     faults: Vec<Fault>,
     /// The number of further errors that are not in the list.
     unlisted: usize,
+    origins: Origins,
+}
+
+/// The line of an error, as its file has it.
+struct SourceLine<'a> {
+    file: &'a str,
+    number: usize,
+    /// The parts of the line before and from the error.
+    before: &'a str,
+    rest: &'a str,
 }
 
 impl Faults {
@@ -53,7 +65,39 @@ impl Faults {
         faults.dedup();
         let breaks = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
         let lines = std::iter::once(0).chain(breaks.map(|(at, _)| at + 1)).collect();
-        Self { file: file.to_owned(), text: text.to_owned(), lines, faults, unlisted }
+        let origins = Origins::default();
+        Self { file: file.to_owned(), text: text.to_owned(), lines, faults, unlisted, origins }
+    }
+
+    /// Refers the errors of a joined text to the files that it was joined from.
+    pub(super) fn with_origins(mut self, origins: &Origins) -> Self {
+        if !origins.is_empty() {
+            self.origins = origins.clone();
+            let mut faults = std::mem::take(&mut self.faults);
+            faults.sort_by_cached_key(|fault| {
+                let SourceLine { file, number, .. } = self.line_of(fault);
+                (file.to_owned(), number)
+            });
+            self.faults = faults;
+        }
+        self
+    }
+
+    /// Returns the errors that `keep` accepts, if there are any.
+    pub fn only(&self, keep: impl Fn(&Fault) -> bool) -> Option<Self> {
+        let faults: Vec<Fault> = self.faults.iter().filter(|fault| keep(fault)).cloned().collect();
+        (!faults.is_empty()).then(|| Self { faults, unlisted: 0, ..self.clone() })
+    }
+
+    /// Returns the name of the file that has an error. An error of a whole directory has the name of
+    /// the directory.
+    pub fn file_of(&self, fault: &Fault) -> &str {
+        self.line_of(fault).file
+    }
+
+    /// Returns the text that an error points at.
+    pub(super) fn source_of(&self, fault: &Fault) -> &str {
+        self.text.get(fault.place.clone()).unwrap_or_default()
     }
 
     /// Returns the listed errors. There is at least one.
@@ -66,10 +110,23 @@ impl Faults {
         self.faults.len() + self.unlisted
     }
 
-    /// Returns the line and column of an error in this file.
+    /// Returns the line and column of an error in its file.
     pub fn position(&self, fault: &Fault) -> Position {
-        let (line, before, _) = self.around(fault.place.start);
-        Position { line, column: before.chars().count() + 1 }
+        let SourceLine { number, before, .. } = self.line_of(fault);
+        Position { line: number, column: before.chars().count() + 1 }
+    }
+
+    fn line_of(&self, fault: &Fault) -> SourceLine<'_> {
+        let (number, before, rest) = self.around(fault.place.start);
+        let Some(Origin { file, line: number, prefix }) = self.origins.of_line(number) else {
+            return SourceLine { file: &self.file, number, before, rest };
+        };
+        let in_prefix = prefix.strip_prefix(before).and_then(|more| rest.strip_prefix(more));
+        let (before, rest) = match in_prefix {
+            Some(rest) => ("", rest),
+            None => (before.strip_prefix(prefix).unwrap_or(before), rest),
+        };
+        SourceLine { file, number, before, rest }
     }
 
     /// Returns the line number of a byte offset, and the parts of that line before and from the
@@ -87,20 +144,19 @@ impl Faults {
     }
 
     fn write_fault(&self, f: &mut fmt::Formatter<'_>, fault: &Fault) -> fmt::Result {
-        let (number, before, rest) = self.around(fault.place.start);
+        let SourceLine { file, number, before, rest } = self.line_of(fault);
         let column = before.chars().count();
         let name = if fault.path.is_empty() {
             String::new()
         } else {
             format!("`{}`: ", sanitise(&fault.path))
         };
-        writeln!(
-            f,
-            "{}:{number}:{}: {name}{}",
-            one_line(&self.file),
-            column + 1,
-            sanitise(&fault.what)
-        )?;
+        let (file, what) = (one_line(file), sanitise(&fault.what));
+        if !self.origins.is_empty() && fault.place == (0..0) {
+            // No file of the directory has a line to show.
+            return writeln!(f, "{file}: {name}{what}\n  = {}", sanitise(&fault.write));
+        }
+        writeln!(f, "{file}:{number}:{}: {name}{what}", column + 1)?;
         let wide = self.text.get(fault.place.clone()).map_or(1, |part| {
             one_line(&part.chars().take(EXCERPT).collect::<String>()).chars().count()
         });

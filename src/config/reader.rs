@@ -15,6 +15,7 @@ use toml::de::{DeTable, DeValue};
 use super::duration::duration;
 use super::fault::{Fault, Faults};
 use super::limits::{NumberLimit, TimeLimit, words};
+use super::origins::Origins;
 use super::renamed::RenamedKey;
 use super::syntax;
 
@@ -36,6 +37,7 @@ pub struct Reader {
     idle: RefCell<Vec<Fault>>,
     /// The byte offsets of the line feeds.
     breaks: Vec<usize>,
+    origins: Origins,
     /// The contents of a table that the file implies but does not have.
     empty: DeTable<'static>,
 }
@@ -48,29 +50,32 @@ impl Reader {
         text: &str,
         read: impl FnOnce(&Section<'_>) -> Option<T>,
     ) -> Result<T, Faults> {
-        Self::read_all(file, text, read).map(|(value, _)| value)
+        Self::read_all(file, text, &Origins::default(), read).map(|(value, _)| value)
     }
 
     /// Like `read`, but also returns the keys that have no effect (see `Section::idle`).
-    pub fn read_all<T>(
+    pub(crate) fn read_all<T>(
         file: &str,
         text: &str,
+        origins: &Origins,
         read: impl FnOnce(&Section<'_>) -> Option<T>,
     ) -> Result<(T, Option<Faults>), Faults> {
         let breaks = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
-        let reader = Self { breaks: breaks.map(|(at, _)| at).collect(), ..Self::default() };
+        let breaks = breaks.map(|(at, _)| at).collect();
+        let reader = Self { breaks, origins: origins.clone(), ..Self::default() };
         let value = reader.read_text(text, read);
         let faults = reader.faults.into_inner();
         let unlisted = reader.unlisted.get();
         let idle = reader.idle.into_inner();
         match value {
             Some(value) if faults.is_empty() => {
-                let idle = (!idle.is_empty()).then(|| Faults::new(file, text, idle, 0));
+                let idle = (!idle.is_empty())
+                    .then(|| Faults::new(file, text, idle, 0).with_origins(origins));
                 Ok((value, idle))
             }
             _ => {
                 assert!(!faults.is_empty(), "nothing is left out of a value without a fault");
-                Err(Faults::new(file, text, faults, unlisted))
+                Err(Faults::new(file, text, faults, unlisted).with_origins(origins))
             }
         }
     }
@@ -128,6 +133,15 @@ impl<'a> Section<'a> {
     /// Returns the line of a byte range, starting at 1.
     pub fn line_of(&self, place: &Range<usize>) -> usize {
         1 + self.reader.breaks.partition_point(|at| *at < place.start)
+    }
+
+    /// Names the line of a byte range: `line 12`, or in a directory `teams/pay.toml:12`.
+    pub(crate) fn named_line(&self, place: &Range<usize>) -> String {
+        let line = self.line_of(place);
+        match self.reader.origins.of_line(line) {
+            Some(origin) => format!("{}:{}", origin.file, origin.line),
+            None => format!("line {line}"),
+        }
     }
 
     /// Records an error at `place`. An empty `key` refers to the section itself.

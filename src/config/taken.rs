@@ -15,8 +15,8 @@ struct Owner {
     /// A phrase that names the section, such as " of controller `a`". Empty at the top level.
     of: String,
     path: String,
-    /// The line, or 0 if the address is a default that the file omits.
-    line: usize,
+    /// The line, unless the address is a default that the file omits.
+    line: Option<String>,
 }
 
 /// The listen addresses seen so far.
@@ -46,7 +46,7 @@ impl ListenAddresses {
         if let Some(owner) = self.owners.iter().find(met).filter(|_| address.port() != 0) {
             let Owner { key: other, line, .. } = owner;
             let of = if owner.path == section.path { "" } else { &owner.of };
-            let line = if *line == 0 { String::new() } else { format!(" (line {line})") };
+            let line = line.as_ref().map(|line| format!(" ({line})")).unwrap_or_default();
             let what = if owner.address == address {
                 format!("{address} is `{other}`{of} too{line}")
             } else {
@@ -54,7 +54,7 @@ impl ListenAddresses {
             };
             section.fault(&place, key, what, "write another port or address");
         }
-        let line = if section.has(key) { section.line_of(&place) } else { 0 };
+        let line = section.has(key).then(|| section.named_line(&place));
         let of = of.to_owned();
         let path = section.path.clone();
         self.owners.push(Owner { address, key, of, path, line });

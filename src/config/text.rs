@@ -1,7 +1,51 @@
-//! Decodes the bytes of a configuration file as UTF-8, within the size limit.
+//! Reads a configuration file as UTF-8, within the size limit.
+
+use std::fmt;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
 
 use super::fault::{Fault, Faults};
 use super::limits::FILE;
+
+/// Why a file or a directory gave no text.
+#[derive(Debug)]
+pub enum ReadError {
+    /// It cannot be read. `what` begins with its path, and `next` says what to do.
+    Unreadable { what: String, next: &'static str },
+    /// It has errors at known lines.
+    Invalid(Faults),
+}
+
+impl ReadError {
+    pub(crate) fn of(path: &Path, what: &str, next: &'static str) -> Self {
+        Self::Unreadable { what: format!("{}: {what}", path.display()), next }
+    }
+
+    pub(crate) fn io(path: &Path, error: &io::Error) -> Self {
+        Self::of(path, &error.to_string(), "check the path, and that this user may read the file")
+    }
+}
+
+impl fmt::Display for ReadError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unreadable { what, next } => write!(f, "{what}; {next}"),
+            Self::Invalid(faults) => write!(f, "{faults}"),
+        }
+    }
+}
+
+impl std::error::Error for ReadError {}
+
+/// Reads a text file.
+pub fn read_text(path: &Path) -> Result<String, ReadError> {
+    let mut bytes = Vec::new();
+    // One byte more than the limit shows that a file is too long.
+    let read = File::open(path).and_then(|file| file.take(FILE.max + 1).read_to_end(&mut bytes));
+    read.map_err(|error| ReadError::io(path, &error))?;
+    text_of(&path.display().to_string(), bytes).map_err(ReadError::Invalid)
+}
 
 /// Decodes a file. `file` names it in errors. Invalid UTF-8 is reported with its line.
 pub fn text_of(file: &str, bytes: Vec<u8>) -> Result<String, Faults> {

@@ -50,7 +50,7 @@ use std::time::Instant;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use biplane_api::{self as api, ApiSettings, Backend as _};
-use biplane_config::parse_cluster;
+use biplane_config::ClusterText;
 use biplane_io::dns::{DnsServer, Published, Transfers, ask_epoch};
 use biplane_io::probe::{ProbeRunner, Programs};
 use biplane_io::telemetry::Metrics;
@@ -522,9 +522,10 @@ fn start_background_tasks(
     tasks.map(AbortOnDropHandle::new).into_iter().chain(upkeep::start(parts, shell))
 }
 
-/// Parses a submitted configuration. Errors refer to it by the usual name, `cluster.toml`.
+/// Parses a submitted configuration. Errors name the files of its directory, or else the usual name,
+/// `cluster.toml`.
 fn read_config(text: &str) -> Result<(Cluster, Vec<String>), String> {
-    match parse_cluster("cluster.toml", text) {
+    match ClusterText::received("cluster.toml", text.to_owned()).parse() {
         Ok(checked) => Ok((checked.cluster, checked.warnings)),
         Err(faults) => Err(faults.to_string()),
     }

@@ -2,6 +2,7 @@
 //! committed next to it, and the example files must be valid.
 //! `REWRITE=1 cargo test --test it config` updates the expected output.
 
+mod directory;
 mod keys;
 mod page;
 mod reference;

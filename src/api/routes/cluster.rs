@@ -7,6 +7,7 @@ use biplane_kernel::controller::{
     MemberStatus, ReceiverStatus, RouteTable, UpgradeStatus,
 };
 use biplane_kernel::ledger::{AuditHead, AuditPage};
+use biplane_model::AccessRole::{Operator, Proposer, Viewer};
 use biplane_model::PrincipalName;
 
 use super::{ADMIN, COMMAND, FOLLOW, OPEN, OPERATE, READ, REPORT};
@@ -17,6 +18,7 @@ use crate::console::login::{self, LoginBody, Whoami};
 use crate::console::{LoginLink, files, links, overview};
 use crate::events::{self, EventsBody};
 use crate::lifecycle::{self, FinishBody};
+use crate::limits::CONFIG_DIFF_BYTES;
 use crate::member::{self, MoveBody, ReplaceBody};
 use crate::oidc::browser::{self, CALLBACK, OidcBegun, OidcCodeBody, OidcOffer};
 use crate::oidc::passes::{self, PassBody, Passes};
@@ -246,6 +248,8 @@ pub(super) fn settings() -> Vec<Route> {
             .about("The configuration in force; its number is the ETag")
             .gives::<ConfigBody>(200, "The configuration."),
         put("/v1/config", ADMIN, config::put)
+            .dry_run_for(&[Viewer, Proposer, Operator])
+            .dry_run_up_to(CONFIG_DIFF_BYTES)
             .about("Replace the configuration that If-Match names, or show what would change")
             .takes::<ConfigWish>()
             .gives::<Configured>(

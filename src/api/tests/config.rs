@@ -5,7 +5,7 @@ use biplane_kernel::ledger::Change;
 
 use super::fixture::*;
 use crate::Limits;
-use crate::limits::CONFIG_BYTES;
+use crate::limits::{CONFIG_BYTES, CONFIG_DIFF_BYTES};
 
 const PATH: &str = "/v1/config";
 const JSON: &str = "content-type: application/json";
@@ -125,4 +125,27 @@ async fn config_reads_fail_while_cluster_has_no_configuration() {
     request(server.address, "GET", PATH, &[], b"").await.problem(503);
     request(server.address, "GET", "/v1/config/7", &[], b"").await.problem(404);
     request(server.address, "GET", "/v1/config/x", &[], b"").await.problem(404);
+}
+
+#[tokio::test]
+async fn readers_may_compare_a_configuration_but_not_apply_it() {
+    let node = Node::with_table(4, "east");
+    node.reply(Some(Response::ConfigPlan(plan())));
+    let server = start(&node, Limits::default()).await;
+    let put = async |role: &str, body: &[u8]| {
+        let token = format!("authorization: Bearer {role}-token");
+        bare_request(server.address, "PUT", PATH, &[&token, JSON, MATCH], body).await
+    };
+    let mut dry = br#"{"text":"good","dry_run":true}"#.to_vec();
+    put("gateway", &dry).await.problem(403);
+    dry.resize(CONFIG_DIFF_BYTES, b' ');
+    for role in ["viewer", "proposer", "operator"] {
+        put(role, br#"{"text":"good"}"#).await.problem(403);
+        put(role, br#"{"text":"good","dry_run":true,"dry_run":false}"#).await.problem(403);
+        assert!(node.asked.lock().unwrap().is_empty());
+        assert_eq!(put(role, &dry).await.status, 200);
+        node.asked.lock().unwrap().clear();
+    }
+    dry.push(b' ');
+    put("viewer", &dry).await.problem(413);
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use biplane_config::parse_cluster;
+use biplane_config::ClusterText;
 use biplane_files::Draft;
 use biplane_kernel::ledger::Cluster;
 use biplane_net::identity::{Authority, IdentityError};
@@ -66,7 +66,7 @@ pub(crate) fn cut_short(authority: &Authority, wanted: (i32, u8, u8)) -> Option<
 
 /// Reads a cluster file.
 pub(super) fn cluster(file: &Path) -> Result<Cluster, Failure> {
-    Ok(parse_cluster(&file.display().to_string(), &reach::read(file)?)?.cluster)
+    Ok(ClusterText::read(file)?.parse()?.cluster)
 }
 
 /// Builds the error for a failed write to `path`.

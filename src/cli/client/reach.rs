@@ -1,14 +1,11 @@
 //! Builds an API client from the files in a client directory.
 
-use std::fs::File;
-use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use biplane_api::ReasonBody;
 use biplane_api::client::{ApiClient, ApiError, KnownControllers};
-use biplane_config::limits::FILE;
-use biplane_config::{Faults, text_of};
+use biplane_config::read_text;
 use biplane_net::identity::{Trust, api_client_tls, certified_client_tls};
 use biplane_runtime::config::{Credential, parse_client};
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -231,25 +228,7 @@ fn one_token(file: &Path) -> Result<String, Failure> {
 
 /// Reads a text file, up to the size limit for configuration files.
 pub(crate) fn read(path: &Path) -> Result<String, Failure> {
-    Ok(read_or(path)??)
-}
-
-/// Like `read`, but keeps I/O errors (outer) apart from invalid text (inner).
-pub(crate) fn read_or(path: &Path) -> Result<Result<String, Faults>, Failure> {
-    let bytes = bytes_of(path).map_err(|error| {
-        Failure::failed(
-            format!("{}: {error}", path.display()),
-            "check the path, and that this user may read the file",
-        )
-    })?;
-    Ok(text_of(&path.display().to_string(), bytes))
-}
-
-/// Reads at most one byte more than the size limit, so that an oversized file can be detected.
-fn bytes_of(path: &Path) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(FILE.max + 1).read_to_end(&mut bytes)?;
-    Ok(bytes)
+    Ok(read_text(path)?)
 }
 
 #[cfg(test)]

@@ -3,12 +3,11 @@
 
 use std::path::Path;
 
-use biplane_config::{Faults, key_in_use, parse_cluster};
+use biplane_config::{ClusterText, Faults, key_in_use, parse_cluster};
 use biplane_kernel::ledger::{Cluster, as_written};
 use biplane_replay::what_if::Recording;
 use toml::{Table, Value};
 
-use crate::client::reach;
 use crate::exit::Failure;
 use crate::output::render::printable;
 use crate::setup::toml_values;
@@ -53,9 +52,9 @@ pub(super) fn setting(text: &str) -> Result<Setting, String> {
 
 /// Reads a cluster file, and returns its text and its settings.
 pub(super) fn read(file: &Path) -> Result<(String, Cluster), Failure> {
-    let text = reach::read(file)?;
-    let cluster = parse_cluster(&file.display().to_string(), &text)?.cluster;
-    Ok((text, cluster))
+    let text = ClusterText::read(file)?;
+    let cluster = text.parse()?.cluster;
+    Ok((text.into_text(), cluster))
 }
 
 /// Returns the text and the settings of the recorded cluster file.

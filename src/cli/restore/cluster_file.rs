@@ -6,12 +6,11 @@ use std::net::{TcpStream, ToSocketAddrs as _};
 use std::path::Path;
 use std::time::Duration;
 
-use biplane_config::parse_cluster;
+use biplane_config::{ClusterText, parse_cluster};
 use biplane_kernel::ledger::{Backup, Cluster, Member, first_member_id};
 use biplane_model::Address;
 
 use crate::backup::config_text;
-use crate::client::reach;
 use crate::exit::Failure;
 use crate::setup::member_text::{set_controller_value, set_value};
 
@@ -42,15 +41,18 @@ impl NewFile {
         generation: u32,
         isolated: bool,
     ) -> Result<Self, Failure> {
-        let (name, mut text) = match (given, config_text(backup)) {
-            (Some(file), _) => (file.display().to_string(), reach::read(file)?),
-            (None, Some(text)) => (IN_BACKUP.to_owned(), text.to_owned()),
+        let (name, source) = match (given, config_text(backup)) {
+            (Some(file), _) => (file.display().to_string(), ClusterText::read(file)?),
+            (None, Some(text)) => {
+                (IN_BACKUP.to_owned(), ClusterText::received(IN_BACKUP, text.to_owned()))
+            }
             (None, None) => {
                 let what = "the backup has no text of its cluster file";
                 return Err(Failure::failed(what, "pass your own copy with --cluster-file"));
             }
         };
-        let read = parse_cluster(&name, &text)?.cluster;
+        let read = source.parse()?.cluster;
+        let mut text = source.into_text();
         let same = |old: Cluster| Cluster { members: read.members.clone(), ..old } == read;
         if !old_configs(backup).into_iter().any(same) {
             return Err(Failure::failed(

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use biplane_config::parse_cluster;
+use biplane_config::ClusterText;
 use biplane_io::orphans;
 use biplane_io::telemetry::{LogFormat, Metrics, init_logging};
 use biplane_kernel::ledger::Cluster;
@@ -12,7 +12,6 @@ use biplane_runtime::node::{self, NodeError};
 use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 
 use crate::Context;
-use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::member::{self, MemberCommand};
 use crate::setup::programs;
@@ -48,6 +47,7 @@ fn serve(file: &Path) -> Result<Exit, Failure> {
         tracing::warn!("{warning}");
     }
     let (cluster, text) = read_cluster(&settings.cluster)?;
+    let text = Arc::from(text.into_text());
     let metrics = Metrics::install().map_err(|e| Failure::failed(e.to_string(), ""))?;
     on_runtime(async {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
@@ -92,12 +92,12 @@ pub(crate) fn on_runtime_of<T>(
     runtime.block_on(work)
 }
 
-/// Reads and validates the cluster file. Returns the cluster and the file's text.
-pub(crate) fn read_cluster(file: &Path) -> Result<(Arc<Cluster>, Arc<str>), Failure> {
-    let text = reach::read(file)?;
-    let checked = parse_cluster(&file.display().to_string(), &text)?;
+/// Reads and validates the cluster file or directory. Returns the cluster and its text.
+pub(crate) fn read_cluster(file: &Path) -> Result<(Arc<Cluster>, ClusterText), Failure> {
+    let text = ClusterText::read(file)?;
+    let checked = text.parse()?;
     for warning in &checked.warnings {
         tracing::warn!("{warning}");
     }
-    Ok((Arc::new(checked.cluster), Arc::from(text)))
+    Ok((Arc::new(checked.cluster), text))
 }

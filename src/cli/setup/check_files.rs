@@ -2,9 +2,9 @@
 //! name: secrets to send, and CA certificates.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use biplane_config::line_of;
+use biplane_config::ClusterText;
 use biplane_kernel::ledger::Cluster;
 use biplane_model::{Endpoint, ProbeKind};
 use biplane_net::secret_hosts::{SecretHosts, UnlistedHost};
@@ -72,19 +72,13 @@ fn named_by(cluster: &Cluster) -> Vec<ReferencedFile> {
 
 /// Returns a warning, with its line in the cluster file, for each file that this node cannot read
 /// or may not send. `secrets` lists the directories whose files it may send to `hosts`.
-pub(crate) fn missing(
-    (file, text): (&Path, &str),
-    cluster: &Cluster,
-    secrets: &[PathBuf],
-    hosts: &SecretHosts,
-) -> Vec<String> {
+pub(crate) fn missing(source: &ClusterText, cluster: &Cluster, secrets: &[PathBuf], hosts: &SecretHosts) -> Vec<String> {
     let describe = |named: ReferencedFile| {
         let why = obstacle(&named, secrets).or_else(|| unlisted(&named, hosts))?;
         let keys: Vec<&str> = named.keys.iter().map(String::as_str).collect();
-        let line = line_of(text, &keys).map(|line| format!(":{line}")).unwrap_or_default();
         Some(format!(
-            "{}{line}: `{}`: {why}; this check does not run here",
-            file.display(),
+            "{}: `{}`: {why}; this check does not run here",
+            source.place_of(&keys),
             keys.join(".")
         ))
     };

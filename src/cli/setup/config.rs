@@ -1,21 +1,23 @@
 //! `biplane config`: checks files, and changes the configuration of a running cluster.
 
 use std::io::{IsTerminal as _, stderr, stdin, stdout};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use biplane_api::client::{ApiError, ApiResponse};
 use biplane_api::{ConfigBody, ConfigWish, ConfiguredBody};
-use biplane_config::{current_key, parse_cluster};
+use biplane_config::{ClusterText, Places, current_key, is_joined, keys_of, parse_cluster};
 use biplane_kernel::controller::ConfigPlan;
 use biplane_kernel::ledger::Change;
 use clap::Subcommand;
 use serde_json::Value;
 
-use crate::client::reach::{self, Reach};
+use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
 use crate::output::render::{self};
 use crate::output::table::Table;
 use crate::setup::config_endpoints::{self, Doubts};
+use crate::setup::removals::{Subject, Unallowed, unallowed};
+use crate::setup::submitted::Submitted;
 use crate::setup::{config_check, toml_values};
 use crate::{Context, block_on, eprint_line, output, print, print_exactly, print_json};
 
@@ -25,7 +27,8 @@ pub enum ConfigCommand {
     /// Check files and show each error with its position. The name of a file tells its kind
     Check {
         /// cluster.toml, node.toml, observer.toml, gateway.toml, agent.toml, driver.toml or client.toml. If the name
-        /// begins like none of them, the contents tell the kind
+        /// begins like none of them, the contents tell the kind. A directory is a cluster file in parts, and one of its
+        /// files is checked together with the others
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
         /// Also fail on warnings, such as a certificate with which the process would not start on this machine
@@ -43,9 +46,11 @@ pub enum ConfigCommand {
     },
     /// Show what a cluster file would change, without changing it
     Diff {
-        /// The cluster file
+        /// The cluster file, or a directory of *.toml files
         #[arg(value_name = "FILE")]
         file: PathBuf,
+        #[command(flatten)]
+        removals: RemovalArgs,
     },
     /// Activate a cluster file on all controllers. Groups stay on their planes, unless the command announces
     /// a failover or failback. At a terminal, a removal, a failover or a doubtful address needs a confirmation
@@ -55,7 +60,7 @@ pub enum ConfigCommand {
 /// Arguments of `config apply`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ApplyArgs {
-    /// The cluster file
+    /// The cluster file, or a directory of *.toml files
     #[arg(value_name = "FILE", required_unless_present = "kept")]
     file: Option<PathBuf>,
     /// Activate the stored configuration with this version instead of a file
@@ -73,17 +78,28 @@ pub struct ApplyArgs {
     /// Do not ask for a confirmation at a terminal
     #[arg(long, short)]
     yes: bool,
+    #[command(flatten)]
+    removals: RemovalArgs,
+}
+
+/// The removals that `config diff` and `config apply` accept.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RemovalArgs {
     /// Fail if anything would be removed, such as a group, a DNS name or a receiver, if the change
     /// would cause a failover, or if a changed address stops answering or was that of the other plane
     #[arg(long)]
     no_removals: bool,
+    /// Like --no-removals, but allow the removal of NAME, such as a group with its services, routes and DNS names. A key,
+    /// such as groups.shop.mode, allows the end of that safeguard. Repeat it for several; a name that is gone is ignored
+    #[arg(long, value_name = "NAME")]
+    allow_removal: Vec<String>,
 }
 
 pub(crate) fn run(command: ConfigCommand, context: &Context) -> Result<Exit, Failure> {
     match command {
         ConfigCommand::Check { files, strict } => config_check::run(&files, strict, context),
         ConfigCommand::Show { version, list } => show(version, list, context),
-        ConfigCommand::Diff { file } => {
+        ConfigCommand::Diff { file, removals } => {
             let args = ApplyArgs {
                 file: Some(file),
                 kept: None,
@@ -91,7 +107,7 @@ pub(crate) fn run(command: ConfigCommand, context: &Context) -> Result<Exit, Fai
                 version: None,
                 reason: String::new(),
                 yes: false,
-                no_removals: false,
+                removals,
             };
             apply(args, context)
         }
@@ -108,10 +124,15 @@ fn show(version: Option<u64>, list: bool, context: &Context) -> Result<Exit, Fai
         print(&listed(&body));
     } else {
         let number = body.version;
-        print_exactly(&text_of(body)?);
+        let text = text_of(body)?;
+        print_exactly(&text);
         // Give the hint only for the active version. With an earlier one, the suggested command
         // would always fail.
-        if version.is_none() {
+        if version.is_none() && is_joined(&text) {
+            eprint_line(&format!(
+                "biplane: configuration {number}, joined from a directory; make your changes there"
+            ));
+        } else if version.is_none() {
             eprint_line(&format!(
                 "biplane: configuration {number}; apply your changes with `config apply --version {number}`"
             ));
@@ -164,55 +185,65 @@ fn listed(body: &ConfigBody) -> String {
 }
 
 fn apply(args: ApplyArgs, context: &Context) -> Result<Exit, Failure> {
-    let own = args.file.as_deref().map(read_checked).transpose()?;
+    let own = args.file.as_deref().map(|it| Submitted::read(it, args.dry_run)).transpose()?;
     let reach = Reach::open(&context.shared)?;
     block_on(apply_to(own, args, context, &reach))?
 }
 
-/// Reads and validates a cluster file locally, so that errors can name the file.
-fn read_checked(file: &Path) -> Result<String, Failure> {
-    let text = reach::read(file)?;
-    let name = file.display().to_string();
-    let checked = parse_cluster(&name, &text)?;
-    let idle = config_check::idle_warnings(&name, checked.idle.as_ref());
-    for warning in checked.warnings.into_iter().chain(idle) {
-        eprint_line(&format!("warning: {}", render::printable(&warning)));
-    }
-    Ok(text)
-}
-
 async fn apply_to(
-    own: Option<String>,
+    own: Option<Submitted>,
     args: ApplyArgs,
     context: &Context,
     reach: &Reach,
 ) -> Result<Exit, Failure> {
-    let text = match own {
-        Some(text) => text,
-        None => text_of(kept(reach, args.kept).await?)?,
+    let stored;
+    let source = match &own {
+        Some(own) => &own.source,
+        None => {
+            stored = ClusterText::received("cluster.toml", text_of(kept(reach, args.kept).await?)?);
+            &stored
+        }
     };
+    let (text, places) = (source.text().to_owned(), source.places());
     let active = kept(reach, None).await?;
     let base = args.version.unwrap_or(active.version);
     let mut request = ConfigWish { text, reason: args.reason, dry_run: true };
     let condition = base.to_string();
     let plan: ApiResponse<ConfigPlan> =
         reach.client.put_json_over("/v1/config", &request, &condition).await?;
-    let plan = plan.body;
+    let mut plan = plan.body;
+    plan.obstacle = plan.obstacle.map(|why| with_places(why, &plan.changes, &places));
     let json = context.shared.json;
     // If the configuration is already active, the final line is enough.
     let shown = args.dry_run || (!json && !plan.in_force);
     if shown {
-        output(json, &plan, || planned(&plan))?;
+        output(json, &plan, || planned(&plan, &places))?;
     }
-    let doubts = address_doubts(active.text.as_deref(), &request.text).await;
+    let parsed = |text| parse_cluster("cluster.toml", text).ok().map(|checked| checked.cluster);
+    let before = active.text.as_deref().and_then(parsed);
+    let doubts = match before.as_ref().zip(parsed(source.text())) {
+        Some((before, new)) => config_endpoints::doubts(before, &new, &places).await,
+        None => Doubts::default(),
+    };
     for doubt in doubts.faults.iter().chain(&doubts.dns_changes).chain(&doubts.untried) {
         eprint_line(paragraph(&format!("warning: {doubt}")).trim_end());
     }
     let removals = removals(&plan);
-    if args.no_removals && !removals.is_empty() {
-        return Err(refused_removals(&removals, shown && plan.removals.is_some()));
+    let RemovalArgs { no_removals, allow_removal } = args.removals;
+    let no_removals = no_removals || !allow_removal.is_empty();
+    let refused = unallowed(&removals, &allow_removal, before.as_ref());
+    let subjects: Vec<Subject> = refused.removals.iter().filter_map(|it| Subject::of(it)).collect();
+    let groups: Vec<&str> = subjects.iter().filter_map(Subject::group).collect();
+    if let Some(failure) =
+        own.as_ref().and_then(|it| it.refusal_to_remove(&groups, active.text.as_deref()))
+    {
+        return Err(failure);
     }
-    if args.no_removals && !doubts.faults.is_empty() {
+    if no_removals && !refused.removals.is_empty() {
+        let listed = shown && plan.removals.as_ref() == Some(&refused.removals);
+        return Err(refused_removals(&refused, listed));
+    }
+    if no_removals && !doubts.faults.is_empty() {
         return Err(Failure::failed(
             "--no-removals refuses a changed address that looks wrong",
             "correct it, or leave out --no-removals if it is right",
@@ -221,12 +252,12 @@ async fn apply_to(
     if args.dry_run {
         return Ok(if plan.obstacle.is_none() { Exit::Done } else { Exit::Failed });
     }
-    let risky = !removals.is_empty() || doubts != Doubts::default();
+    let risky = !refused.removals.is_empty() || doubts != Doubts::default();
     let attended = stdin().is_terminal() && stderr().is_terminal();
     // Ask even if the plan names an obstacle, because that may pass before the real request.
     if risky && attended && !args.yes {
         if json || !stdout().is_terminal() {
-            eprint_line(planned(&plan).trim_end());
+            eprint_line(planned(&plan, &places).trim_end());
         }
         confirm().await?;
     }
@@ -240,27 +271,52 @@ async fn apply_to(
 
 /// Advice for a file that removes something by mistake.
 const START_FROM_ACTIVE: &str =
-    "if the file is out of date, edit the output of `biplane config show`";
+    "if your copy is out of date, compare it with `biplane config show`";
+
+/// Maximum number of values of `--allow-removal` that an error suggests.
+const ARGUMENTS_SHOWN: usize = 10;
 
 /// Returns the error of `--no-removals`. It names the removals unless the plan has `listed` them.
-fn refused_removals(removals: &[String], listed: bool) -> Failure {
+fn refused_removals(refused: &Unallowed, listed: bool) -> Failure {
+    let Unallowed { removals, arguments } = refused;
     let list = if listed {
         " what is listed above".to_owned()
     } else {
         format!(":\n{}", indented(removals).trim_end())
     };
-    Failure::failed(
-        format!("--no-removals refuses a configuration that ends{list}"),
-        START_FROM_ACTIVE,
-    )
+    let shown = arguments.iter().take(ARGUMENTS_SHOWN).map(|it| format!("--allow-removal {it}"));
+    let more = (arguments.len() > ARGUMENTS_SHOWN).then(|| "…".to_owned());
+    let flags: String = shown.chain(more).map(|it| format!("\n    {it}")).collect();
+    let next = if flags.is_empty() {
+        START_FROM_ACTIVE.to_owned()
+    } else {
+        format!("{START_FROM_ACTIVE}.\n  If you mean it, add:{flags}")
+    };
+    Failure::failed(format!("--no-removals refuses a configuration that ends{list}"), next)
 }
 
-async fn address_doubts(active: Option<&str>, new: &str) -> Doubts {
-    let parsed = |text| parse_cluster("cluster.toml", text).ok().map(|checked| checked.cluster);
-    match active.and_then(parsed).zip(parsed(new)) {
-        Some((active, new)) => config_endpoints::doubts(&active, &new).await,
-        None => Doubts::default(),
-    }
+/// Maximum number of lines that are named beside the reason for refusing a configuration.
+const PLACES_SHOWN: usize = 4;
+
+/// Adds to the cluster's objection the files and lines of the changes whose names it mentions.
+fn with_places(why: String, changes: &[Change], places: &Places<'_>) -> String {
+    let words: Vec<&str> =
+        why.split(|c: char| c.is_whitespace() || "`'(),:;".contains(c)).collect();
+    let is_mentioned = |change: &&Change| {
+        let keys = keys_of(&change.path).unwrap_or_default();
+        let subjects = match keys.first().map(String::as_str) {
+            Some("cluster") => return why.contains("cluster's name"),
+            Some("planes" | "members") => &keys[..1],
+            Some("zones") => keys.get(3..4).unwrap_or_default(),
+            _ => keys.get(1..2).unwrap_or_default(),
+        };
+        subjects.iter().any(|subject| words.contains(&subject.as_str()))
+    };
+    let found = changes.iter().filter(is_mentioned).filter_map(|it| places.of_dotted(&it.path));
+    let mut found: Vec<String> = found.take(PLACES_SHOWN).collect();
+    found.sort();
+    found.dedup();
+    if found.is_empty() { why } else { format!("{why} (see {})", found.join(", ")) }
 }
 
 /// Asks the person at the terminal, and fails unless the answer is yes.
@@ -317,7 +373,7 @@ fn done(body: &ConfiguredBody, before: bool) -> String {
     ))
 }
 
-fn planned(plan: &ConfigPlan) -> String {
+fn planned(plan: &ConfigPlan, places: &Places<'_>) -> String {
     let mut text = String::new();
     if plan.in_force {
         text.push_str(&format!("this is configuration {}, which is active\n", plan.version));
@@ -327,7 +383,12 @@ fn planned(plan: &ConfigPlan) -> String {
         text.push_str(&format!("changes to configuration {}:\n", plan.version));
     }
     for change in &plan.changes {
-        for line in lines(change) {
+        let mut lines = lines(change);
+        let place = change.is.as_ref().and_then(|_| places.of_dotted(&change.path));
+        if let Some((first, place)) = lines.first_mut().zip(place) {
+            first.push_str(&format!("  ({place})"));
+        }
+        for line in lines {
             text.push_str(&format!("  {}\n", render::printable(&line)));
         }
     }
@@ -349,8 +410,9 @@ fn planned(plan: &ConfigPlan) -> String {
         } else {
             "is no longer started by agents, and they stop it now: start it by other means, on both planes"
         };
+        let place = places.of_dotted(&change.path).map(|it| format!("{it}: ")).unwrap_or_default();
         text.push_str(&paragraph(&format!(
-            "warning: {group} {means} (docs/guides/exclusive-groups.md)"
+            "warning: {place}{group} {means} (docs/guides/exclusive-groups.md)"
         )));
     }
     if let Some(obstacle) = &plan.obstacle {
@@ -408,6 +470,10 @@ mod tests {
         Change { path: path.to_owned(), was, is, ..Change::default() }
     }
 
+    fn planned(plan: &ConfigPlan) -> String {
+        super::planned(plan, &ClusterText::received("cluster.toml", String::new()).places())
+    }
+
     fn plan(changes: Vec<Change>) -> ConfigPlan {
         let all = changes.len();
         let (removals, notes) = (None, Vec::new());
@@ -429,7 +495,8 @@ mod tests {
         let long = vec!["a long sentence ".repeat(12) + "about shop"];
         let notes = long.clone();
         let plan = ConfigPlan { removals: Some(long.clone()), notes, ..plan(Vec::new()) };
-        let [listed, unlisted] = [true, false].map(|it| refused_removals(&long, it).render(false));
+        let [listed, unlisted] = [true, false]
+            .map(|it| refused_removals(&unallowed(&long, &[], None), it).render(false));
         assert!(!listed.contains("shop") && unlisted.contains("ends:\n  a long"), "{unlisted}");
         let applied = done(&ConfiguredBody { version: 3, changed: true }, false);
         for text in [planned(&plan), listed, unlisted, applied] {

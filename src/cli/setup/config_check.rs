@@ -3,7 +3,10 @@
 
 use std::path::{Path, PathBuf};
 
-use biplane_config::{Fault, Faults, Position, parse_cluster};
+use biplane_config::{
+    Checked, ClusterText, Contents, Directory, Fault, Faults, PartFindings, Position, ReadError,
+    read_text,
+};
 use biplane_runtime::config::{
     parse_agent, parse_client, parse_driver, parse_gateway, parse_node, parse_observer,
 };
@@ -37,6 +40,9 @@ struct FileReport {
 /// One error. Line and column start at 1, and are absent if the file could not be read.
 #[derive(Debug, Serialize)]
 struct FaultReport {
+    /// The file that has the error, if that is not the one that was named.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     line: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -72,19 +78,19 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
 /// Judges a file as its process would. Returns warnings about keys without effect, which the
 /// process accepts, or else the faults as text.
 pub(crate) fn accepted(file: &Path) -> Result<Vec<String>, String> {
-    let name = file.display().to_string();
-    let text = reach::read_or(file).map_err(|failure| format!("{failure}\n"))?;
-    let found = text.and_then(|text| findings_of(file, &name, &text));
-    let idle = found.map_err(|faults| format!("{faults}\n"))?.idle;
-    Ok(idle_warnings(&name, idle.as_ref()).iter().map(|warning| printable(warning)).collect())
+    let found = findings_alone(file).map_err(|error| match error {
+        ReadError::Invalid(faults) => format!("{faults}\n"),
+        unreadable => format!("{}\n", Failure::from(unreadable)),
+    })?;
+    Ok(idle_warnings(found.idle.as_ref()).iter().map(|warning| printable(warning)).collect())
 }
 
-/// Returns one line for each key without effect in the cluster file `name`.
-pub(crate) fn idle_warnings(name: &str, idle: Option<&Faults>) -> Vec<String> {
+/// Returns one line for each key without effect in a cluster file.
+pub(crate) fn idle_warnings(idle: Option<&Faults>) -> Vec<String> {
     let Some(idle) = idle else { return Vec::new() };
     let warning = |fault: &Fault| {
         let Fault { path, what, write, .. } = fault;
-        format!("{name}:{}: `{path}`: {what}; {write}", idle.position(fault).line)
+        format!("{}:{}: `{path}`: {what}; {write}", idle.file_of(fault), idle.position(fault).line)
     };
     idle.list().iter().map(warning).collect()
 }
@@ -107,8 +113,8 @@ pub(crate) fn tls_fault_of(file: &Path) -> Option<String> {
 fn check(file: &Path, strict: bool) -> (FileReport, String) {
     let name = file.display().to_string();
     let shown_name = printable(&name);
-    match reach::read_or(file).map(|read| read.and_then(|text| findings_of(file, &name, &text))) {
-        Ok(Ok(Findings { mut warnings, mut notes, lacks_credentials, idle: None })) => {
+    match findings_of(file) {
+        Ok(Findings { mut warnings, mut notes, lacks_credentials, idle: None }) => {
             if lacks_credentials && strict {
                 warnings.push(NO_CREDENTIALS.to_owned());
             }
@@ -127,23 +133,32 @@ fn check(file: &Path, strict: bool) -> (FileReport, String) {
             }
             (FileReport { file: name, ok, faults: Vec::new(), warnings, notes }, words)
         }
-        Ok(Err(faults) | Ok(Findings { idle: Some(faults), .. })) => {
-            let list = faults.list().iter().map(|fault| of_fault(&faults, fault)).collect();
+        Err(ReadError::Invalid(faults)) | Ok(Findings { idle: Some(faults), .. }) => {
+            let list = faults.list().iter().map(|fault| of_fault(&name, &faults, fault)).collect();
             let report = FileReport { file: name, faults: list, ..FileReport::default() };
             (report, format!("{faults}\n"))
         }
-        Err(failure) => {
+        Err(unreadable) => {
+            let failure = Failure::from(unreadable);
             let words = format!("{failure}\n");
             let Failure { what, next: write, .. } = failure;
-            let fault = FaultReport { line: None, column: None, path: String::new(), what, write };
+            let fault = FaultReport {
+                file: None,
+                line: None,
+                column: None,
+                path: String::new(),
+                what,
+                write,
+            };
             (FileReport { file: name, faults: vec![fault], ..FileReport::default() }, words)
         }
     }
 }
 
-fn of_fault(faults: &Faults, fault: &Fault) -> FaultReport {
+fn of_fault(name: &str, faults: &Faults, fault: &Fault) -> FaultReport {
     let Position { line, column } = faults.position(fault);
     FaultReport {
+        file: Some(faults.file_of(fault)).filter(|file| *file != name).map(str::to_owned),
         line: Some(line),
         column: Some(column),
         path: fault.path.clone(),
@@ -160,6 +175,7 @@ fn kind_of(file: &Path, text: &str) -> &'static str {
     if let Some(kind) = KINDS.iter().find(|kind| name.starts_with(*kind)) {
         return kind;
     }
+    let text = text.trim_start_matches('\u{feff}');
     let has = |key: &str| text.lines().any(|line| line.trim_start().starts_with(key));
     match () {
         () if has("[planes") || has("[controllers") || has("[members") => "cluster",
@@ -168,13 +184,101 @@ fn kind_of(file: &Path, text: &str) -> &'static str {
         () if has("data_dir") && has("plane") => "agent",
         () if has("data_dir") && has("observer") => "observer",
         () if has("data_dir") => "node",
-        () if has("controllers") => "client",
+        // A cluster file with dotted keys has `controllers.NAME`, and a client's file has a list.
+        () if has("controllers")
+            && !has("controllers.")
+            && Contents::of(text) != Contents::Head =>
+        {
+            "client"
+        }
         () => "cluster",
     }
 }
 
+/// Returns the findings or errors of a file or a directory, as a process would read it.
+fn findings_alone(path: &Path) -> Result<Findings, ReadError> {
+    if path.is_dir() {
+        let source = ClusterText::read(path)?;
+        return Ok(of_cluster(&source, source.parse().map_err(ReadError::Invalid)?));
+    }
+    of_file(path, &read_text(path)?).map_err(ReadError::Invalid)
+}
+
+/// Like `findings_alone`, but a part of a directory is checked together with the other parts.
+fn findings_of(path: &Path) -> Result<Findings, ReadError> {
+    if path.is_dir() {
+        return findings_alone(path);
+    }
+    let text = read_text(path)?;
+    let (alone, contents) = (of_file(path, &text), Contents::of(&text));
+    // The name of a team's file, such as `clients.toml`, says nothing about its kind.
+    let is_only_team = contents != Contents::Head && kind_of(path, &text) == "cluster";
+    let Some(directory) = Directory::around(path).filter(|it| is_only_team || it.has_teams())
+    else {
+        return alone.map_err(ReadError::Invalid);
+    };
+    let dir = directory.path().display().to_string();
+    let (mut found, note) = match alone {
+        // A file that is valid alone may be in use alone, whatever lies beside it.
+        Ok(found) => {
+            let fits = directory.joined().is_ok_and(|all| all.parse().is_ok());
+            (
+                found,
+                (!fits).then(|| {
+                    format!("it is valid alone, but `biplane config check {dir}` finds errors")
+                }),
+            )
+        }
+        Err(_) => {
+            let found = of_part(path, &directory, contents).map_err(ReadError::Invalid)?;
+            let note = || format!("it is valid only together with the other files of {dir}");
+            (found, (contents == Contents::Head).then(note))
+        }
+    };
+    found.notes.extend(note);
+    Ok(found)
+}
+
+/// Checks one file in the context of its directory, and keeps only the findings about this file.
+fn of_part(file: &Path, directory: &Directory, contents: Contents) -> Result<Findings, Faults> {
+    let PartFindings { faults, checked, broken } = directory.check_part(file);
+    faults.map_or(Ok(()), Err)?;
+    let (name, dir) = (directory.name_of(file), directory.path().display());
+    let is_complete = checked.is_some() && broken.is_empty();
+    let mut found = checked.map(|(text, checked)| of_cluster(&text, checked)).unwrap_or_default();
+    found.idle = found.idle.and_then(|idle| idle.only(|fault| idle.file_of(fault) == name));
+    // A warning without a file is about the sites and controllers, which the head defines.
+    let is_own = |warning: &String| {
+        warning.starts_with(&format!("{name}:"))
+            || (contents == Contents::Head && !warning.contains(".toml:"))
+    };
+    found.warnings.retain(is_own);
+    found.notes.retain(is_own);
+    if !is_complete {
+        let names = Vec::from_iter(broken).join(", ");
+        found.notes.push(format!(
+            "the check is incomplete, and {dir} cannot be applied, because of errors in {}: `biplane config check {dir}` \
+             shows them",
+            if names.is_empty() { "other files" } else { &names }
+        ));
+    }
+    Ok(found)
+}
+
+fn of_cluster(source: &ClusterText, checked: Checked) -> Findings {
+    let (cluster, places) = (&checked.cluster, source.places());
+    let hints = [programs::of_members(cluster), check_files::of_nodes(cluster)];
+    let hints = || hints.iter().flatten().map(|hint| places.before(hint));
+    Findings {
+        warnings: checked.warnings.into_iter().chain(hints()).collect(),
+        notes: checked.notes.into_iter().chain(hints()).collect(),
+        lacks_credentials: false,
+        idle: checked.idle,
+    }
+}
+
 /// Parses a file according to its kind, and returns its findings or errors.
-fn findings_of(file: &Path, name: &str, text: &str) -> Result<Findings, Faults> {
+fn of_file(file: &Path, text: &str) -> Result<Findings, Faults> {
     let source = &Source { file, text };
     match kind_of(file, text) {
         "node" => parse_node(file, text).map(|node| {
@@ -189,16 +293,8 @@ fn findings_of(file: &Path, name: &str, text: &str) -> Result<Findings, Faults> 
             .map(|driver| start_check::of_driver(source, &driver).and(driver::warnings(&driver))),
         "client" => parse_client(file, text).map(|it| start_check::of_client(source, &it)),
         _ => {
-            let checked = parse_cluster(name, text)?;
-            let cluster = &checked.cluster;
-            let hints = [programs::of_members(cluster), check_files::of_nodes(cluster)];
-            let hints = || hints.iter().flatten().cloned();
-            Ok(Findings {
-                warnings: checked.warnings.into_iter().chain(hints()).collect(),
-                notes: checked.notes.into_iter().chain(hints()).collect(),
-                lacks_credentials: false,
-                idle: checked.idle,
-            })
+            let source = ClusterText::of_file(file, text.to_owned());
+            Ok(of_cluster(&source, source.parse()?))
         }
     }
 }
@@ -219,6 +315,8 @@ mod tests {
         assert_eq!(kind("mine.toml", "cluster = \"x\"\n[planes.east]"), "cluster");
         assert_eq!(kind("mine.toml", "data_dir = \"data\"\n[targets.dns]"), "driver");
         assert_eq!(kind("mine.toml", ""), "cluster");
+        assert_eq!(kind("mine.toml", "cluster = 'x'\ncontrollers = { a.id = 1 }"), "cluster");
+        assert_eq!(kind("mine.toml", "controllers.a.id = 1"), "cluster");
     }
 
     /// Writes the example cluster file into `dir`, with `check` as a further health check.

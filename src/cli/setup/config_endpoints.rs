@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
+use biplane_config::Places;
 use biplane_kernel::ledger::Cluster;
 use biplane_kernel::zone::ZoneName;
 use biplane_model::{Endpoint, GroupName, PlaneName, ProbeKind};
@@ -51,9 +52,9 @@ struct Changed {
 }
 
 /// Compares the endpoints, upstreams and DNS names of two configurations, and connects to the
-/// changed addresses.
-pub(super) async fn doubts(old: &Cluster, new: &Cluster) -> Doubts {
-    let Changed { replaced, swapped, published } = Changed::between(old, new);
+/// changed addresses. `places` are those of the new one.
+pub(super) async fn doubts(old: &Cluster, new: &Cluster, places: &Places<'_>) -> Doubts {
+    let Changed { replaced, swapped, published } = Changed::between(old, new, places);
     let mut doubts = try_until(&replaced, tokio::time::sleep(ALL_ADDRESSES_TIMEOUT)).await;
     for (is, user) in swapped {
         doubts.faults.push(format!("{user}: {is} was an address of the other plane"));
@@ -93,7 +94,8 @@ impl Replaced {
 }
 
 impl Changed {
-    fn between(old: &Cluster, new: &Cluster) -> Self {
+    fn between(old: &Cluster, new: &Cluster, places: &Places<'_>) -> Self {
+        let at = |keys: &[&str]| places.of(keys).map(|it| format!("{it}: ")).unwrap_or_default();
         let mut this = Self::default();
         for (name, route) in &new.routes {
             let Some(before) = old.routes.get(name) else { continue };
@@ -104,7 +106,10 @@ impl Changed {
                         same.or_else(|| before.upstream.get(plane))
                     };
                     let other = old.other_plane(plane).and_then(was);
-                    this.endpoint(was(plane), other, is, || format!("route {name} on {plane}"));
+                    let place = || at(&["routes", name.as_str(), "upstream"]);
+                    this.endpoint(was(plane), other, is, || {
+                        format!("{}route {name} on {plane}", place())
+                    });
                 }
             }
         }
@@ -114,16 +119,19 @@ impl Changed {
                 let was = |plane: &PlaneName| Some(&before?.targets.get(plane)?.endpoint);
                 for (plane, target) in &settings.targets {
                     let other = old.other_plane(plane).and_then(was);
-                    let user = || format!("service {name} on {plane}");
+                    let place = || at(&["services", name.as_str(), "endpoints"]);
+                    let user = || format!("{}service {name} on {plane}", place());
                     this.endpoint(was(plane), other, &target.endpoint, user);
                 }
             }
         }
         let names = old.zones.values().flat_map(|zone| &zone.names);
         let names: BTreeMap<_, _> = names.map(|it| (&it.name, it)).collect();
-        for is in new.zones.values().flat_map(|zone| &zone.names) {
-            if let Some(was) = names.get(&is.name) {
-                this.dns_name(was, is, new);
+        for (origin, zone) in &new.zones {
+            for is in &zone.names {
+                if let Some(was) = names.get(&is.name) {
+                    this.dns_name(was, is, new, &at(&["zones", origin, "names", &is.name]));
+                }
             }
         }
         this
@@ -147,11 +155,11 @@ impl Changed {
     }
 
     /// Notes the addresses and aliases that a DNS name gains on each plane.
-    fn dns_name(&mut self, was: &ZoneName, is: &ZoneName, cluster: &Cluster) {
+    fn dns_name(&mut self, was: &ZoneName, is: &ZoneName, cluster: &Cluster, place: &str) {
         let [one, two] = cluster.planes.each_ref().map(|plane| &plane.name);
         for (plane, other) in [(one, two), (two, one)] {
             let before = hosts(was, plane);
-            let user = || format!("DNS name {} on {plane}", is.name);
+            let user = || format!("{place}DNS name {} on {plane}", is.name);
             for host in hosts(is, plane).into_iter().filter(|host| !before.contains(host)) {
                 if hosts(was, other).contains(&host) {
                     self.swapped.entry(host).or_insert_with(user);
@@ -225,7 +233,8 @@ mod tests {
     }
 
     fn doubts_of(old: &Cluster, new: &Cluster) -> Doubts {
-        crate::block_on(doubts(old, new)).unwrap()
+        let one_file = biplane_config::ClusterText::received("cluster.toml", String::new());
+        crate::block_on(doubts(old, new, &one_file.places())).unwrap()
     }
 
     #[test]

@@ -11,6 +11,8 @@ pub(crate) mod member_text;
 pub(crate) mod new_cluster;
 pub(crate) mod programs;
 mod public_site;
+mod removals;
 pub(crate) mod start_check;
+mod submitted;
 pub(crate) mod tls_files;
 pub(crate) mod toml_values;

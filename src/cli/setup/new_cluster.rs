@@ -3,11 +3,10 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use biplane_config::parse_cluster;
+use biplane_config::ClusterText;
 use biplane_model::{Address, MemberId, MemberName, SiteName};
 use biplane_runtime::clock::Clock;
 
-use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::setup::init::{InitError, InitOptions, InitReport, NewMember, entropy_needed, init};
 use crate::setup::kubernetes::Kubernetes;
@@ -31,7 +30,7 @@ pub struct InitArgs {
     /// Name of the cluster
     #[arg(long, value_name = "NAME", default_value = "biplane")]
     cluster: String,
-    /// Cluster file to use instead of a template. It names the controllers
+    /// Cluster file or directory to use instead of a template. It names the controllers
     #[arg(long, value_name = "FILE", conflicts_with_all = ["members", "sites", "cluster"])]
     cluster_file: Option<PathBuf>,
     /// Lifetime of the controllers' certificates in days. `status` warns before they expire
@@ -119,8 +118,9 @@ fn check_reachable(kubernetes: &Kubernetes, controllers: &[NewMember]) -> Result
 
 /// Builds the options from an existing cluster file, which names the controllers.
 fn of_file(dir: PathBuf, file: &Path, days: u16) -> Result<InitOptions, Failure> {
-    let text = reach::read(file)?;
-    let checked = parse_cluster(&file.display().to_string(), &text)?;
+    let text = ClusterText::read(file)?;
+    let checked = text.parse()?;
+    let text = text.into_text();
     let members = checked.cluster.members.values().map(NewMember::from);
     let members: Vec<NewMember> = members.collect();
     let entropy = entropy(entropy_needed(members.len()));

@@ -8,13 +8,12 @@ use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use biplane_config::{line_of, parse_cluster};
+use biplane_config::{ClusterText, line_of};
 use biplane_io::probe::Programs;
 use biplane_kernel::ledger::Cluster;
 use biplane_model::ProbeKind;
 use biplane_runtime::config::{AgentSettings, NodeSettings};
 
-use crate::client::reach;
 use crate::setup::check_files;
 
 /// A configuration file and its text.
@@ -109,16 +108,13 @@ pub(crate) fn of_node(file: &Path, text: &str, settings: &NodeSettings) -> Vec<S
 fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
     let file = &settings.cluster;
     let name = file.display().to_string();
-    let read = reach::read(file).ok();
-    let Some((text, checked)) = read.and_then(|text| {
-        let checked = parse_cluster(&name, &text).ok()?;
-        Some((text, checked))
-    }) else {
+    let Some((checked, source)) =
+        ClusterText::read(file).ok().and_then(|source| Some((source.parse().ok()?, source)))
+    else {
         return vec![format!(
             "{name} is not valid, so the programs that it names were not checked; `biplane config check {name}` shows the errors"
         )];
     };
-    let source = Source { file, text: &text };
     let mut warnings = Vec::new();
     for (keys, program) in named_by(&checked.cluster) {
         let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
@@ -127,14 +123,10 @@ fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
             format!("this controller may not run {program}: add its directory to `exec` in {node}")
         });
         let found = [obstacle(Path::new(&program)), outside];
-        warnings.extend(found.iter().flatten().map(|why| source.warning_at(&keys, why)));
+        let warning = |why| format!("{}: `{}`: {why}", source.place_of(&keys), keys.join("."));
+        warnings.extend(found.into_iter().flatten().map(warning));
     }
-    warnings.extend(check_files::missing(
-        (file, &text),
-        &checked.cluster,
-        &settings.secrets,
-        &settings.secret_hosts,
-    ));
+    warnings.extend(check_files::missing(&source, &checked.cluster, &settings.secrets, &settings.secret_hosts));
     warnings
 }
 

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
-use biplane_config::Faults;
+use biplane_config::{ClusterText, Faults};
 use biplane_gateway::{AccessLogTarget, Listen, ListenerFiles};
 use biplane_io::agent::{FenceStore, RunningHooks};
 use biplane_kernel::ledger::Cluster;
@@ -278,7 +278,8 @@ pub(crate) fn of_observer(source: &Source<'_>, settings: &ObserverSettings) -> F
         let files = tls_files(ca, certificate, key);
         let mut found = own_certificate(source, &files, tls_files::of_observer(settings));
         let name = file.display();
-        let Some((cluster, text)) = tls_files::cluster_of(file).zip(reach::read(file).ok()) else {
+        let Some((cluster, text)) = tls_files::cluster_of(file).zip(ClusterText::read(file).ok())
+        else {
             let why = format!("{name} is not valid: `biplane config check {name}` shows why");
             found.push(source.warning_at(&["cluster"], &why));
             return found;
@@ -287,12 +288,7 @@ pub(crate) fn of_observer(source: &Source<'_>, settings: &ObserverSettings) -> F
             let why = format!("{name} has no observer `{observer}`: add it, or correct the name");
             found.push(source.warning_at(&["observer"], &why));
         }
-        found.extend(check_files::missing(
-            (file, &text),
-            &cluster,
-            &settings.secrets,
-            &settings.secret_hosts,
-        ));
+        found.extend(check_files::missing(&text, &cluster, &settings.secrets, &settings.secret_hosts));
         found.extend(check_endings(source, &cluster));
         found
     })

@@ -6,13 +6,11 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use biplane_config::parse_cluster;
+use biplane_config::ClusterText;
 use biplane_kernel::ledger::Cluster;
 use biplane_net::identity::{OwnCertificate, TlsFiles, Trust, member_server_name, observer_name};
 use biplane_runtime::clock::Clock;
 use biplane_runtime::config::{NodeSettings, ObserverSettings};
-
-use crate::client::reach;
 
 /// Returns the first fault in the files of a controller.
 pub(crate) fn of_node(node: &NodeSettings) -> Option<String> {
@@ -37,7 +35,7 @@ pub(crate) fn of_ca(ca: &Path) -> Option<String> {
 
 /// Reads a cluster file, if it is valid.
 pub(crate) fn cluster_of(file: &Path) -> Option<Cluster> {
-    Some(parse_cluster("cluster.toml", &reach::read(file).ok()?).ok()?.cluster)
+    Some(ClusterText::read(file).ok()?.parse().ok()?.cluster)
 }
 
 fn is_forbidden(file: &Path) -> bool {

@@ -7,7 +7,7 @@ mod findings;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use biplane_config::{Checked, parse_cluster};
+use biplane_config::{Checked, ClusterText};
 use biplane_sim::adopt::{Adopted, adopt};
 use biplane_sim::campaign::{Options, spread};
 use biplane_sim::trial::{Examiner, Trial};
@@ -15,7 +15,6 @@ use biplane_sim::trial::{Examiner, Trial};
 use super::drawn::TraceOptions;
 use super::search::{self, SEEDS};
 use super::{SimulateArgs, TrialArg};
-use crate::client::reach;
 use crate::exit::{Exit, Failure};
 use crate::{eprint_line, print, print_json};
 
@@ -28,8 +27,7 @@ pub(super) fn run(
     traced: &TraceOptions,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let text = reach::read(file)?;
-    let Checked { cluster, warnings, .. } = parse_cluster(&file.display().to_string(), &text)?;
+    let Checked { cluster, warnings, .. } = ClusterText::read(file)?.parse()?;
     let adopted = adopt(&cluster);
     if let (Some(trial), true) = (args.trial, args.story) {
         return story(args, trial.into(), &adopted);

@@ -49,6 +49,7 @@ use self::servers::Servers;
 use super::fault::Faults;
 use super::host::endpoint;
 use super::limits;
+use super::origins::Origins;
 use super::reader::{Placed, Reader, Section};
 use super::renamed::{CONTROLLERS, PEER};
 use super::taken::ListenAddresses;
@@ -68,7 +69,16 @@ pub struct Checked {
 
 /// Parses a cluster file. `file` names it in errors.
 pub fn parse_cluster(file: &str, text: &str) -> Result<Checked, Faults> {
-    let ((cluster, uncovered), idle) = Reader::read_all(file, text, |top| {
+    parse_with_origins(file, text, &Origins::default())
+}
+
+/// Like [`parse_cluster`], for a text that may be joined from several files.
+pub(crate) fn parse_with_origins(
+    file: &str,
+    text: &str,
+    origins: &Origins,
+) -> Result<Checked, Faults> {
+    let ((cluster, uncovered), idle) = Reader::read_all(file, text, origins, |top| {
         across::check_text(top, text);
         read_cluster(top)
     })?;
@@ -201,19 +211,19 @@ fn named_sections_or<'a, N: Ord>(
 
 /// The controller ids seen so far, each with a description of its owner and its line.
 #[derive(Default)]
-struct Ids(BTreeMap<MemberId, (String, usize)>);
+struct Ids(BTreeMap<MemberId, (String, String)>);
 
 impl Ids {
     /// Registers an id. If it is already in use, records an error and returns `false`.
     fn take(&mut self, section: &Section<'_>, id: MemberId, owner: String) -> bool {
         let place = section.place_of("id");
         if let Some((other, line)) = self.0.get(&id) {
-            let what = format!("{id} is the id of {other} too (line {line})");
+            let what = format!("{id} is the id of {other} too ({line})");
             let write = "give each controller and each observer its own id";
             section.fault(&place, "id", what, write);
             return false;
         }
-        self.0.insert(id, (owner, section.line_of(&place)));
+        self.0.insert(id, (owner, section.named_line(&place)));
         true
     }
 }

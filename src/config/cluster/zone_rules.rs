@@ -152,14 +152,14 @@ impl<'a> ZoneIndex<'a> {
         if matches!(data, FixedData::Cname(_))
             && let Some(other) = others.next()
         {
-            let line = top.line_of(&other.place);
+            let line = top.named_line(&other.place);
             let has = match &other.has {
                 EntryKind::Records { data, .. } => format!("has `{}`", data.kind()),
                 EntryKind::Route(_) => "follows a group".to_owned(),
                 EntryKind::Server | EntryKind::Faulty => "is defined".to_owned(),
             };
             let what = format!(
-                "a CNAME allows no other record at its name (RFC 1034, section 3.6.2), and `{}` {has} in line {line}",
+                "a CNAME allows no other record at its name (RFC 1034, section 3.6.2), and `{}` {has} in {line}",
                 entry.name
             );
             return wrong(

@@ -1,6 +1,6 @@
 //! Watches this controller's cluster file. A changed file is read only to report whether it differs
 //! from the active configuration. After a configuration change through the log, the controller
-//! rewrites the file, unless an operator has edited it meanwhile.
+//! rewrites the file, unless an operator has edited it meanwhile. A directory is never written.
 
 use std::fs::{self};
 use std::io::{self};
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use biplane_config::{parse_cluster, text_of};
+use biplane_config::{ClusterText, Directory};
 use biplane_files::{Draft, PRIVATE};
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::{Cluster, Ledger};
@@ -19,8 +19,8 @@ use crate::node::inbox::Inbox;
 
 type Views = watch::Receiver<Option<Arc<View>>>;
 
-/// A file's modification time and size.
-type FileVersion = Option<(SystemTime, u64)>;
+/// The modification time and size of a file, or of a directory and each of its files.
+type FileVersion = Vec<(SystemTime, u64)>;
 
 /// The watcher's evidence about whether the file was modified after the last configuration change.
 #[derive(Clone, Copy)]
@@ -46,7 +46,7 @@ enum ClusterFileCheck {
 pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
     let mut turn = tokio::time::interval(CLUSTER_FILE_EVERY);
     turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut last = (file_version(&file).await, 0);
+    let mut last = (polled(&file).await, 0);
     loop {
         turn.tick().await;
         // Without a quorum, this controller's configuration may be stale.
@@ -56,12 +56,12 @@ pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
             view.in_quorum && !view.ledger.members().retired.contains_key(&view.member)
         });
         let Some(ledger) = in_touch.map(|view| Arc::clone(&view.ledger)) else { continue };
-        let now = (file_version(&file).await, ledger.config_version());
+        let now = (polled(&file).await, ledger.config_version());
         if now == last {
             continue;
         }
         let edited = last.1 == now.1;
-        last = now;
+        last.clone_from(&now);
         let path = file.clone();
         let own = views.borrow().as_ref().and_then(|view| view.cards.get(&view.member).copied());
         let seen = Seen { edited, clock_ms: own.map_or(0, |own| own.clock_ms) };
@@ -79,7 +79,7 @@ pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
                     "{shown} was updated to configuration {version}, which is now in force"
                 );
                 // Read the new file on the next tick.
-                last.0 = None;
+                last.0.clear();
             }
             Ok(Ok(ClusterFileCheck::Behind(in_force, why))) => {
                 tracing::info!(
@@ -95,25 +95,34 @@ pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
     }
 }
 
-async fn file_version(file: &Path) -> FileVersion {
-    let found = tokio::fs::metadata(file).await.ok()?;
-    Some((found.modified().ok()?, found.len()))
+async fn polled(file: &Path) -> FileVersion {
+    let file = file.to_owned();
+    tokio::task::spawn_blocking(move || file_version(&file)).await.unwrap_or_default()
+}
+
+fn file_version(file: &Path) -> FileVersion {
+    let inside =
+        if file.is_dir() { Directory::files(file).unwrap_or_default() } else { Vec::new() };
+    let all = inside.iter().map(PathBuf::as_path).chain([file]);
+    let found = all.filter_map(|file| fs::metadata(file).ok());
+    found.filter_map(|found| Some((found.modified().ok()?, found.len()))).collect()
 }
 
 fn check_and_update(file: &Path, ledger: &Ledger, seen: Seen) -> Result<ClusterFileCheck, String> {
-    let name = file.display().to_string();
-    let bytes = fs::read(file).map_err(|error| error.to_string())?;
-    let text = text_of(&name, bytes).map_err(|faults| faults.to_string())?;
-    let read = |text: &str| {
-        let checked = parse_cluster(&name, text).map_err(|faults| faults.to_string())?;
+    let own = ClusterText::read(file).map_err(|error| error.to_string())?;
+    let read = |text: &ClusterText| {
+        let checked = text.parse().map_err(|faults| faults.to_string())?;
         Ok::<_, String>(Arc::new(checked.cluster))
     };
-    let Some(newer) = newer(file, &text, ledger, seen) else {
-        return read(&text).map(ClusterFileCheck::Parsed);
+    let Some(newer) = newer(file, own.text(), ledger, seen) else {
+        return read(&own).map(ClusterFileCheck::Parsed);
     };
     match replace(file, newer) {
         Ok(()) => Ok(ClusterFileCheck::Written(ledger.config_version())),
-        Err(error) => Ok(ClusterFileCheck::Behind(read(newer)?, error.to_string())),
+        Err(error) => {
+            let in_force = read(&ClusterText::of_file(file, newer.to_owned()))?;
+            Ok(ClusterFileCheck::Behind(in_force, error.to_string()))
+        }
     }
 }
 
@@ -123,7 +132,7 @@ fn newer<'a>(file: &Path, text: &str, ledger: &'a Ledger, seen: Seen) -> Option<
     let kept = ledger.configs();
     let in_force = kept.get(&ledger.config_version())?;
     let earlier = kept.range(..ledger.config_version()).any(|(_, earlier)| earlier.text == text);
-    let changed = fs::metadata(file).and_then(|found| found.modified()).ok()?;
+    let (changed, _) = file_version(file).into_iter().max()?;
     let changed = changed.duration_since(UNIX_EPOCH).ok()?.as_millis();
     let untouched =
         !seen.edited && changed < u128::from(in_force.at.0.saturating_add_signed(seen.clock_ms));
@@ -132,6 +141,9 @@ fn newer<'a>(file: &Path, text: &str, ledger: &'a Ledger, seen: Seen) -> Option<
 
 /// Replaces the file atomically, preserving its owner and mode.
 fn replace(file: &Path, text: &str) -> io::Result<()> {
+    if file.is_dir() {
+        return Err(io::ErrorKind::IsADirectory.into());
+    }
     let file = fs::canonicalize(file)?;
     let next = file.with_extension(format!("new-{}", std::process::id()));
     let draft = Draft::create(&next, PRIVATE)?;

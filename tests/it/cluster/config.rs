@@ -1,5 +1,6 @@
 //! Tests changing and rolling back the configuration of a running cluster.
 
+mod directory;
 mod mistakes;
 
 use std::path::Path;
