@@ -105,6 +105,14 @@ impl Places<'_> {
     /// Returns `FILE:LINE` for a key path. For a key that is not written, returns that of its table,
     /// unless several files may share this table.
     pub fn of(&self, keys: &[&str]) -> Option<String> {
+        self.of_written(keys).or_else(|| match keys {
+            // A database implies a group and a service of its name.
+            ["groups" | "services", name, ..] => self.of_written(&["databases", name]),
+            _ => None,
+        })
+    }
+
+    fn of_written(&self, keys: &[&str]) -> Option<String> {
         let (mut table, mut found) = (Some(&self.top), None);
         for depth in 1..=keys.len() {
             let Some((key, value)) = table.and_then(|table| {

@@ -10,7 +10,7 @@ use biplane_kernel::ledger::{Cluster, key_as_written};
 const FORMS: [(&str, &[&str]); 22] = [
     ("group $1", &["groups", "$1"]),
     ("service $1", &["services", "$1"]),
-    ("database $1", &["databases", "$1"]),
+    ("database $1 of group $2", &["databases", "$1"]),
     ("route $1", &["routes", "$1"]),
     ("zone $1", &["zones", "$1"]),
     ("DNS name $1", &["names", "$1"]),
@@ -48,6 +48,10 @@ impl Subject {
                     (wanted, word) if wanted == word => {}
                     _ => return None,
                 }
+            }
+            // The name of a whole thing ends its sentence, or comes before a colon.
+            if key.len() == 2 && words.next().is_some_and(|word| !word.is_empty()) {
+                return None;
             }
             let filled = key.iter().map(|part| match *part {
                 "$1" => names[0],
@@ -94,7 +98,7 @@ impl Subject {
         for (group, settings) in &active.groups {
             let has = match table {
                 "services" | "databases" => {
-                    settings.services.iter().chain(&settings.shared).any(|it| it.as_str() == name)
+                    settings.services.iter().any(|it| it.as_str() == name)
                         || settings.database.as_ref().is_some_and(|it| it.name.as_str() == name)
                 }
                 "routes" => active.routes.get(name).is_some_and(|route| route.group == *group),

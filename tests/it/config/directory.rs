@@ -105,6 +105,11 @@ fn errors_and_warnings_name_their_file_and_line() {
     teams.run("config check teams/pay.toml --strict", 1, &[warning]);
     teams.run("config check teams/shop.toml --strict", 0, &[]);
 
+    let database =
+        "engine = \"mysql\"\nendpoints = { east = \"192.0.2.1:1\", west = \"192.0.2.2:1\" }";
+    teams.write("db.toml", format!("[databases.db]\n{database}\nmax_loss = \"1s\""));
+    teams.run("config check teams/db.toml", 0, &["note: teams/db.toml:1: groups.db: "]);
+
     teams.write("shop.toml", team("shop") + "mode = \"on\"\n");
     teams.run(
         "config check teams",
