@@ -107,7 +107,7 @@ fn errors_and_warnings_name_their_file_and_line() {
 
     let database =
         "engine = \"mysql\"\nendpoints = { east = \"192.0.2.1:1\", west = \"192.0.2.2:1\" }";
-    teams.write("db.toml", format!("[databases.db]\n{database}\nmax_loss = \"1s\""));
+    teams.write("db.toml", format!("[databases.db]\n{database}\nmax_loss = \"10s\""));
     teams.run("config check teams/db.toml", 0, &["note: teams/db.toml:1: groups.db: "]);
 
     teams.write("shop.toml", team("shop") + "mode = \"on\"\n");

@@ -30,6 +30,7 @@ webhook = "http://127.0.0.1:1/"
 at_most = 1
 of = ["blog", "shop"]
 on = "west"
+yields = ["blog"]
 "#;
 
 /// Returns `BLOG` with the endpoints of a service that runs.
