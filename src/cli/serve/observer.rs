@@ -23,7 +23,8 @@ pub(crate) fn run(args: &ObserverArgs) -> Result<Exit, Failure> {
     let settings = parse_observer(&args.file, &text)?;
     start_log(&settings.log)?;
     let (cluster, text) = read_cluster(&settings.cluster)?;
-    for warning in check_files::missing(&text, &cluster, &settings.secrets, &settings.secret_hosts) {
+    for warning in check_files::missing(&text, &cluster, &settings.secrets, &settings.secret_hosts)
+    {
         tracing::warn!("{warning}");
     }
     on_runtime(async {

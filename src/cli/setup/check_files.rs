@@ -72,7 +72,12 @@ fn named_by(cluster: &Cluster) -> Vec<ReferencedFile> {
 
 /// Returns a warning, with its line in the cluster file, for each file that this node cannot read
 /// or may not send. `secrets` lists the directories whose files it may send to `hosts`.
-pub(crate) fn missing(source: &ClusterText, cluster: &Cluster, secrets: &[PathBuf], hosts: &SecretHosts) -> Vec<String> {
+pub(crate) fn missing(
+    source: &ClusterText,
+    cluster: &Cluster,
+    secrets: &[PathBuf],
+    hosts: &SecretHosts,
+) -> Vec<String> {
     let describe = |named: ReferencedFile| {
         let why = obstacle(&named, secrets).or_else(|| unlisted(&named, hosts))?;
         let keys: Vec<&str> = named.keys.iter().map(String::as_str).collect();

@@ -126,7 +126,12 @@ fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
         let warning = |why| format!("{}: `{}`: {why}", source.place_of(&keys), keys.join("."));
         warnings.extend(found.into_iter().flatten().map(warning));
     }
-    warnings.extend(check_files::missing(&source, &checked.cluster, &settings.secrets, &settings.secret_hosts));
+    warnings.extend(check_files::missing(
+        &source,
+        &checked.cluster,
+        &settings.secrets,
+        &settings.secret_hosts,
+    ));
     warnings
 }
 

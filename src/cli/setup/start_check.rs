@@ -288,7 +288,12 @@ pub(crate) fn of_observer(source: &Source<'_>, settings: &ObserverSettings) -> F
             let why = format!("{name} has no observer `{observer}`: add it, or correct the name");
             found.push(source.warning_at(&["observer"], &why));
         }
-        found.extend(check_files::missing(&text, &cluster, &settings.secrets, &settings.secret_hosts));
+        found.extend(check_files::missing(
+            &text,
+            &cluster,
+            &settings.secrets,
+            &settings.secret_hosts,
+        ));
         found.extend(check_endings(source, &cluster));
         found
     })

@@ -68,9 +68,8 @@ export function approve(ask) {
 
 /** Approves the failovers that the cluster has requested for a team. Other requests need a look of their own. */
 export function approveAll(team) {
-  const { asks, counts } = live.overview;
-  const failovers = asks.map(it => it.ask).filter(it => !it.certifies && !it.proposed_by && !it.steps);
-  const words = `${failovers.length === counts.asks ? "all " : ""}${count(failovers.length, "group")}`;
+  const failovers = live.overview.asks.map(it => it.ask).filter(it => !it.certifies && !it.proposed_by && !it.steps);
+  const words = count(failovers.length, "group");
   return failovers.length > 1 && {
     groups: failovers.map(it => it.group), verb: `Fail over ${words}`, main: true, title: `Fail over ${words} of team ${team}?`,
     effects: [

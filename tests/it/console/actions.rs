@@ -198,11 +198,11 @@ fn team_sees_its_own_requests_among_many_and_approves_them_together() {
     page.shows("All 2 groups of team docs are healthy");
     world.kill_plane(EAST);
     page.shows("2 decisions are waiting for an answer");
-    page.is_accessible("the requests of a team");
     page.picture("console-team");
-    page.press("Fail over all 2 groups…");
+    page.is_accessible("the requests of a team");
+    page.press("Fail over 2 groups…");
     page.shows("biplane approve --team docs");
-    page.press("Fail over all 2 groups");
+    page.press("Fail over 2 groups");
     until(LIMIT, || {
         let planes = ["help", "wiki"]
             .map(|it| world.api().get(&format!("/v1/groups/{it}")).map(|it| it["plane"] == "west"));
