@@ -113,6 +113,9 @@ impl Scope<'_> {
             }
 
             Action::Freeze { groups, .. } if groups.is_empty() => self.all(),
+            Action::Freeze { groups, on: true, .. } => {
+                groups.iter().try_for_each(|it| self.with_followers(it, "be held with it"))
+            }
             Action::Freeze { groups, .. } => self.groups(groups),
             Action::Certify { group, .. }
             | Action::Rejoin { group, .. }
@@ -142,16 +145,13 @@ impl Scope<'_> {
 
     /// A move takes the group's followers along, and an overridden rule stops protecting its groups.
     fn moves(&self, group: &GroupName, overrides: &BTreeSet<RuleName>) -> Result<(), Problem> {
-        self.group(group)?;
-        let is_other = |it: &&GroupName| !self.principal.reaches(it);
         // In an outage the followers need the move too, and their owners may be asleep.
-        if let Some(other) = self.ledger.followers_of(group).find(is_other)
-            && !self.ledger.has_outage(group)
-        {
-            return Err(
-                self.refusal(&format!("group `{other}` follows `{group}`, and would move with it"))
-            );
+        if self.ledger.has_outage(group) {
+            self.group(group)?;
+        } else {
+            self.with_followers(group, "move with it")?;
         }
+        let is_other = |it: &&GroupName| !self.principal.reaches(it);
         let rules = self.ledger.config().into_iter().flat_map(|config| &config.rules);
         for (name, rule) in rules.filter(|(name, _)| overrides.contains(*name)) {
             if let Some(other) =
@@ -161,6 +161,14 @@ impl Scope<'_> {
             }
         }
         Ok(())
+    }
+
+    fn with_followers(&self, group: &GroupName, effect: &str) -> Result<(), Problem> {
+        self.group(group)?;
+        let other = self.ledger.followers_of(group).find(|it| !self.principal.reaches(it));
+        other.map_or(Ok(()), |other| {
+            Err(self.refusal(&format!("group `{other}` follows `{group}`, and would {effect}")))
+        })
     }
 
     /// The approver of a proposed switchover needs the same rights as its author.

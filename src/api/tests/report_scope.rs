@@ -116,9 +116,11 @@ async fn reports_keep_only_groups_of_token() {
             assert_eq!(send(&server, token, "POST", "/v1/hints", &hint).await.status, 204);
         }
         let expected: GatewayReport = serde_json::from_value(report("gw", kept)).unwrap();
+        let credential = PrincipalName::new(token.trim_end_matches("-token")).ok();
+        let expected = GatewayReport { credential: credential.clone(), ..expected };
         assert_eq!(*node.reports.lock().unwrap(), [expected]);
         let expected: CarrierReport = serde_json::from_value(path_report("gw", kept)).unwrap();
-        assert_eq!(*node.paths.lock().unwrap(), [expected]);
+        assert_eq!(*node.paths.lock().unwrap(), [CarrierReport { credential, ..expected }]);
         let hints = node.hints.lock().unwrap();
         assert_eq!(hints.iter().map(|hint| hint.route.as_str()).collect::<Vec<_>>(), kept);
     }

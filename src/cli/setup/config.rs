@@ -368,8 +368,8 @@ fn done(body: &ConfiguredBody, before: bool) -> String {
         return format!("configuration {version} is already active: nothing has changed\n");
     }
     paragraph(&format!(
-        "configuration {version} is active. Each controller writes it to its cluster.toml, if it may and the file was not \
-         edited"
+        "configuration {version} is active. Each controller that reads a single file writes it there, if it may and the \
+         file was not edited"
     ))
 }
 

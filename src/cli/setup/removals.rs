@@ -7,7 +7,7 @@ use biplane_config::keys_of;
 use biplane_kernel::ledger::{Cluster, key_as_written};
 
 /// How the sentences begin, each with the key of what is removed. `$1` and `$2` stand for names.
-const FORMS: [(&str, &[&str]); 22] = [
+const FORMS: [(&str, &[&str]); 24] = [
     ("group $1", &["groups", "$1"]),
     ("service $1", &["services", "$1"]),
     ("database $1 of group $2", &["databases", "$1"]),
@@ -26,6 +26,8 @@ const FORMS: [(&str, &[&str]); 22] = [
     ("the automatic failover of group $1", &["groups", "$1", "mode"]),
     ("the rule that group $1 stays", &["groups", "$1", "follows"]),
     ("the two-person rule of group $1", &["groups", "$1", "two_persons"]),
+    ("the ownership of group $1", &["groups", "$1", "team"]),
+    ("the pages of receiver $1", &["notify", "$1", "severity"]),
     ("the drill requirement of group $1", &["groups", "$1", "drill_requirement"]),
     ("the limit on what database $1 loses", &["databases", "$1", "max_loss"]),
     ("the approval before an old primary of database $1", &["databases", "$1", "rejoin"]),

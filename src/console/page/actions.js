@@ -79,7 +79,9 @@ export function approveAll(team) {
     run: async ({ reason }) => {
       const sent = await Promise.allSettled(failovers.map(it => send({ path: `/v1/asks/${it.id}/approve`, body: { reason } })));
       const failed = failovers.filter((_, at) => sent[at].reason).map(it => it.group);
-      if (failed.length > 0) throw new Error(`Not known to be approved: ${failed.join(", ")}. ${sent.find(it => it.reason).reason.message}`);
+      if (failed.length > 0) {
+        throw new Error(`Not known to be approved: ${failed.join(", ")}. ${sent.find(it => it.reason).reason.message}`);
+      }
     },
     command: ({ reason }) => commandLine(["approve"], { team, reason }),
     done: () => "Approved. Biplane checks the other plane again, then moves the groups.",

@@ -159,6 +159,7 @@ fn token_of_a_team_covers_new_groups_and_nothing_of_others() {
     );
 
     docs.says("switch wiki", 1, "group `search` follows `wiki`");
+    docs.says("freeze wiki", 1, "group `search` follows `wiki`");
     docs.says("drill start wiki", 1, "group `search` follows `wiki`");
     docs.says("switch help --override home", 1, "the rule `home` also covers group `shop`");
     docs.says("drill start help --kind controllers", 1, "the leader of the whole cluster");
@@ -191,5 +192,6 @@ fn token_of_a_team_covers_new_groups_and_nothing_of_others() {
             .ok_or_else(String::new)
     });
     docs.says("freeze --team docs --for 1h", 0, "search");
+    docs.says("ready search", 1, "wiki, which it follows, is frozen");
     docs.says("switch wiki", 0, "wiki is on west");
 }

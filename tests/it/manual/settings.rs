@@ -22,6 +22,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("chats", "token =", "node"),
     ("database-hooks", "controllers =", "agent"),
     ("docs/quick-start/database", "controllers =", "agent"),
+    ("docs/SECURITY", "secret_hosts =", "node"),
     ("drivers", "[targets.", "driver"),
     ("drivers-cloud", "[targets.", "driver"),
     ("drivers-dns", "[targets.", "driver"),

@@ -394,6 +394,11 @@ impl<'a> Inspector<'a> {
             facts.rules = ledger.rules_against(group.name, group.standby, true);
         }
         if let Some(leader) = facts.follows {
+            if ledger.groups().get(leader).is_some_and(|it| it.frozen.is_some()) {
+                let text = format!("{leader}, which it follows, is frozen");
+                let advice = "`biplane thaw` of that group allows a failover again";
+                return vec![Finding::no(Policy, text.into(), advice).quiet_if(true)];
+            }
             return vec![Finding::note(Policy, reasons::hold_follows(leader))];
         }
         let mode = facts.mode();

@@ -102,8 +102,7 @@ fn lost_site_pages_each_team_once_with_its_own_groups() {
         .map(|it| format!("ask {it}"));
     assert_eq!(
         raised(&trio, "am"),
-        [&each[..], &["dns-behind a -", "member-lost a -", "site-lost east -"].map(String::from)]
-            .concat()
+        [&each[..], &["member-lost a -", "site-lost east -"].map(String::from)].concat()
     );
     assert!(
         trio.view(2).ledger.alarms_kept().notices.is_empty(),

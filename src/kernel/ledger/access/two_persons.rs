@@ -106,16 +106,19 @@ impl Ledger {
         })
     }
 
-    /// Returns the refusal of a command that would prevent a drill's return. A freeze is accepted, and
-    /// does not stop the return.
+    /// Returns the refusal of an evacuation that would prevent a drill's return.
+    pub(crate) fn against_evacuating_home(&self, plane: &PlaneName) -> Option<RefusalReason> {
+        let mut owed = self.routes().keys().filter_map(|group| self.owed_return(group));
+        // Any new evacuation ends the returns of a site drill.
+        owed.find(|it| it.home == plane || self.site_drill().is_some()).map(OwedReturn::refusal)
+    }
+
+    /// Returns the refusal of another command that would prevent it. A freeze is accepted, and does not
+    /// stop the return.
     pub(crate) fn against_keeping_away(&self, command: &Command) -> Option<RefusalReason> {
         let mut owed = self.routes().keys().filter_map(|group| self.owed_return(group));
         let prevented = match command {
             Command::Drain { plane, on: true, .. } => owed.find(|it| it.home == plane),
-            // A new evacuation also ends the returns of a site drill.
-            Command::Evacuate(it) => {
-                owed.find(|owed| *owed.home == it.plane || self.site_drill().is_some())
-            }
             Command::Intervene(it)
                 if matches!(it.what, Intervention::Abort | Intervention::Pause) =>
             {

@@ -39,7 +39,7 @@ pub(crate) enum Purpose {
 impl Ledger {
     /// Returns all obstacles to evacuating `plane`.
     pub fn against_evacuation(&self, plane: &PlaneName) -> Vec<RefusalReason> {
-        let mut against = Vec::new();
+        let mut against = Vec::from_iter(self.against_evacuating_home(plane));
         if self.ruleset() < DRILLS_SINCE {
             against.push(RefusalReason::NeedsRuleset(DRILLS_SINCE));
         }

@@ -221,7 +221,14 @@ fn dns_entries(zone: &ZoneSettings) -> Vec<String> {
 
 fn ended_receivers(old: &Cluster, new: &Cluster) -> Vec<String> {
     let left = if new.notify.is_empty() { ": no receiver is left to get alarms" } else { "" };
-    gone(&old.notify, &new.notify).map(|(name, _)| format!("receiver {name}{left}")).collect()
+    let removed = gone(&old.notify, &new.notify).map(|(name, _)| format!("receiver {name}{left}"));
+    let pages = |config: &Cluster, name: &biplane_model::NotifyName| {
+        config.notify.get(name).map(|it| it.audience.takes(crate::ledger::Severity::Page))
+    };
+    let silenced = (old.notify.keys())
+        .filter(|name| pages(old, name) == Some(true) && pages(new, name) == Some(false))
+        .map(|name| format!("the pages of receiver {name} (`severity`)"));
+    removed.chain(silenced).collect()
 }
 
 fn ended_safeguards(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Vec<String> {
@@ -254,6 +261,9 @@ fn ended_requirements(change: &Succession<'_>) -> Vec<String> {
         }
         if was.two_persons && !is.two_persons {
             lines.push(format!("the two-person rule of group {name} (`two_persons`)"));
+        }
+        if let Some(team) = was.team.as_ref().filter(|_| was.team != is.team) {
+            lines.push(format!("the ownership of group {name} by team {team} (`team`)"));
         }
         if was.policy.license.is_some() && is.policy.license.is_none() {
             lines.push(format!("the drill requirement of group {name}"));

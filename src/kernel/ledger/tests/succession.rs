@@ -350,6 +350,33 @@ fn two_person_rule_and_drill_requirement_count_as_removals() {
 }
 
 #[test]
+fn change_of_a_team_and_end_of_pages_count_as_removals() {
+    let with = |team: &str, severity| {
+        let mut config = cluster();
+        config.groups.get_mut("shop").unwrap().team = biplane_model::TeamName::new(team).ok();
+        let receiver = crate::ledger::Notify {
+            kind: crate::ledger::NotifyKind::Webhook { url: "http://192.0.2.9/".to_owned() },
+            format: None,
+            timeout: secs(1),
+            alive: None,
+            console: None,
+            site: None,
+            audience: crate::ledger::Audience { severity, ..Default::default() },
+        };
+        config.notify.insert(biplane_model::NotifyName::new("pager").unwrap(), receiver);
+        config
+    };
+    let (old, new) = (with("pay", None), with("pya", Some(crate::ledger::Severity::Ticket)));
+    let mut removals = book_of(RULESET, old.clone()).ledger.effects_of(&old, &new).removals;
+    removals.sort();
+    let wanted = [
+        "the ownership of group shop by team pay (`team`)",
+        "the pages of receiver pager (`severity`)",
+    ];
+    assert_eq!(removals, wanted);
+}
+
+#[test]
 fn end_of_automatic_failover_counts_as_a_removal() {
     let book = book_of(RULESET, cluster());
     let mut lax = cluster();

@@ -103,7 +103,9 @@ fn give(book: &mut TestLedger, number: usize) -> Value {
 fn lead(book: &mut TestLedger) -> bool {
     let mut has_acted = false;
     for name in ["shop", "mail"] {
-        let running = book.last(name).filter(|id| book.state(*id).in_flight());
+        let running = book
+            .last(name)
+            .filter(|id| !book.state(*id).ended() && book.state(*id) != State::Paused);
         let decides =
             book.ledger.decision(&group(name), Evidence::Reports) == Some(Decision::Switch);
         let event = running.map(|id| match book.state(id) {
