@@ -354,19 +354,19 @@ fn change_of_a_team_and_end_of_pages_count_as_removals() {
     let with = |team: &str, severity| {
         let mut config = cluster();
         config.groups.get_mut("shop").unwrap().team = biplane_model::TeamName::new(team).ok();
-        let receiver = crate::ledger::Notify {
-            kind: crate::ledger::NotifyKind::Webhook { url: "http://192.0.2.9/".to_owned() },
+        let receiver = Notify {
+            kind: NotifyKind::Webhook { url: "http://192.0.2.9/".to_owned() },
             format: None,
             timeout: secs(1),
             alive: None,
             console: None,
             site: None,
-            audience: crate::ledger::Audience { severity, ..Default::default() },
+            audience: Audience { severity, ..Default::default() },
         };
-        config.notify.insert(biplane_model::NotifyName::new("pager").unwrap(), receiver);
+        config.notify.insert(NotifyName::new("pager").unwrap(), receiver);
         config
     };
-    let (old, new) = (with("pay", None), with("pya", Some(crate::ledger::Severity::Ticket)));
+    let (old, new) = (with("pay", None), with("pya", Some(Severity::Ticket)));
     let mut removals = book_of(RULESET, old.clone()).ledger.effects_of(&old, &new).removals;
     removals.sort();
     let wanted = [
