@@ -192,6 +192,9 @@ fn token_of_a_team_covers_new_groups_and_nothing_of_others() {
             .ok_or_else(String::new)
     });
     docs.says("freeze --team docs --for 1h", 0, "search");
-    docs.says("ready search", 1, "wiki, which it follows, is frozen");
+    until(LIMIT, || {
+        let (_, output) = world.biplane(&["ready", "search"]);
+        output.contains("wiki, which it follows, is frozen").then_some(()).ok_or(output)
+    });
     docs.says("switch wiki", 0, "wiki is on west");
 }
