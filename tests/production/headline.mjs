@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 
 // Modules of the page add listeners when they load. Nothing is drawn here.
-Object.assign(globalThis, { document: new EventTarget(), addEventListener() {}, matchMedia: () => new EventTarget() });
+Object.assign(globalThis, { window: globalThis, document: new EventTarget(), addEventListener() {}, matchMedia: () => new EventTarget() });
 const { live } = await import(`${process.argv[2]}/live.js`);
 const { headline } = await import(`${process.argv[2]}/headline.js`);
 

@@ -8,7 +8,7 @@ use super::super::hostile::wire::{connect, connect_tls, exchange};
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 
-pub(super) fn metrics(world: &World, node: usize) -> String {
+pub(crate) fn metrics(world: &World, node: usize) -> String {
     let dir = world.cluster_dir();
     let tls = api_client_tls(&dir.join("ca.crt")).unwrap();
     let token = std::fs::read_to_string(dir.join("token")).unwrap();
@@ -38,8 +38,8 @@ fn listed() -> BTreeSet<String> {
     let named = rows.filter_map(|row| row.split('`').next().map(str::to_owned));
     // This cluster does not export the following metrics. They need agents, a packet-filter fence,
     // a database or lag source, a drill, scheduled backups, pull interfaces, zone transfers,
-    // drivers, `http` mode, a standing split, or load for the plane comparison. The tests of those
-    // features check them.
+    // drivers, `http` mode, a standing split, teams, or load for the plane comparison. The tests of
+    // those features check them.
     let others = [
         "biplane_agent_",
         "biplane_backup_",
@@ -58,10 +58,12 @@ fn listed() -> BTreeSet<String> {
         "biplane_gateway_shed",
         "biplane_gateway_request",
         "biplane_gateway_retries",
+        "biplane_group_team",
         "biplane_kernel_gate_",
         "biplane_pull_",
         "biplane_replication_",
         "biplane_split_",
+        "biplane_team_",
         "biplane_trial_",
     ];
     named.filter(|name| !others.iter().any(|of| name.starts_with(of))).collect()

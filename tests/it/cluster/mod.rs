@@ -22,7 +22,7 @@ mod leader;
 mod load;
 mod login;
 mod members;
-mod metrics;
+pub(crate) mod metrics;
 mod mirror;
 mod modes;
 mod observers;

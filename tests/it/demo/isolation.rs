@@ -20,7 +20,7 @@ fn isolation_drill_names_the_page_and_its_server_and_no_user_fails() {
     let status = demo.ended(Duration::from_secs(300));
     let output = demo.said.join("\n");
     assert!(status.success(), "{output}\n{}", super::logs(keep.path()));
-    let summary: Value = serde_json::from_str(&output[output.find("{\n").unwrap()..]).unwrap();
+    let summary: Value = serde_json::from_str(&demo.printed.join("\n")).unwrap();
     let [finding] = summary["findings"].as_array().unwrap().as_slice() else { panic!("{summary}") };
     let finding = finding.as_str().unwrap();
     assert!(

@@ -113,6 +113,14 @@ fn lost_site_pages_each_team_once_and_each_approves_in_one_step() {
         named.sort();
         assert_eq!(pages.insert(path[1..].to_owned(), named), None, "a second page: {page:#}");
     }
+    until(LIMIT, || {
+        let text = crate::cluster::metrics::metrics(&world, 1);
+        let member =
+            format!(r#"biplane_group_team{{group="{}",team="pay"}} 1"#, groups_of("pay")[0]);
+        let has_both = text.contains(&member)
+            && text.contains(r#"biplane_team_alarms{team="pay",kind="ask"} 5"#);
+        has_both.then_some(()).ok_or(text)
+    });
     let mut moved = BTreeSet::new();
     for team in TEAMS {
         assert_eq!(pages[team], groups_of(team));

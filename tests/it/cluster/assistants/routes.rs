@@ -61,6 +61,8 @@ fn viewer_changes_nothing_and_proposer_only_requests_approval() {
     // token has.
     let changing =
         ROUTES.iter().filter(|row| row.method != "GET" && !row.path.starts_with("/v1/log"));
+    let config = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
+    let config = format!(r#""text":{},"#, json!(config));
     let mut dry_runs = Vec::new();
     for (node, row) in (0..3).cycle().zip(changing) {
         let name = if row.path.starts_with("/v1/planes") { "east" } else { "shop" };
@@ -69,6 +71,7 @@ fn viewer_changes_nothing_and_proposer_only_requests_approval() {
         let of_group = ["/v1/drills", "/v1/shifts"].contains(&row.path);
         let required = match row.path {
             "/v1/site-drills" => r#""kind":"site","#,
+            "/v1/config" => config.as_str(),
             _ if of_group => r#""group":"shop","#,
             _ => "",
         };
@@ -102,7 +105,8 @@ fn viewer_changes_nothing_and_proposer_only_requests_approval() {
             }
         }
     }
-    let expected = [
+    let mut expected = [
+        "/v1/config",
         SWITCH,
         PROPOSE,
         "/v1/drills",
@@ -110,6 +114,8 @@ fn viewer_changes_nothing_and_proposer_only_requests_approval() {
         "/v1/planes/{name}/evacuate",
         "/v1/shifts",
     ];
+    dry_runs.sort_unstable();
+    expected.sort_unstable();
     assert_eq!(dry_runs, expected.map(|path| [path; 2]).concat());
 
     // Once this command appears, the audit log is complete up to it.
