@@ -4,7 +4,8 @@
 import { readFileSync } from "node:fs";
 
 // Modules of the page add listeners when they load. Nothing is drawn here.
-Object.assign(globalThis, { window: globalThis, document: new EventTarget(), addEventListener() {}, matchMedia: () => new EventTarget() });
+Object.assign(globalThis, { document: new EventTarget(), addEventListener() {}, matchMedia: () => new EventTarget() });
+Object.assign(globalThis, { window: globalThis, location: { hash: "" } });
 const { live } = await import(`${process.argv[2]}/live.js`);
 const { headline } = await import(`${process.argv[2]}/headline.js`);
 
