@@ -79,7 +79,7 @@ impl Scope<'_> {
         let ledger = self.ledger;
         match action {
             Action::Read | Action::Look | Action::Explain(_) => Ok(()),
-            // Everybody may end their own logins.
+            // A limit does not keep a person from ending their own logins.
             Action::Token { name, change: TokenChange::Revoke {} }
                 if *name == self.principal.name =>
             {

@@ -64,7 +64,7 @@ impl Team {
     }
 }
 
-/// What a command has done with one of a team's groups, requests or alarms.
+/// The result of a command for one of a team's groups, requests or alarms.
 #[derive(Debug, Serialize)]
 pub(crate) struct ItemResult {
     /// The group, or the subject of an alarm without one.

@@ -32,7 +32,7 @@ struct Piece {
     /// The numbers of its first and last line in the file.
     first: usize,
     last: usize,
-    /// What was put before each of its keys.
+    /// The text that joining put before each of its keys.
     prefix: String,
 }
 
@@ -41,7 +41,7 @@ struct Piece {
 pub(crate) struct Origin<'a> {
     pub(crate) file: &'a str,
     pub(crate) line: usize,
-    /// What the joined text may have at the start of the line, and the file does not.
+    /// The prefix that the line may have in the joined text, but not in the file.
     pub(crate) prefix: &'a str,
 }
 

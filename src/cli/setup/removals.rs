@@ -6,7 +6,7 @@
 use biplane_config::keys_of;
 use biplane_kernel::ledger::{Cluster, key_as_written};
 
-/// How the sentences begin, each with the key of what is removed. `$1` and `$2` stand for names.
+/// How the sentences begin, each with the key of what is removed. `$1` and `$2` match names.
 const FORMS: [(&str, &[&str]); 24] = [
     ("group $1", &["groups", "$1"]),
     ("service $1", &["services", "$1"]),

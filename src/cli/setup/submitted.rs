@@ -18,7 +18,7 @@ pub(super) struct Submitted {
 
 impl Submitted {
     /// Reads and validates a configuration, and prints its warnings. For a dry run, the file of a team
-    /// stands for its directory.
+    /// is read with the rest of its directory.
     pub(super) fn read(path: &Path, dry_run: bool) -> Result<Self, Failure> {
         let mut source = ClusterText::read(path)?;
         let mut parsed = source.parse();

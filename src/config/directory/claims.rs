@@ -42,7 +42,7 @@ pub(crate) fn is_shared(path: &[&str]) -> bool {
     }
 }
 
-/// What the top-level keys of a TOML file say about its kind.
+/// The kind of a TOML file, judged by its top-level keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contents {
     /// It names a cluster or its planes: a whole cluster file, or the head of a directory.
@@ -81,7 +81,7 @@ enum Use {
     Adds,
     /// It defines the value, or the settings of a zone.
     Defines,
-    /// It writes a shared table or list as one value, which TOML allows nobody to extend.
+    /// It writes a shared table or list as one value, which other files cannot extend.
     Closes,
 }
 
@@ -131,7 +131,7 @@ pub(super) fn names(part: &Part) -> Vec<String> {
         .collect()
 }
 
-/// What keeps one file from being joined.
+/// The faults that keep one file from being joined.
 #[derive(Debug, Default)]
 pub(super) struct Review {
     pub(super) faults: Vec<Fault>,
@@ -184,7 +184,7 @@ fn place(dir: &Path, part: &Part, claim: &Claim) -> String {
     format!("{}:{}", dir.join(&part.name).display(), 1 + breaks.count())
 }
 
-/// Describes that `own` cannot stand beside `other`, which is at `there`.
+/// Returns the error for a conflict of `own` with `other`, which is written at `there`.
 fn conflict(own: &Claim, other: &Claim, there: &str) -> Fault {
     let path = own.path.iter().map(|key| key_as_written(key)).collect::<Vec<_>>().join(".");
     let header = if path == SHARED_LIST { format!("[[{path}]]") } else { format!("[{path}]") };

@@ -61,7 +61,7 @@ fn joined_with(parts: &[&Part], dissolves: impl Fn(&str) -> bool) -> String {
     joined
 }
 
-/// What a line begins.
+/// The TOML item that begins on a line.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Line<'a> {
     /// A table, with the text between its outer brackets.
