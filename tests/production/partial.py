@@ -85,12 +85,17 @@ def standby_faults(name, outage):
 def install(deployment):
     """Replaces the API with one that takes faults, and returns a crowd of users that it serves."""
     script = Path(__file__).with_name("faulty_shop.py").read_text()
+    # A slow restart is an outage. Its failover would put the first strike into a cooldown.
+    deployment.biplane("freeze app")
     for plane in PLANES:
         set_faults(deployment, plane)
         Path(f"/proc/{deployment.init_of(plane)}/root/srv/shop/faulty_shop.py").write_text(script)
         deployment.on(plane, r"sed -i 's|location / {|location /pages/ { proxy_pass http://127.0.0.1:8081; }\n&|' /etc/nginx/conf.d/shop.conf")
         deployment.on(plane, "sed -i s/api.py/faulty_shop.py/ /srv/shop/shop-api.service; systemctl daemon-reload")
         deployment.on(plane, "systemctl reload nginx; systemctl restart shop-api")
+    time.sleep(3)
+    until("the outage of the restart to end", lambda: all(it.get("end") for it in deployment.get("/v1/outages")), seconds=60)
+    deployment.biplane("thaw app")
     deployment.settle()
     return Crowd(deployment.dir / "web-ca.crt")
 
@@ -125,6 +130,11 @@ def planes_of(requests):
     return {it.plane for it in requests if it.is_write and it.plane}
 
 
+def reported_failures(deployment):
+    """Sums over all outages, because failures that follow one within 15 s continue its record."""
+    return sum(it.get("users", {}).get("failed", 0) for it in deployment.get("/v1/outages"))
+
+
 def strike(deployment, crowd, name):
     """Returns whether users ended on the better plane, an alarm opened in time, and the report has the users' count."""
     outage = OUTAGES[name.split("/")[0]]
@@ -140,7 +150,7 @@ def strike(deployment, crowd, name):
     # If one plane fails less than half as often, it is the better one.
     acceptable = {plane for plane in PLANES if shares[plane] <= 2 * shares[OTHER[plane]]}
     alarm_limit = 120 if outage.rate == NIGHT_RATE else 30
-    old_outages = {it["id"] for it in deployment.get("/v1/outages")}
+    reported_before = reported_failures(deployment)
     last_event = deployment.get("/v1/events?limit=1")["events"][-1]["id"]
     set_faults(deployment, OTHER[home], *standby)
     set_faults(deployment, home, outage.fault)
@@ -165,8 +175,7 @@ def strike(deployment, crowd, name):
     until("the outage to end", lambda: not any(it.get("users_failing") for it in deployment.get("/v1/overview")["groups"]), seconds=90, every=1)
     time.sleep(3)
     own = sum(it.has_failed for it in crowd.between(began))
-    outages = [it for it in deployment.get("/v1/outages") if it["id"] not in old_outages]
-    reported = sum(it.get("users", {}).get("failed", 0) for it in outages)
+    reported = reported_failures(deployment) - reported_before
     violations = [
         *[f"users ended on {active}; the planes fail {shares} %"] * (active not in acceptable),
         *[f"`status` has {active}, and users got {last_planes}"] * bool(last_planes - {active}),
