@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use biplane_api::client::{ANY, ApiResponse};
 use biplane_api::{AcceptedBody, SwitchBody};
-use biplane_kernel::controller::SwitchoverRecord;
+use biplane_kernel::controller::{Readiness, SwitchoverRecord};
 use biplane_kernel::switchover::{Kind, State};
 use biplane_model::bits::hex;
 use biplane_model::{PlaneName, whole_ms};
@@ -104,8 +104,27 @@ pub(super) trait Scenario: Sized {
         self.reach().client.get_json(&path).await.map_err(|error| error.to_string())
     }
 
-    /// Switches the group to the plane `to` as an operator would, and waits until that is done.
+    /// Switches the group to the plane `to` as an operator would, and waits until that is done. A
+    /// database's switchover is undone if its standby misses the last writes, so it gets a second try.
     async fn switch(&mut self, to: &str, reason: &str) -> Result<SwitchoverRecord, String> {
+        let describe = |it: &SwitchoverRecord| format!("{} is {}: {}", it.id, it.state, it.outcome);
+        let mut record = self.switch_once(to, reason).await?;
+        if record.state == State::Undone {
+            self.timeline().event(&format!("{}; the operator tries again", describe(&record)));
+            let path = format!("/v1/readiness/{}", Self::GROUP);
+            self.until("the standby to be ready again", async |story| {
+                let readiness: Readiness =
+                    story.reach().client.get_json(&path).await.map_err(|it| it.to_string())?;
+                let first = readiness.checks.first().map(|it| it.text.clone());
+                if readiness.ready { Ok(()) } else { Err(first.unwrap_or_default()) }
+            })
+            .await?;
+            record = self.switch_once(to, reason).await?;
+        }
+        if record.state == State::Done { Ok(record) } else { Err(describe(&record)) }
+    }
+
+    async fn switch_once(&mut self, to: &str, reason: &str) -> Result<SwitchoverRecord, String> {
         let to = PlaneName::new(to).map_err(|error| error.to_string())?;
         let body = SwitchBody { to: Some(to), reason: reason.to_owned(), ..SwitchBody::default() };
         let key = hex(&Clock.entropy()[..8]);
@@ -115,7 +134,7 @@ pub(super) trait Scenario: Sized {
         let id = answer.body.switchover.to_string();
         self.until("the operator's switchover", async |story| {
             let record = story.switchover(&id).await?;
-            if record.state == State::Done {
+            if record.state == State::Done || record.state == State::Undone {
                 Ok(record)
             } else {
                 Err(format!("{} is {} {}", record.id, record.state, record.outcome))
