@@ -275,6 +275,16 @@ listed! {
         M147NeverTakenBack = 147,
         /// A move away from a living plane uses the budget that a dead plane needs.
         M148TrialUsesBudget = 148,
+        /// A paused switchover keeps the users of a shift on a dead plane.
+        M149PauseHoldsShift = 149,
+        /// A paused switchover hides the failure of its target in a split.
+        M150PauseHidesPlane = 150,
+        /// An attempt that moved nobody, or a drill, cancels the failback.
+        M151AttemptIsLastMove = 151,
+        /// A failback replaces a switchover that an operator has paused.
+        M152FailbackIgnoresPause = 152,
+        /// A planned switchover stops the service although all agents of the standby are silent.
+        M153SilentStandbyIsUsed = 153,
     }
 }
 

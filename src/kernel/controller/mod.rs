@@ -344,7 +344,12 @@ impl Controller {
     /// Returns a copy of this controller, from which a replay can start. Returns `None` while
     /// consensus is busy or outputs are still to be polled; a copy is possible many times a second.
     pub fn copy(&self) -> Option<Self> {
-        (self.out.is_drained() && self.consensus.is_quiet()).then(|| self.clone())
+        self.is_quiet().then(|| self.clone())
+    }
+
+    /// Returns whether this controller can be copied now.
+    pub fn is_quiet(&self) -> bool {
+        self.out.is_drained() && self.consensus.is_quiet()
     }
 
     /// Returns this node's current view of itself and the cluster.

@@ -21,6 +21,7 @@ use super::shift::state::ShiftKey;
 use super::split::comeback::{SplitKey, SplitReturn};
 use super::store::store;
 use super::switchover::kept::{FailbackWait, FailoverDelay, SwitchoverKey};
+use super::switchover::last_move::LastMove;
 use super::users::UsersKey;
 use super::users::errors::UserErrors;
 use super::users::trial::Trial;
@@ -113,6 +114,9 @@ pub struct GroupState {
     /// The start of the latest outage that gateways found. Since ruleset 13.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub measured_fault: Option<MeasuredFault>,
+    /// The last move before the latest switchover. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub earlier_move: Option<Box<LastMove>>,
 }
 
 store! {
@@ -180,7 +184,8 @@ owners! {
     switchover_mut(SwitchoverKey) -> SwitchoverFields {
         switchover: Option<SwitchoverId>, changed_at: Option<LedgerTime>, automatic: Vec<LedgerTime>,
         lag: Option<KnownLag>, delays: Vec<FailoverDelay>, home_well: Option<FailbackWait>,
-        wakings: Option<Arc<Wakings>>, automatic_with_trials: Vec<LedgerTime>
+        wakings: Option<Arc<Wakings>>, automatic_with_trials: Vec<LedgerTime>,
+        earlier_move: Option<Box<LastMove>>
     }
     users_mut(UsersKey) -> UsersFields {
         user_errors: Option<Arc<UserErrors>>, dead_way_in: Option<Arc<DeadWayIn>>,

@@ -133,6 +133,7 @@ pub use switchover::admit::Authorization;
 pub use switchover::command::{HookReceipt, InterveneCommand, Move, Proposal, SwitchCommand};
 pub use switchover::follows::FOLLOWS;
 pub use switchover::kept::{FAILBACK, GoesHome};
+pub use switchover::last_move::LastMove;
 pub use upgrade::command::UpgradeCommand;
 pub use users::errors::{ErrorContext, UserErrors};
 pub use users::trial::{Setback, SetbackKind, Trial, is_take_back};

@@ -147,3 +147,7 @@ pub const STANDBY_SINCE: u32 = 13;
 /// First ruleset in which groups have teams, receivers select their alarms, and the two-person rule
 /// holds through drills, followers and revocations.
 pub const TEAMS_SINCE: u32 = 13;
+
+/// First ruleset in which a waiting switchover hides no failed plane, and an attempt that moved nobody
+/// does not replace a group's last move.
+pub(super) const ATTEMPTS_SINCE: u32 = 13;

@@ -143,7 +143,12 @@ impl State {
     /// not. Neither do `Preparing` and `Paused`, which have changed nothing and wait for a hook or
     /// an operator.
     pub fn in_flight(self) -> bool {
-        !matches!(self, Self::Verifying | Self::Preparing | Self::Paused) && !self.ended()
+        self != Self::Verifying && !self.is_waiting() && !self.ended()
+    }
+
+    /// Returns whether the switchover has changed nothing, and waits for a hook or an operator.
+    pub const fn is_waiting(self) -> bool {
+        matches!(self, Self::Preparing | Self::Paused)
     }
 
     /// Returns whether the switchover makes no further progress by itself, because it is finished

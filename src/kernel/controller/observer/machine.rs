@@ -86,7 +86,7 @@ struct OpenRound {
 }
 
 /// The state machine of a standalone observer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Observer {
     me: MemberId,
     /// The controllers, with the addresses at which this observer reaches them.

@@ -15,10 +15,11 @@ use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::waits::LeaseWaits;
 use crate::controller::round::ask::Questions;
 use crate::controller::round::standby::is_up_by_reports;
+use crate::controller::view::agent_problems::missing_standby_agent;
 use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
 use crate::lease::Proof;
-use crate::ledger::{Evidence, FenceProof};
+use crate::ledger::{Evidence, FAILBACK, FenceProof};
 use crate::switchover::{Event, Hook, Kind, State, Step, Switchover};
 
 /// The health votes' verdict on the target of a switchover that is fencing.
@@ -114,7 +115,9 @@ impl Driver<'_> {
             // The ledger abandons the switchover if the waking fails.
             return;
         }
-        if let Some(why) = self.unreachable_target(switchover) {
+        if let Some(why) =
+            self.unreachable_target(switchover).or_else(|| self.target_without_agent(switchover))
+        {
             if self.prechecks.gives_up_on_paths(self.cx, id) {
                 return self.steps.advance(self.out, id, Event::Abandon, why);
             }
@@ -134,6 +137,17 @@ impl Driver<'_> {
     fn unreachable_target(&self, switchover: &Switchover) -> Option<Reason> {
         let survey = switchover.graceful().then(|| self.witnesses.survey(self.cx))??;
         survey.unreachable(&switchover.group, &switchover.to)
+    }
+
+    /// Returns why nothing would start the service after a planned switchover has stopped it. An
+    /// operator may switch to a plane that has no agent yet, and start one then.
+    fn target_without_agent(&self, switchover: &Switchover) -> Option<Reason> {
+        let (ledger, Switchover { group, to, .. }) = (&self.cx.ledger, switchover);
+        let lease = ledger.tenure(group).filter(|_| switchover.graceful())?;
+        let is_unattended = switchover.by == FAILBACK || switchover.drill.is_some();
+        let missing = missing_standby_agent(lease, group, to).filter(|_| is_unattended);
+        missing
+            .or_else(|| self.witnesses.holders.listener(self.cx).silent_standby(ledger, group, to))
     }
 
     /// Runs the `before` hook. After it succeeds the prechecks are repeated, because it may have

@@ -48,7 +48,8 @@ pub(crate) fn plan(
     let mut warnings = before_a_switch(cx, &soft.holders, moved, *kind);
     let unreachable = soft.survey(cx).filter(|_| !there).and_then(|it| it.unreachable(group, to));
     let list = if *kind == Kind::Planned { &mut obstacles } else { &mut warnings };
-    list.extend(unreachable.map(|why| why.to_string()));
+    let silent = soft.holders.listener(cx).silent_standby(&cx.ledger, group, to);
+    list.extend(unreachable.into_iter().chain(silent).map(|why| why.to_string()));
     warnings.extend(cx.ledger.not_known_repaired(group, to).map(|it| it.to_string()));
     warnings.extend(cx.ledger.database_warnings(group));
     let learned = soft.comparing.learned();

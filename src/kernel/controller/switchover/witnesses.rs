@@ -3,6 +3,7 @@
 
 use crate::controller::Context;
 use crate::controller::gateway::registry::Gateways;
+use crate::controller::lease::holders::Holders;
 use crate::controller::member::peers::Peers;
 use crate::controller::paths::registry::Paths;
 use crate::controller::paths::survey::Survey;
@@ -16,6 +17,7 @@ pub(crate) struct RouteEvidence<'a> {
     pub(crate) gateways: &'a Gateways,
     pub(crate) paths: &'a Paths,
     pub(crate) served: &'a UserRecords,
+    pub(crate) holders: &'a Holders,
 }
 
 impl<'a> RouteEvidence<'a> {
@@ -25,6 +27,7 @@ impl<'a> RouteEvidence<'a> {
             gateways: &soft.gateways,
             paths: &soft.paths,
             served: &soft.served,
+            holders: &soft.holders,
         }
     }
 

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, PlaneName, Reason, reasons};
 
 use super::leases::{AgentProblem, LeaseStatus, UnreturnedStatus};
@@ -100,6 +101,26 @@ impl HolderLiveness<'_> {
         warnings.iter().map(ToString::to_string).collect()
     }
 
+    /// Describes an agent of the standby `to` if all of them are silent. A switchover would then stop
+    /// the service, and nothing would start it.
+    pub(crate) fn silent_standby(
+        &self,
+        ledger: &Ledger,
+        group: &GroupName,
+        to: &PlaneName,
+    ) -> Option<Reason> {
+        let lease =
+            ledger.tenure(group).filter(|it| it.active().is_some_and(|(on, _)| on != to))?;
+        let mut last = None;
+        for (holder, known) in
+            lease.seats().iter().filter(|(it, known)| it.plane == *to && is_agent(known))
+        {
+            last = Some((AgentProblem::Silent(self.silence(lease, holder)?), holder, known));
+        }
+        last.filter(|_| !mutants::active(Mutant::M153SilentStandbyIsUsed))
+            .map(|(problem, holder, known)| describe(ledger, &problem, group, (holder, known)))
+    }
+
     /// Returns the agent alarms by subject, each with the first group that it concerns and its
     /// text.
     pub(crate) fn agents_in_trouble(
@@ -156,10 +177,16 @@ fn describe(
     }
 }
 
+fn is_agent(known: &Registration) -> bool {
+    !known.gateway && known.standing == (RegistrationState::Live {})
+}
+
 /// Returns a warning if the group is run by agents but has none on plane `to`.
-fn missing_standby_agent(lease: &GroupLease, group: &GroupName, to: &PlaneName) -> Option<Reason> {
-    let is_agent =
-        |known: &Registration| !known.gateway && known.standing == (RegistrationState::Live {});
+pub(crate) fn missing_standby_agent(
+    lease: &GroupLease,
+    group: &GroupName,
+    to: &PlaneName,
+) -> Option<Reason> {
     let mut agents = lease.seats().iter().filter(|(_, known)| is_agent(known)).peekable();
     agents.peek()?;
     agents.all(|(holder, _)| holder.plane != *to).then(|| reasons::no_standby_agent(&group, &to))

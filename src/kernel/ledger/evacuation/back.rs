@@ -16,7 +16,6 @@ use crate::ledger::author::OperatorChange;
 use crate::ledger::conditions::rules::goes_before;
 use crate::ledger::freeze::exclusion::place_drain;
 use crate::ledger::shift::apply::end_shift;
-use crate::ledger::split::comeback::expect_return;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::{admit, admit_return};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
@@ -298,9 +297,6 @@ fn end_return(
         None => reasons::evacuation_returned(id, group, plane),
     };
     ledger.emit(entry, EventKind::Evacuation, Some(group.clone()), text);
-    if failure.is_none() && evacuation.drill.is_some() {
-        expect_return(ledger, group);
-    }
     ledger.evacuations.change(*id, |it| {
         it.returning.remove(group);
         match failure {

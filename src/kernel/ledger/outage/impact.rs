@@ -30,7 +30,9 @@ impl Ledger {
 
     /// Returns when the group's route or the health of its active plane last changed.
     pub(crate) fn settled_at(&self, group: &GroupName) -> WallTime {
-        let steps = self.last_switchover(group).into_iter().flat_map(|it| &it.steps);
+        let latest = self.last_switchover(group).map(AsRef::as_ref);
+        let steps =
+            latest.into_iter().chain(self.record_of_last_move(group)).flat_map(|it| &it.steps);
         let routed = steps.filter(|it| it.step == Step::Routed || it.step == Step::Undone);
         let plane = self.routes().get(group).and_then(|it| self.settings.plane_index(&it.plane));
         let services = self.settings.group(group).into_iter().flat_map(|it| &it.services);

@@ -13,7 +13,6 @@ use super::succession::Succession;
 use super::unproven::{Unproven, newly_unproven};
 use crate::lease::Rejoin;
 use crate::ledger::since::SAFE_CHANGES_SINCE;
-use crate::ledger::switchover::failback::has_failed_over;
 use crate::ledger::{Evidence, Ledger, limits};
 use crate::policy::{Mode, PlaneSum};
 use crate::zone::ZoneSettings;
@@ -303,10 +302,10 @@ fn failback_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
         let after = spoken_span(delay(is)?);
         let removed = || ledger.settings.removed().get(earlier).map(|it| &it.state);
         let state = ledger.groups().get(earlier).or_else(removed)?;
-        let last = ledger.switchovers().get(&state.switchover?)?;
+        let last = ledger.last_move_in(state)?;
         let is_new = change.old.groups.get(earlier).and_then(delay).is_none();
         let home = &is.home;
-        (is_new && has_failed_over(last, plane)).then(|| {
+        (is_new && last.failed_over_to.as_ref() == Some(plane)).then(|| {
             format!(
                 "group {name} will fail back to {home} once that plane has been healthy for {after}; a freeze keeps \
                  it on {plane}"

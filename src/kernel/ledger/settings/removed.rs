@@ -97,6 +97,7 @@ pub(super) fn record_of(
         epoch: ledger.last_tenure(group).map_or(routed, |lease| lease.last().max(routed)),
         state: GroupState {
             switchover: finished.map(|last| last.id),
+            earlier_move: finished.and_then(|_| state.earlier_move.clone()),
             changed_at: state.changed_at,
             cut: state.cut,
             automatic: state.automatic.clone(),

@@ -16,6 +16,7 @@ use super::next::{NextShiftStep, next_of_shift};
 use super::state::ShiftKey;
 use crate::drill::DrillKind;
 use crate::ledger::author::shortened;
+use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::split::comeback::{cancel_return, is_automatic_return, note_shift_end};
 use crate::ledger::split::course::Course;
 use crate::ledger::state::{Entry, Ledger};
@@ -32,7 +33,7 @@ use crate::policy::Hold;
 use crate::shift::{
     self, Compared, Event, Shift, ShiftStep, State, StepComparisonResult, TrialResult,
 };
-use crate::switchover::{Kind, Switchover, WakingCause};
+use crate::switchover::{self, Kind, Switchover, WakingCause};
 
 pub(crate) fn begin_shift(
     ledger: &mut Ledger,
@@ -461,6 +462,7 @@ pub(crate) fn end_shift(
         if let Some(epoch) = send_share(ledger, entry, &shift, share, out) {
             let rung = ShiftStep { share, epoch, since: stamp, compared: None };
             ledger.shifts.change(id, |shift| shift.rungs.push(rung));
+            abandon_waiting_switchover(ledger, entry, &shift.group, &why);
         }
     }
     if shift.to_split {
@@ -471,6 +473,20 @@ pub(crate) fn end_shift(
     let text = reasons::ended_with_verdict(&id, &verdict, &why);
     ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
     ledger.shifts.forget_old(id);
+}
+
+/// Ends the group's paused switchover, which was accepted for a route that has now changed.
+fn abandon_waiting_switchover(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    group: &GroupName,
+    why: &Reason,
+) {
+    let waiting = ledger.last_switchover(group).filter(|it| it.state.is_waiting()).map(|it| it.id);
+    if let Some(id) = waiting.filter(|_| ledger.ruleset() >= ATTEMPTS_SINCE) {
+        let step = Transition::without_proof(switchover::Event::Abandon);
+        advance_switchover(ledger, entry, id, step, Vec::new(), why.clone());
+    }
 }
 
 /// Stores the result of a trial with the group, where it outlives the shift's record.

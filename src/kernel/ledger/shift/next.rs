@@ -1,9 +1,11 @@
 //! Determines the next step of a gradual shift. This module only reads the ledger, so every node
 //! gets the same result.
 
+use biplane_model::mutants::{self, Mutant};
 use biplane_model::{Reason, Verdict, VerificationResult, reasons};
 
 use crate::ledger::facts::is_out;
+use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::{Evidence, Ledger, MONTHS_SINCE};
 use crate::policy::PlaneSum;
 use crate::shift::{Shift, State};
@@ -32,7 +34,12 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<NextShiftS
         return Some(NextShiftStep::End(Verdict::Interrupted, reasons::group_removed()));
     };
     let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
-    if let Some(last) = last.filter(|last| last.id.index >= shift.id.index) {
+    let last = last.filter(|last| last.id.index >= shift.id.index);
+    // A paused switchover holds the shift where it is, unless the target fails.
+    let is_held = last
+        .is_some_and(|it| it.state.is_waiting() && ledger.ruleset() >= ATTEMPTS_SINCE)
+        && !mutants::active(Mutant::M149PauseHoldsShift);
+    if let Some(last) = last.filter(|_| !is_held) {
         return next_of_switched(ledger, shift, last);
     }
     let to = ledger.settings.plane_index(&shift.to)?;
@@ -49,17 +56,20 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<NextShiftS
             return Some(NextShiftStep::End(verdict, why));
         }
         let due = shift.until.is_none_or(|until| until <= ledger.time);
-        return due.then_some(NextShiftStep::Lower);
+        return (due && !is_held).then_some(NextShiftStep::Lower);
     }
     if state.frozen.is_some() {
         return None;
     }
     if shift.awaits_target() {
-        return next_of_waking(ledger, shift, &sum(to));
+        return next_of_waking(ledger, shift, &sum(to)).filter(|_| !is_held);
     }
     if (sum(to).fails() || (shift.to_split && ledger.has_failed_on(&shift.group, to))) && home {
         let why = reasons::shift_target_unhealthy(&shift.group, &shift.to, &sum(to).reason());
         return Some(NextShiftStep::Back { verdict: Verdict::Failed, why, at_once: true });
+    }
+    if is_held {
+        return None;
     }
     if let Some(why) = ledger.against_relief(shift) {
         return Some(NextShiftStep::Back { verdict: Verdict::Interrupted, why, at_once: false });

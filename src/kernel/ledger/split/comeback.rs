@@ -102,12 +102,13 @@ pub(crate) fn note_switchover(ledger: &mut Ledger, group: &GroupName, plane: &Pl
     if !is_split && !ledger.split_return(group).is_some_and(is_wanted) {
         return;
     }
-    if !is_undone && !last.kind.by_ballots() && last.drill.is_none() {
+    let is_drill = ledger.is_for_drill(&last);
+    if !is_undone && !last.kind.by_ballots() && !is_drill {
         let ended = SplitReturn { ended_by: Some(last.id), ..SplitReturn::default() };
         return change(ledger, group, |it| *it = ended);
     }
     expect_return(ledger, group);
-    if !is_undone && last.drill.is_none() {
+    if !is_undone && !is_drill {
         let now = ledger.time;
         change(ledger, group, |it| {
             let is_recent = it.restored.take().is_some_and(|at| now < at + limits::SPLIT_SETTLES);
@@ -142,7 +143,9 @@ pub(crate) fn follow_splits(ledger: &mut Ledger, entry: &mut Entry) {
         let pending = ledger.split_return(group).filter(|it| it.pending);
         let Some(due) = pending.map(|it| it.due) else { continue };
         let now = ledger.time;
-        let waits = ledger.is_healthy_on_both(group) && !ledger.shifts().live.contains_key(group);
+        let waits = ledger.is_healthy_on_both(group)
+            && !ledger.shifts().live.contains_key(group)
+            && ledger.site_drill().is_none();
         let next = match due {
             _ if !waits => None,
             // A drill left a healthy plane, so there is no recovery to wait for.

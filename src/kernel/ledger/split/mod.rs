@@ -8,9 +8,11 @@ pub(super) mod course;
 
 use std::collections::BTreeMap;
 
+use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, PlaneName, WallTime};
 use serde::{Deserialize, Serialize};
 
+use super::since::ATTEMPTS_SINCE;
 use super::{Evidence, Ledger};
 
 /// The split of a group that has one in the cluster file, or whose users are still split.
@@ -55,7 +57,8 @@ impl Ledger {
     }
 
     /// Returns the position of the plane that a failover would leave. In a split, that is the source
-    /// of a switchover under way, or else the plane in the worse state.
+    /// of a switchover under way, or else the plane in the worse state. A paused switchover does not
+    /// count, because either plane may fail meanwhile.
     pub fn source_plane(&self, group: &GroupName, evidence: Evidence) -> Option<usize> {
         let route = self.routes().get(group)?;
         let own = self.settings.plane_index(&route.plane)?;
@@ -63,6 +66,11 @@ impl Ledger {
             return Some(own);
         }
         let last = self.last_switchover(group);
+        let last = last.filter(|it| {
+            !it.state.is_waiting()
+                || self.ruleset() < ATTEMPTS_SINCE
+                || mutants::active(Mutant::M150PauseHidesPlane)
+        });
         if let Some(last) = last.filter(|last| !last.state.ended() && last.base == route.epoch) {
             return self.settings.plane_index(&last.from);
         }

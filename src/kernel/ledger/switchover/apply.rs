@@ -13,6 +13,7 @@ use super::checks::{check_base, check_prepared, check_route, check_target, check
 use super::command::Move;
 use super::delay::delayed;
 use super::kept::SwitchoverKey;
+use super::last_move::keep_last_move;
 use super::passed_over::passed_over_by;
 use super::recheck::{check_holds, check_resume};
 use super::step::Transition;
@@ -125,6 +126,7 @@ pub(crate) fn begin_switchover(
         let text = reasons::switchover_overtaken(&old, &id);
         ledger.emit(entry, EventKind::Switchover, Some(of), text);
     }
+    keep_last_move(ledger, &switchover.group);
     if let Some(state) = ledger.groups.switchover_mut(&switchover.group, SwitchoverKey(())) {
         *state.switchover = Some(id);
     }

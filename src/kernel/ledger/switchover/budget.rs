@@ -87,7 +87,7 @@ impl Ledger {
     ) -> Facts<'a> {
         let Some(state) = self.groups().get(group) else { return facts };
         let Some(last) = state.automatic_with_trials.last().copied() else { return facts };
-        let routed = self.last_switchover(group).and_then(|it| {
+        let routed = self.record_of_last_move(group).and_then(|it| {
             Some((
                 it,
                 it.steps.iter().find(|step| step.step == Step::Routed && step.at >= last)?.at,

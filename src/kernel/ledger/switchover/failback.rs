@@ -2,6 +2,7 @@
 //! continuously healthy for the configured time, a few groups at a time. A group that an operator
 //! moved stays.
 
+use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
 
 use super::admit::admit;
@@ -11,7 +12,6 @@ use super::kept::{FAILBACK, FailbackWait, GoesHome, SwitchoverKey};
 use crate::ledger::conditions::rules::goes_before;
 use crate::ledger::settings::kept::SettingsStore;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::users::errors::left_for_user_errors;
 use crate::ledger::{DATABASES_SINCE, Evidence, limits};
 use crate::policy::MoveKind;
 use crate::switchover::{Kind, State, Switchover};
@@ -68,19 +68,20 @@ fn failback_target(ledger: &Ledger, group: &GroupName) -> Option<PlaneName> {
     // With a split, `failback` times the return of the split instead.
     settings.policy.failback.filter(|_| settings.split.is_empty())?;
     let route = ledger.routes().get(group)?;
-    let last = ledger.last_switchover(group)?;
-    let away = route.plane != settings.home
-        && has_failed_over(last, &route.plane)
-        && !left_for_user_errors(last);
+    // The wait begins again after a failback that did not succeed.
+    if route.plane == settings.home || unfinished(ledger, group).is_some_and(|it| it.by == FAILBACK)
+    {
+        return None;
+    }
+    let last = ledger.last_move(group)?;
+    let away = last.failed_over_to.as_ref() == Some(&route.plane) && last.left_for_errors.is_none();
     away.then(|| settings.home.clone())
 }
 
-/// Returns whether a group with this last switchover is on `plane` because of a failover.
-pub(crate) fn has_failed_over(last: &Switchover, plane: &PlaneName) -> bool {
-    // After a failback that was rolled back, the group still counts as having failed over.
-    let tried = last.by == FAILBACK && last.from == *plane;
-    let outage = last.kind.by_ballots() && last.drill.is_none() && last.to == *plane;
-    matches!(last.state, State::Done | State::Undone) && (outage || tried)
+/// Returns the group's switchover that is running, paused or stuck.
+fn unfinished<'a>(ledger: &'a Ledger, group: &GroupName) -> Option<&'a Switchover> {
+    let last = ledger.last_switchover(group)?;
+    (!last.state.ended() || last.state == State::Stuck).then_some(last)
 }
 
 fn is_healthy_on(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
@@ -127,7 +128,11 @@ fn begin_failback(
     let to = failback_target(ledger, group)?;
     let facts = ledger.facts(group, Evidence::Reports)?;
     let free = facts.holds_against(MoveKind::Failback).is_empty();
-    let busy = ledger.drills().live.contains_key(group) || ledger.shifts().live.contains_key(group);
+    let busy = ledger.drills().live.contains_key(group)
+        || ledger.shifts().live.contains_key(group)
+        || ledger.site_drill().is_some()
+        || (unfinished(ledger, group).is_some()
+            && !mutants::active(Mutant::M152FailbackIgnoresPause));
     let waits = |first: &GroupName| {
         let away = ledger.routes().get(first).is_some_and(|route| route.plane != to);
         away && ledger.groups().get(first).is_some_and(|state| state.home_well.is_some())

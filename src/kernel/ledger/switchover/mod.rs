@@ -10,6 +10,7 @@ pub(super) mod failback;
 pub(super) mod follows;
 pub(super) mod hooks;
 pub(super) mod kept;
+pub(super) mod last_move;
 pub(super) mod operator;
 pub(super) mod passed_over;
 pub(super) mod propose;

@@ -208,18 +208,19 @@ impl Ledger {
         is_worse.then(|| reasons::shift_target_worse(&shift.to, &counts))
     }
 
-    /// Returns a warning if the group's last switchover left `plane` because its users failed, and
+    /// Returns a warning if the group's last move left `plane` because its users failed, and
     /// no trial has passed there since.
     pub(crate) fn not_known_repaired(
         &self,
         group: &GroupName,
         plane: &PlaneName,
     ) -> Option<Reason> {
-        let last = self.last_switchover(group).filter(|last| last.from == *plane)?;
+        let last =
+            self.last_move(group).filter(|last| last.left_for_errors.as_ref() == Some(plane))?;
         let tried = self.groups().get(group)?.tried.as_ref();
-        let has_passed = tried.is_some_and(|it| it.well && it.shift.index > last.id.index);
-        (left_for_user_errors(last) && !has_passed && !self.is_active(group, plane))
-            .then(|| reasons::users_failed_before(&last.id, plane))
+        let has_passed = tried.is_some_and(|it| it.well && it.shift.index > last.switchover.index);
+        (!has_passed && !self.is_active(group, plane))
+            .then(|| reasons::users_failed_before(&last.switchover, plane))
     }
 }
 

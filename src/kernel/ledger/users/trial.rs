@@ -103,7 +103,7 @@ impl Ledger {
     /// route.
     pub(crate) fn watched_move(&self, group: &GroupName) -> Option<(&Trial, &Switchover, Stamp)> {
         let trial = self.trial(group).filter(|it| it.plane_before.requests > 0)?;
-        let last = self.last_switchover(group).filter(|it| Some(it.id) == trial.switchover)?;
+        let last = self.record_of_last_move(group).filter(|it| Some(it.id) == trial.switchover)?;
         let routed = last.steps.iter().find(|step| step.step == Step::Routed)?;
         let route = self.routes().get(group)?;
         let is_watched = Some(route.epoch) == last.epoch
@@ -124,7 +124,10 @@ impl Ledger {
         let outage = state.outage.map_or(self.time, |it| it.at);
         let has_changed = self.config_version() != setback.config
             || verdicts.any(|since| since > setback.at.wall)
-            || state.switchover.is_some_and(|it| it.index > setback.index)
+            || self
+                .record_of_last_move(group)
+                .is_some_and(|it| it.id.index > setback.index && it.routed_in().is_some())
+            || state.drilled.is_some_and(|at| at > setback.at.wall)
             || state.tried.as_ref().is_some_and(|it| it.well && it.shift.index > setback.index)
             || outage > setback.at.at + limits::SETBACK_KEPT;
         (!has_changed).then_some((trial, setback))
