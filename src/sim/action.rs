@@ -1,7 +1,7 @@
 //! The actions that a scenario can apply to a simulation: faults, repairs and client requests.
 
 use biplane_kernel::switchover::Hook;
-use biplane_model::{labelled, listed};
+use biplane_model::{GroupName, labelled, listed};
 
 use super::certificates::CertificateAction;
 use super::client::ClientOperation;
@@ -202,6 +202,21 @@ pub enum MemberAction {
     Mend,
 }
 
+labelled! {
+    /// A claim of the leader about a group's future.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Forecast {
+        /// Whether the group survives the failure of its active plane.
+        Ready = "ready",
+        /// Whether it survives the loss of that plane's whole site.
+        ReadyForSite = "ready-for-site",
+        /// Whether it would fail over by itself.
+        Explain = "explain",
+        /// Whether a planned switchover would succeed.
+        DryRun = "dry-run",
+    }
+}
+
 /// One action of a scenario. Planes are identified by index, 0 or 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
@@ -396,4 +411,6 @@ pub enum Action {
     /// scheduled crashes. Cuts, failed planes, other disk faults and the controllers' clocks stay as
     /// they are.
     Calm,
+    /// Tests a claim by trying it.
+    Test { forecast: Forecast, group: GroupName },
 }

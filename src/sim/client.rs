@@ -7,7 +7,7 @@ use std::sync::Arc;
 use biplane_kernel::controller::{
     Action, ConfigRequest, DrillRequest, Response, ShiftRequest, SwitchKind, SwitchRequest,
 };
-use biplane_kernel::drill::{DrillKind, FaultRequest};
+use biplane_kernel::drill::{DrillKind, FaultRequest, SiteDrillKind, SiteDrillWish};
 use biplane_kernel::ledger::{Cluster, MemberWish, RULESET, ShiftControl};
 use biplane_kernel::switchover::{AcceptedLoss, Intervention};
 use biplane_model::{AskId, DrillId, Epoch, GroupName, PlaneName, ShiftId, SwitchoverId};
@@ -66,6 +66,10 @@ pub enum ClientOperation {
         /// Milliseconds that the group stays on the other plane.
         stay_ms: u64,
     },
+    /// Starts a drill in which this plane carries all groups.
+    SiteDrill { plane: PlaneName, stay_ms: u64 },
+    /// Lets the running evacuation start no further switchover.
+    AbortEvacuation,
     /// Aborts the newest running drill that the contacted node knows.
     AbortDrill,
     /// Starts a gradual shift with the steps 10 %, 50 % and all users.
@@ -233,19 +237,8 @@ impl Op {
     }
 
     fn switch(&self, group: &GroupName, to: Option<&PlaneName>) -> SwitchRequest {
-        SwitchRequest {
-            group: group.clone(),
-            to: to.cloned(),
-            kind: SwitchKind::Planned,
-            epoch: None,
-            dry_run: false,
-            accept_loss: None,
-            overrides: Arc::default(),
-            proposed: false,
-            proposer: false,
-            idempotency_key: Some(format!("key-{}", self.serial)),
-            reason: self.reason(),
-        }
+        let idempotency_key = Some(format!("key-{}", self.serial));
+        SwitchRequest { idempotency_key, reason: self.reason(), ..planned(group, to) }
     }
 
     /// Builds the kernel's request, for a cluster that began with the configuration `first`. A
@@ -289,6 +282,15 @@ impl Op {
                 Some(shift) => Action::Steer { shift, what: *what, reason },
                 None => Action::Read,
             },
+            ClientOperation::SiteDrill { plane, stay_ms } => Action::SiteDrill(SiteDrillWish {
+                kind: SiteDrillKind::Site,
+                plane: Some(plane.clone()),
+                stay_ms: *stay_ms,
+                step_ms: 1_000,
+                cuts: false,
+                reason,
+            }),
+            ClientOperation::AbortEvacuation => Action::AbortEvacuation { reason },
             ClientOperation::AbortDrill => match known.drill {
                 Some(drill) => Action::AbortDrill { drill, reason },
                 None => Action::Read,
@@ -369,4 +371,25 @@ fn shift(group: GroupName, bake_ms: u64, reason: String) -> Action {
     let admit_permille = None;
     let trial = false;
     Action::Shift(ShiftRequest { group, steps, bake_ms, answers, admit_permille, trial, reason })
+}
+
+fn planned(group: &GroupName, to: Option<&PlaneName>) -> SwitchRequest {
+    SwitchRequest {
+        group: group.clone(),
+        to: to.cloned(),
+        kind: SwitchKind::Planned,
+        epoch: None,
+        dry_run: false,
+        accept_loss: None,
+        overrides: Arc::default(),
+        proposed: false,
+        proposer: false,
+        idempotency_key: None,
+        reason: String::new(),
+    }
+}
+
+/// Returns the dry run of a planned switchover.
+pub(crate) fn dry_run(group: &GroupName, to: &PlaneName) -> SwitchRequest {
+    SwitchRequest { dry_run: true, ..planned(group, Some(to)) }
 }

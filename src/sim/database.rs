@@ -8,7 +8,7 @@ use super::queue::Micros;
 
 labelled! {
     /// A fault of the database server on one plane, of its links, or of its agent.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum DatabaseTrouble {
         /// The server ends, and cannot be started until the fault is over.
         Crash = "crashes",

@@ -111,6 +111,13 @@ pub struct Disk {
     unsynced_lie: bool,
 }
 
+impl Clone for Disk {
+    fn clone(&self) -> Self {
+        assert!(self.real.is_none(), "a run on the production store is never branched");
+        Self { model: self.model.copy(), real: None, under_way: self.under_way.clone(), ..*self }
+    }
+}
+
 impl Disk {
     /// Creates an empty disk.
     pub fn new(pace: DiskLatency, storage: Storage, member: MemberId) -> Self {
@@ -202,6 +209,12 @@ impl Disk {
     /// Returns whether the last sync really made its data durable.
     pub const fn honest(&self) -> bool {
         !self.unsynced_lie
+    }
+
+    /// Returns whether writes fail, or may take much longer than usual.
+    pub(crate) const fn is_faulty(&self, now: Micros) -> bool {
+        let is_slow = self.pace.stalls > 0 || self.pace.min + self.pace.spread > 30 * MS;
+        self.failing || is_slow || self.busy_until > now + 200 * MS
     }
 
     /// Makes writes fail until the next start.

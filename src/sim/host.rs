@@ -14,7 +14,7 @@ use super::rng::Rng;
 const REFUSAL_EXTRA_DELAY: Micros = 6 * SECOND;
 
 /// One host.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Host {
     /// Index of the host's plane.
     pub plane: usize,

@@ -3,8 +3,9 @@
 //! planes, gateways and clients are fakes, and oracles check the kernel against the ground truth.
 //!
 //! `world` runs a simulation, `swarm` generates runs from seeds, and `scenario` parses runs from
-//! text. `campaign` runs many seeds and counts coverage, and `picture` renders one run. `adopt`
-//! imports a user's own cluster, and `trial` reports what can go wrong with its timers.
+//! text. `campaign` runs many seeds and counts coverage, `explore` searches by feedback, and
+//! `picture` renders one run. `adopt` imports a user's own cluster, and `trial` reports what can go
+//! wrong with its timers.
 
 pub mod action;
 pub mod adopt;
@@ -21,6 +22,7 @@ pub mod database;
 pub mod disk;
 pub mod distance;
 pub mod drivers;
+pub mod explore;
 pub mod frame;
 pub mod gateway;
 mod hashed;
@@ -47,6 +49,7 @@ pub mod store;
 pub mod swarm;
 pub mod trace;
 pub mod trial;
+mod troubles;
 pub mod users;
 pub mod ways;
 pub mod workload;

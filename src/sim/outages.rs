@@ -146,7 +146,7 @@ impl AddAssign for Received {
 }
 
 /// A partial outage that has no fate yet.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Outage {
     pub(crate) symptom: Symptom,
     received: Received,
@@ -181,7 +181,7 @@ impl Outage {
 }
 
 /// An outage whose users were just moved.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Cure {
     pub(crate) outage: Outage,
     pub(crate) received: Received,

@@ -173,6 +173,10 @@ impl Planes {
         };
     }
 
+    pub(crate) const fn is_limited(&self, plane: usize) -> bool {
+        self.room[plane] != usize::MAX
+    }
+
     /// Sets the result of the database's health checks on a plane. Returns whether it changed.
     pub const fn set_database_health(&mut self, plane: usize, healthy: bool) -> bool {
         std::mem::replace(&mut self.database_down[plane], !healthy) == healthy

@@ -28,13 +28,20 @@ pub enum HookBehaviour {
 const TAKES: Micros = 20 * MS;
 
 /// The behaviour of all hooks, and which have run.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Programs {
     does: BTreeMap<Hook, HookBehaviour>,
     ran: BTreeSet<(Hook, SwitchoverId)>,
 }
 
 impl Programs {
+    /// Returns the hooks that fail, hang or report a lag.
+    pub(crate) fn faulty(&self) -> impl Iterator<Item = Hook> {
+        let works =
+            |does: &HookBehaviour| matches!(does, HookBehaviour::Passes | HookBehaviour::Starts(_));
+        self.does.iter().filter(move |(_, does)| !works(does)).map(|(hook, _)| *hook)
+    }
+
     /// Sets the behaviour of a hook.
     pub fn set(&mut self, hook: Hook, does: HookBehaviour) {
         self.does.insert(hook, does);

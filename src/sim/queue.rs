@@ -12,7 +12,7 @@ pub const MS: Micros = 1_000;
 pub const SECOND: Micros = 1_000_000;
 
 /// A queue of events. The events are stored in slots, so that the heap moves only small keys.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Queue<E> {
     heap: BinaryHeap<Reverse<(Micros, u64, usize)>>,
     slots: Vec<Option<E>>,

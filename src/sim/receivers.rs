@@ -38,10 +38,14 @@ impl ReceiverBehaviour {
 }
 
 /// The behaviour of each receiver.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Receivers([ReceiverBehaviour; NAMES.len()]);
 
 impl Receivers {
+    pub(crate) fn any_fails(&self) -> bool {
+        self.0.iter().any(|does| *does != ReceiverBehaviour::Accepts)
+    }
+
     pub(crate) const fn set(&mut self, which: usize, does: ReceiverBehaviour) {
         self.0[which] = does;
     }

@@ -14,7 +14,7 @@ use biplane_model::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
 pub(crate) use self::database::is_guaranteed;
 use super::gateway::Gateway;
 use super::queue::{Micros, SECOND};
-use super::world::World;
+use super::world::{Violation, World};
 
 /// Maximum difference between the applied indices of controllers at rest.
 pub const BEHIND: u64 = 64;
@@ -42,6 +42,25 @@ pub fn wait(
         unrest = unrest_reason(world, core);
     }
     unrest
+}
+
+/// Ends a run, after waiting for the `core` controllers to come to rest. Returns its violations.
+pub(crate) fn end_run(
+    world: &mut World,
+    core: Option<&[usize]>,
+    after: impl FnMut(&mut World),
+) -> Vec<Violation> {
+    let length = world.now();
+    // A run that a violation has ended cannot come to rest.
+    let unrest = core.filter(|_| !world.is_over()).and_then(|core| wait(world, core, after));
+    world.end(core.filter(|_| unrest.is_none()));
+    let restless = unrest.map(|what| {
+        let waited = (world.now() - length) / SECOND;
+        let what =
+            format!("{what}, {waited} s after the end of the run: the cluster has not settled");
+        Violation { oracle: "liveness", what, at: world.now() }
+    });
+    world.findings().iter().cloned().chain(restless).collect()
 }
 
 /// Returns whether the policy always allows an automatic failover. Only then must every group end

@@ -167,7 +167,7 @@ impl Failing<'_> {
     /// Tries the default in place of each generated parameter.
     fn plainer_world(&mut self) {
         let usual = Params::fair(self.best.params.seed);
-        let plainer: [fn(&mut Params, &Params); 18] = [
+        let plainer: [fn(&mut Params, &Params); 30] = [
             |p, usual| p.distance = usual.distance.clone(),
             |p, usual| p.weather = usual.weather,
             |p, usual| p.pace = usual.pace,
@@ -186,6 +186,24 @@ impl Failing<'_> {
             |p, usual| p.shape.observers = usual.shape.observers,
             |p, usual| p.gateways = usual.gateways,
             |p, usual| p.shape.receivers = usual.shape.receivers,
+            |p, usual| p.shape.arranged = usual.shape.arranged.clone(),
+            |p, usual| {
+                (p.shape.interval, p.shape.fall_rise) =
+                    (usual.shape.interval, usual.shape.fall_rise)
+            },
+            |p, usual| p.shape.election_max = usual.shape.election_max,
+            |p, usual| {
+                (p.shape.dwell, p.shape.when_both_down) =
+                    (usual.shape.dwell, usual.shape.when_both_down)
+            },
+            |p, usual| p.shape.mode = usual.shape.mode,
+            |p, _| (p.shape.references, p.ahead) = (false, 0),
+            |p, _| p.shape.failback = None,
+            |p, _| p.shape.rule = None,
+            |p, _| p.shape.hooks = false,
+            |p, _| p.shape.carriers = false,
+            |p, _| p.shape.devices = false,
+            |p, _| (p.shape.users, p.workload) = Default::default(),
         ];
         for make in plainer {
             let mut candidate = self.best.clone();

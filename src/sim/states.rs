@@ -14,7 +14,7 @@ use super::trace::Digest;
 type CachedPart = Option<(Arc<dyn Any + Send + Sync>, Digest)>;
 
 /// The cached digests of the previous state's parts.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct States {
     parts: Vec<CachedPart>,
 }

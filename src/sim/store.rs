@@ -9,7 +9,7 @@ use biplane_model::{Epoch, GroupName};
 use super::writers::Writers;
 
 /// The application writes of exclusive groups in a simulation.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct ExclusiveWrites {
     /// The planes that are writing.
     pub writers: Writers,
@@ -38,7 +38,7 @@ struct Newest {
 }
 
 /// The store of all groups.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Store(BTreeMap<GroupName, Newest>);
 
 impl Store {

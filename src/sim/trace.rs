@@ -139,7 +139,7 @@ pub fn panic_words(panic: &(dyn std::any::Any + Send)) -> String {
 pub const LAST_EVENTS: usize = 60;
 
 /// The record of a run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Trace {
     /// The digest of all events.
     pub digest: Digest,

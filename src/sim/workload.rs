@@ -213,6 +213,25 @@ impl Default for PartialFaults {
 }
 
 impl PartialFaults {
+    /// Returns whether the users of a plane have any fault.
+    pub(crate) fn any_on(&self, plane: usize) -> bool {
+        let it = &self.planes[plane];
+        !self.is_plain(plane)
+            || it.failing != [0; Scope::ALL.len()]
+            || it.delay > 0
+            || it.capacity > 0
+    }
+
+    /// Returns whether a plane's errors are server errors that depend on no client and no load.
+    pub(crate) fn is_plain(&self, plane: usize) -> bool {
+        let it = &self.planes[plane];
+        it.percent(Scope::Clients) == 0
+            && it.lost_pages == 0
+            && it.collapses_above == 0
+            && !(it.is_provoked && self.provocations > 0)
+            && self.load == 100
+    }
+
     pub(crate) fn set(&mut self, action: UserAction) {
         match action {
             UserAction::Fail { plane, scope, percent } => {

@@ -10,7 +10,7 @@ use super::queue::{MS, Micros};
 const PAUSE: Micros = 200 * MS;
 
 /// The time of the last write for each group and active plane.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Writers(BTreeMap<(GroupName, usize), Micros>);
 
 impl Writers {

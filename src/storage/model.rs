@@ -13,7 +13,7 @@ use super::error::StoreError;
 #[derive(Clone, Debug, Default)]
 pub struct ModelStore(Arc<Mutex<Model>>);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Model {
     durable: Recovered,
     crash: Option<Crash>,
@@ -30,6 +30,12 @@ struct Crash {
 }
 
 impl ModelStore {
+    /// Returns a separate store with the same contents. A clone shares them instead.
+    #[must_use]
+    pub fn copy(&self) -> Self {
+        Self(Arc::new(Mutex::new(self.model().clone())))
+    }
+
     /// Creates an empty store.
     pub fn new() -> Self {
         Self::default()

@@ -25,6 +25,47 @@ fn same_seeds_give_same_digest_in_two_processes() {
 }
 
 #[test]
+fn search_by_feedback_repeats_in_another_process() {
+    let run = |jobs| simulate(&["--explore", "--seeds", "1..2", "--branches", "3", "--jobs", jobs]);
+    let (first, second) = (run("1"), run("2"));
+    assert!(first.status.success(), "{first:?}");
+    assert_eq!(first.stdout, second.stdout);
+    let output = String::from_utf8(first.stdout).unwrap();
+    assert!(output.contains("\n6 branches, "), "{output}");
+    assert!(output.lines().all(|line| line.chars().count() <= 80), "{output}");
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn search_by_feedback_writes_a_scenario_that_fails_only_with_the_planted_fault() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |args: &[&str]| {
+        Command::new(BIPLANE).arg("simulate").args(args).current_dir(&dir).output().unwrap()
+    };
+    let found =
+        run(&["--explore", "--seeds", "1..1", "--branches", "60", "--mutant", "M35", "--json"]);
+    assert_eq!(found.status.code(), Some(1), "{found:?}");
+    let output: serde_json::Value = serde_json::from_slice(&found.stdout).unwrap();
+    let file = output["violations"][0]["file"].as_str().unwrap();
+    assert_eq!(run(&[file, "--mutant", "M35"]).status.code(), Some(1));
+    assert_eq!(run(&[file]).status.code(), Some(0));
+}
+
+/// A planted fault holds for a whole process, so these oracles have no such unit test.
+#[test]
+#[cfg(debug_assertions)]
+fn general_oracles_find_a_planted_fault_of_their_kind() {
+    for (oracle, mutant, file) in [
+        ("timely: ", "M150", "split-fails-over-although-a-switch-is-paused.txt"),
+        ("premature: ", "M152", "failback-waits-for-a-paused-switch.txt"),
+        ("needless: ", "M153", "exclusive-switch-needs-an-agent-on-the-standby.txt"),
+    ] {
+        let output = simulate(&[file, "--runs", "1", "--mutant", mutant]);
+        assert!(String::from_utf8_lossy(&output.stdout).contains(oracle), "{output:?}");
+    }
+}
+
+#[test]
 fn scenarios_are_run_from_files() {
     let ended = simulate(&["plane-dies.txt", "one-observer-blind.txt"]);
     assert!(ended.status.success(), "{ended:?}");

@@ -10,6 +10,8 @@
 //! detects with each mutant planted. With `--only none`, it fails if the scenario fails with the
 //! unmodified kernel.
 //!
+//! `mutants --explore SECONDS [--only …] [--from SEED]` uses the search by feedback instead of seeds.
+//!
 //! `mutants --shrink DIR [SEEDS] [--only …]` shrinks the first failing seed of three mutants
 //! instead: see [`shrunk`].
 
@@ -22,6 +24,7 @@
 )]
 
 mod hunt;
+mod search;
 mod shrunk;
 
 use std::collections::BTreeMap;
@@ -47,7 +50,7 @@ const SEEDS: u64 = 5_000;
 /// Four out of five faults must be detected within this many seeds.
 const SOON: u64 = 200;
 /// Faults whose trigger is too rare in random runs, each with a scenario that sets it up.
-const BY_SCENARIO: [(Mutant, &str); 34] = [
+const BY_SCENARIO: [(Mutant, &str); 39] = [
     (Mutant::M11LeaseReads, "old-leader-is-asked-after-a-pause"),
     (Mutant::M25FencesForgotten, "exclusive-old-controllers-return-from-copies"),
     (Mutant::M40ReadContextOfBefore, "answer-to-a-read-arrives-after-a-restart"),
@@ -85,10 +88,15 @@ const BY_SCENARIO: [(Mutant, &str); 34] = [
     (Mutant::M146AnyStatusServes, "drill-on-a-standby-without-the-pages"),
     (Mutant::M147NeverTakenBack, "users-are-taken-back-from-a-worse-standby"),
     (Mutant::M148TrialUsesBudget, "users-leave-a-dead-plane-after-a-trial"),
+    (Mutant::M149PauseHoldsShift, "shift-returns-its-users-although-its-switch-is-paused"),
+    (Mutant::M150PauseHidesPlane, "split-fails-over-although-a-switch-is-paused"),
+    (Mutant::M151AttemptIsLastMove, "failback-outlasts-a-failed-switch"),
+    (Mutant::M152FailbackIgnoresPause, "failback-waits-for-a-paused-switch"),
+    (Mutant::M153SilentStandbyIsUsed, "exclusive-switch-needs-an-agent-on-the-standby"),
 ];
 /// The number of seeds between progress reports for the unmodified kernel.
 const PROGRESS: u64 = 500;
-const USAGE: &str = "usage: mutants [--shrink DIR] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO [--runs N]]";
+const USAGE: &str = "usage: mutants [--shrink DIR | --explore SECONDS] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO [--runs N]]";
 /// The mutants that `--shrink` uses by default. Each is detected by a different oracle.
 const SHRUNK: &str = "M12,M38,M39";
 
@@ -100,6 +108,8 @@ struct RunOptions {
     only: Vec<Mutant>,
     jobs: usize,
     shrink: Option<PathBuf>,
+    /// The processor seconds that the search by feedback gets for each fault.
+    explore: Option<u64>,
     file: Option<PathBuf>,
     /// The most runs of `file` to try.
     runs: usize,
@@ -110,7 +120,16 @@ impl RunOptions {
         let jobs = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let only = Mutant::ALL.to_vec();
         let (shrink, file) = (None, None);
-        let mut wanted = Self { seeds: SEEDS, from: 1, only, jobs, shrink, file, runs: usize::MAX };
+        let mut wanted = Self {
+            seeds: SEEDS,
+            from: 1,
+            only,
+            jobs,
+            shrink,
+            explore: None,
+            file,
+            runs: usize::MAX,
+        };
         let mut only = None;
         while let Some(word) = words.next() {
             let mut value = || words.next().ok_or_else(|| format!("{word} wants a value"));
@@ -118,6 +137,7 @@ impl RunOptions {
                 "--only" => only = Some(value()?),
                 "--shrink" => wanted.shrink = Some(PathBuf::from(value()?)),
                 "--file" => wanted.file = Some(PathBuf::from(value()?)),
+                "--explore" => wanted.explore = Some(number(&value()?)?),
                 "--runs" => wanted.runs = number(&value()?)?,
                 "--from" => wanted.from = number(&value()?)?,
                 "--jobs" => wanted.jobs = number(&value()?)?,
@@ -135,8 +155,11 @@ impl RunOptions {
                 |name: &str| Mutant::named(name).ok_or_else(|| format!("`{name}` is not a mutant"));
             wanted.only = only.split(',').map(named).collect::<Result<_, _>>()?;
         }
-        if wanted.from > 1 && !wanted.only.is_empty() {
-            return Err("--from needs `--only none`".to_owned());
+        if wanted.from > 1 && !wanted.only.is_empty() && wanted.explore.is_none() {
+            return Err("--from needs `--only none` or --explore".to_owned());
+        }
+        if wanted.only.is_empty() && wanted.explore.is_some() {
+            return Err("without a planted fault, run `biplane simulate --explore`".to_owned());
         }
         if wanted.only.is_empty() && wanted.shrink.is_some() {
             return Err("--shrink needs a planted fault, not `--only none`".to_owned());
@@ -314,6 +337,10 @@ fn main() -> ExitCode {
     std::panic::set_hook(Box::new(trace::remember_panic));
     if let Some(dir) = &wanted.shrink {
         let well = shrunk::run(&wanted.only, wanted.seeds, dir);
+        return if well { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
+    if let Some(seconds) = wanted.explore {
+        let well = search::run(&wanted.only, seconds, wanted.from);
         return if well { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     if let Some(file) = &wanted.file {

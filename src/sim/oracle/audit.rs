@@ -14,7 +14,7 @@ use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The chain as the nodes emitted it.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Audit {
     /// The links by index, each with the number of links up to and including it.
     links: BTreeMap<u64, (AuditRecord, u64)>,

@@ -15,6 +15,7 @@ use biplane_model::{GroupName, Incarnation, MemberId, ReasonKind, WallTime};
 use super::{Memberships, Reports, Settings};
 use crate::queue::Micros;
 use crate::service::ServiceLevel;
+use crate::troubles::Troubles;
 
 /// One entry that some node wrote.
 #[derive(Clone, Debug)]
@@ -140,7 +141,7 @@ pub struct NodeBook {
 }
 
 /// The ground truth of a run, shared by all oracles.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Book {
     /// All written entries, by (index, term).
     pub entries: BTreeMap<(u64, u64), WrittenEntry>,
@@ -183,6 +184,10 @@ pub struct Book {
     /// The periods in which a controller's machine was suspended with its clock, or its process was
     /// paused after reading the clock.
     pub sleeps: Vec<(Micros, Micros)>,
+    /// The faults in force. Only runs of the built-in cluster record them.
+    pub(crate) troubles: Troubles,
+    /// The time of the last action, apart from reads.
+    pub(crate) acted_at: Micros,
 }
 
 impl Book {

@@ -21,7 +21,7 @@ use crate::service::Cause;
 use biplane_kernel::ledger::SERVED_SINCE;
 
 /// The true times of decisions, route changes and approval requests.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Bounded {
     /// When each step of a switchover was first logged. If a step is refused and repeated, this
     /// time is too early, which makes the check more lenient.

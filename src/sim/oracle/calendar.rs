@@ -19,7 +19,7 @@ const MAX_LATENESS: Micros = 25 * SECOND;
 const MAX_ELECTION_TIME: Micros = 4 * SECOND;
 
 /// The drill that was started for each group and scheduled time.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Calendar {
     begun: BTreeMap<(GroupName, WallTime), DrillId>,
     shown: u64,

@@ -70,7 +70,7 @@ fn tolerance_ms(book: &Book, at: Micros) -> i128 {
 }
 
 /// The node of each controller that has published its state.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ClusterTime {
     nodes: BTreeMap<MemberId, usize>,
 }

@@ -24,14 +24,14 @@ const OPERATORS_STEPS: [(&str, Intervention); 4] = [
     ("paused", Intervention::Pause),
 ];
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Answer {
     by: String,
     approves: bool,
 }
 
 /// The commands of people, and the records that have been compared with them.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Consent {
     /// The requests that may start a switchover, by the log index at which they would: their own,
     /// or that of an approval.

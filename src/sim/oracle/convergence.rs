@@ -8,7 +8,7 @@ use super::{Book, End, Finding, Oracle};
 use crate::rest::BEHIND;
 
 /// Checks only the end of the run.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Convergence;
 
 impl Oracle for Convergence {

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::lease::{Database, Rejoin};
-use biplane_kernel::ledger::Command;
+use biplane_kernel::ledger::{Command, Ledger};
 use biplane_kernel::switchover::{AcceptedLoss, Switchover};
 use biplane_model::{Epoch, MaxLoss};
 
@@ -24,7 +24,7 @@ use crate::queue::Micros;
 
 const MILLION: u64 = 1_000_000;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Databases {
     /// The highest index that any controller has published.
     shown: u64,
@@ -114,6 +114,11 @@ impl Oracle for Databases {
                 }
             }
         }
+        Ok(())
+    }
+
+    fn restored(&mut self, _lost: &Ledger, _restored: &Ledger) -> Finding {
+        (self.shown, self.steady) = (0, None);
         Ok(())
     }
 

@@ -12,7 +12,7 @@ use super::{Book, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The notices that are still pending for some receiver, and those that were delivered.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Delivered {
     waiting: BTreeSet<EventId>,
     newest: EventId,

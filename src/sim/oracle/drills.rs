@@ -20,7 +20,7 @@ use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The oracle's own record of drills, built from the log.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Drills {
     fold: FreezeTracker,
     /// The drills requested at each log index, with the freezes and plane exclusions (drains) in

@@ -18,7 +18,7 @@ use crate::client::{ClientOperation, ClientResponse, Op};
 use crate::queue::Micros;
 
 /// The position of each client command in the log.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Durable {
     members: usize,
     /// The log indices of each request, keyed by its reason text, which identifies it. There may be
@@ -78,6 +78,7 @@ impl Oracle for Durable {
         for command in &envelope.commands {
             let reason = match command {
                 Command::Switch(switch) | Command::Propose(switch) => &switch.reason,
+                Command::SiteDrill(drill) => &drill.wish.reason,
                 Command::Reconfigure(config) => &config.reason,
                 Command::Freeze { reason, .. }
                 | Command::Drain { reason, .. }

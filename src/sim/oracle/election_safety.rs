@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Book, Finding, Oracle};
 
 /// The leader of each term.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ElectionSafety {
     leaders: BTreeMap<u64, usize>,
 }

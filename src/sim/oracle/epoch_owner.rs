@@ -9,7 +9,7 @@ use biplane_model::{Epoch, GroupName};
 use super::{Finding, Oracle};
 
 /// For each group, the newest epoch at which the store accepted a write, and the plane that wrote.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct EpochOwner(BTreeMap<GroupName, (Epoch, usize)>);
 
 impl Oracle for EpochOwner {

@@ -14,7 +14,7 @@ use super::{Book, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The groups that each evacuation has listed so far.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Evacuations {
     listed: BTreeMap<EvacuationId, BTreeSet<GroupName>>,
     /// The groups listed as moved. Each is checked once, when it first appears.
@@ -43,6 +43,10 @@ impl Evacuations {
         let claims = |group: &GroupName| {
             it.waiting.contains(group)
                 || it.moving.contains_key(group)
+                || it.shifting.contains_key(group)
+                || it.returning.contains_key(group)
+                || it.returned.contains(group)
+                || it.not_returned.contains_key(group)
                 || it.moved.contains(group)
                 || it.left.contains_key(group)
         };

@@ -16,7 +16,7 @@ use crate::queue::Micros;
 const GUARDS_SINCE: u32 = 3;
 
 /// The switchovers already checked.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Explained {
     seen: BTreeSet<SwitchoverId>,
     /// Those in `seen` that have not ended.

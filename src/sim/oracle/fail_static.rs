@@ -16,7 +16,7 @@ use crate::gateway::Gateway;
 use crate::queue::Micros;
 
 /// The routes that a node published last.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct PublishedRoutes {
     routes: Arc<BTreeMap<GroupName, Route>>,
     /// The planes of its configuration, in order.
@@ -24,7 +24,7 @@ struct PublishedRoutes {
 }
 
 /// The routes published so far.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct FailStatic {
     /// The plane of each epoch of a group.
     leads: BTreeMap<(GroupName, Epoch), PlaneName>,

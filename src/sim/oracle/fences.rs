@@ -7,7 +7,7 @@ use biplane_model::{Epoch, GroupName};
 use super::{Finding, Oracle};
 use crate::holders::holder_name;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Fences;
 
 impl Oracle for Fences {

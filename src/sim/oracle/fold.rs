@@ -32,7 +32,7 @@ impl Frozen {
 }
 
 /// A rewind, which sets the cluster time back, and which a jump forward can still undo.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Rewind {
     from: WallTime,
     to: WallTime,
@@ -41,7 +41,7 @@ struct Rewind {
 }
 
 /// The state of freezes and drains, updated entry by entry.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct FreezeTracker {
     /// The state after the last command.
     pub(super) now: FreezesAndDrains,

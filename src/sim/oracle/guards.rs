@@ -12,7 +12,7 @@ use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The freezes and drains that the log implies at each index.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Guards {
     fold: FreezeTracker,
     /// True once the oracle has missed an entry because every log had compacted it. Nothing can be

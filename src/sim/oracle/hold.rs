@@ -22,7 +22,7 @@ use crate::queue::{Micros, SECOND};
 use crate::service::Cause;
 
 /// The freezes and drains that the log implies at each decision.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Hold {
     /// Maximum age of a health vote: the `question_window`, plus a second for messages in flight.
     oldest: Micros,

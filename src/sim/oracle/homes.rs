@@ -12,11 +12,12 @@ use biplane_kernel::ledger::limits::FAILBACK_SHARE;
 use biplane_kernel::switchover::Switchover;
 use biplane_model::SwitchoverId;
 
+use super::review::is_move;
 use super::{Book, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The failbacks already checked.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Failbacks(BTreeSet<SwitchoverId>);
 
 impl Oracle for Failbacks {
@@ -50,11 +51,11 @@ impl Oracle for Failbacks {
 fn follows_an_outage(book: &Book, view: &View, home: &Switchover) -> Finding {
     let before = view.ledger.switchovers().range(..home.id).rev().map(|(_, s)| s);
     let same = |group| book.settings.first_name(group) == book.settings.first_name(&home.group);
-    let moved = |s: &&Arc<Switchover>| s.epoch.is_some() && s.by != FAILBACK;
+    let moved = |s: &&Arc<Switchover>| is_move(&view.ledger, s) && s.by != FAILBACK;
     let mut before = before.filter(|s| same(&s.group)).filter(moved);
     // The earlier record may have been pruned.
     let Some(last) = before.next() else { return Ok(()) };
-    if !last.kind.by_ballots() || last.drill.is_some() || last.to != home.from {
+    if !last.kind.by_ballots() || last.to != home.from {
         return Err(format!(
             "{} takes {} home, where {} had moved it",
             home.id, home.group, last.id

@@ -16,7 +16,7 @@ use crate::queue::Micros;
 
 /// For each node, the effects of its last turn that its previous view did not justify, each with
 /// the reason. Its next view must justify them.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Intent(BTreeMap<usize, Vec<(Effect, String)>>);
 
 /// Returns why the view does not justify the effect, or `None` if it does.

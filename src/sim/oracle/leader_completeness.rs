@@ -4,7 +4,7 @@
 use super::{Book, Finding, Oracle};
 
 /// The newest term whose leader has been checked.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct LeaderCompleteness {
     seen: u64,
 }

@@ -9,7 +9,7 @@ use crate::queue::{Micros, SECOND};
 /// attempts.
 const STOPS_WITHIN: Micros = 5 * SECOND / 2;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Lineage;
 
 impl Oracle for Lineage {

@@ -18,7 +18,7 @@ use crate::client::{ClientOperation, ClientResponse, Op};
 use crate::queue::Micros;
 
 /// A switchover as it was first published.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct SwitchoverHistory {
     group: GroupName,
     base: u64,
@@ -34,7 +34,7 @@ struct SwitchoverHistory {
 }
 
 /// The published history of all groups.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Linearizable {
     cluster: Arc<Cluster>,
     begun: BTreeMap<SwitchoverId, SwitchoverHistory>,

@@ -7,7 +7,7 @@ use biplane_kernel::consensus::PersistBatch;
 use super::{Book, Finding, Oracle};
 
 /// Stateless, because the `Book` holds every entry.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct LogMatching;
 
 impl Oracle for LogMatching {

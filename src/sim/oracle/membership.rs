@@ -17,7 +17,7 @@ use super::{Book, Committed, Finding, Oracle, majority};
 use crate::queue::Micros;
 
 /// The state of the membership oracle.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Members {
     /// The ids that have been admitted as learners.
     admitted: BTreeSet<u64>,

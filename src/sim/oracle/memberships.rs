@@ -7,7 +7,7 @@ use biplane_kernel::consensus::Membership;
 use biplane_kernel::ledger::{Command, MemberCommand, MemberWish, NewFile, RequestKey, Transition};
 
 /// The membership at every index.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Memberships {
     /// Each membership with the index at which it takes effect. The founding controllers come
     /// first.

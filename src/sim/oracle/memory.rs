@@ -4,8 +4,8 @@ use biplane_kernel::controller::Size;
 
 use super::{Finding, Oracle};
 
-/// Checks the sizes of a controller's collections after each input that it handles.
-#[derive(Debug, Default)]
+/// Checks the sizes of a controller's collections many times a second.
+#[derive(Clone, Debug, Default)]
 pub(super) struct Memory;
 
 impl Oracle for Memory {

@@ -39,6 +39,7 @@ mod log_matching;
 mod membership;
 mod memberships;
 mod memory;
+mod needless;
 mod never_empty;
 mod never_older;
 mod old_answers;
@@ -47,6 +48,7 @@ mod one_vote;
 mod overdue;
 mod paused;
 mod permitted;
+mod premature;
 mod programs;
 mod quorum_decision;
 mod reliefs;
@@ -55,12 +57,14 @@ mod reports;
 mod restores;
 mod resumable;
 mod resumed;
+pub(crate) mod review;
 mod revisions;
 mod rules;
 mod settings;
 mod shifts;
 mod single_writer;
 mod state_machine_safety;
+mod timely;
 mod trust;
 mod two_persons;
 mod unmoved;
@@ -80,6 +84,7 @@ pub use memberships::Memberships;
 pub use one_vote::Vote;
 pub use replay::{Recorder, digest_output};
 pub use reports::{MajorityVerdicts, Reports};
+pub use review::Review;
 pub use settings::Settings;
 
 use std::collections::BTreeMap;
@@ -89,6 +94,7 @@ use biplane_kernel::controller::{Effect, Size, View};
 use biplane_kernel::lease::Renewal;
 use biplane_kernel::ledger::{AuditRecord, Cluster, Ledger};
 use biplane_model::{Endpoint, Epoch, EventId, GroupName, NotifyName};
+use dyn_clone::DynClone;
 
 use super::certificates::Party;
 use super::client::Op;
@@ -114,7 +120,7 @@ pub struct End<'a> {
 }
 
 /// An invariant checker. Each method reports one event, which is already recorded in the `Book`.
-pub trait Oracle: Debug {
+pub trait Oracle: Debug + DynClone {
     /// Returns the oracle's name, which is that of its file.
     fn name(&self) -> &'static str;
 
@@ -312,11 +318,23 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
+    /// A quarter of a second has passed. Called only for the built-in cluster.
+    fn reviewed(&mut self, _book: &Book, _review: &Review<'_>) -> Finding {
+        Ok(())
+    }
+
+    /// Returns the next time at which the oracle finds a violation, if nothing changes until then.
+    fn next_verdict(&self) -> Option<Micros> {
+        None
+    }
+
     /// The run is over.
     fn ended(&mut self, _book: &Book, _end: &End<'_>) -> Finding {
         Ok(())
     }
 }
+
+dyn_clone::clone_trait_object!(Oracle);
 
 /// Returns all oracles for a cluster. The nodes' whole replicated states are compared at every
 /// index that is a multiple of `compared`.
@@ -353,6 +371,9 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(permitted::Permitted::default()),
         Box::new(consent::Consent::default()),
         Box::new(overdue::Overdue::default()),
+        Box::new(timely::Timely::default()),
+        Box::new(premature::Premature::default()),
+        Box::new(needless::Needless::default()),
         Box::new(drills::Drills::default()),
         Box::new(shifts::Shifts::default()),
         Box::new(homes::Failbacks::default()),
@@ -383,7 +404,9 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
 }
 
 /// Oracles whose guarantee spans a restore, so they keep their state.
-const ACROSS_RESTORES: [&str; 9] = [
+const ACROSS_RESTORES: [&str; 11] = [
+    "timely",
+    "databases",
     "never_older",
     "single_writer",
     "epoch_owner",
@@ -396,7 +419,9 @@ const ACROSS_RESTORES: [&str; 9] = [
 ];
 /// Oracles that start fresh after a restore. All others need the whole log, so they end at a
 /// restore.
-const AFTER_RESTORES: [&str; 15] = [
+const AFTER_RESTORES: [&str; 17] = [
+    "premature",
+    "needless",
     "election_safety",
     "one_vote",
     "membership",

@@ -4,7 +4,7 @@ use biplane_model::GroupName;
 
 use super::{Finding, Oracle};
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct NeverEmpty;
 
 impl Oracle for NeverEmpty {

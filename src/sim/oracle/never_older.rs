@@ -16,7 +16,7 @@ use crate::gateway::Gateway;
 use crate::queue::Micros;
 
 /// The newest epochs and zones that each node and gateway has published.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct NeverOlder {
     nodes: BTreeMap<(usize, GroupName), Epoch>,
     gateways: BTreeMap<(String, GroupName), Epoch>,

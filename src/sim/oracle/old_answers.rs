@@ -17,7 +17,7 @@ const BOUND: Micros = 3 * SECOND;
 /// starts.
 const SETTLES: Micros = 3 * SECOND;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct OldAnswers;
 
 impl Oracle for OldAnswers {

@@ -8,12 +8,13 @@ use biplane_kernel::ledger::FAILBACK;
 use biplane_kernel::switchover::Kind;
 use biplane_model::SwitchoverId;
 
+use super::review::is_way_back;
 use super::{Book, End, Finding, Oracle};
 use crate::client::{ClientOperation, ClientResponse};
 use crate::queue::Micros;
 
 /// The switchover that each request started. A request is identified by its reason text.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Once {
     made: BTreeMap<String, SwitchoverId>,
     seen: BTreeSet<SwitchoverId>,
@@ -35,6 +36,7 @@ impl Oracle for Once {
             let by_itself = switchover.drill.is_some()
                 || switchover.shift.is_some()
                 || switchover.evacuation.is_some()
+                || is_way_back(switchover)
                 || switchover.by == FAILBACK
                 || switchover.by.legacy() == "restore";
             if !asked || by_itself {

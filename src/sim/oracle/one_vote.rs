@@ -52,7 +52,7 @@ impl Vote {
 }
 
 /// The candidate that each (term, voter) voted for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct OneVote {
     members: usize,
     votes: BTreeMap<(u64, u64), u64>,

@@ -35,7 +35,7 @@ struct Deadline {
     missed: Option<Moment>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Overdue {
     /// The term and the configuration version of the deadlines. A change of either restarts timers.
     timed_in: (u64, u64),

@@ -15,7 +15,7 @@ use crate::queue::Micros;
 const ENDS: [&str; 3] = ["resumed", "abandoned", "overtaken"];
 
 /// How often operators resumed each switchover.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Paused {
     resumed: BTreeMap<SwitchoverId, usize>,
     shown: u64,

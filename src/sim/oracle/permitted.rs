@@ -18,7 +18,7 @@ use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The oracle's own record of approval requests and approvals.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Permitted {
     /// The moves for which approval was requested, by the log index of the request.
     asked: BTreeMap<u64, Vec<(GroupName, PlaneName)>>,
@@ -67,18 +67,20 @@ fn drilled(book: &Book, view: &View, s: &Switchover, requirement: Duration) -> b
     let Some(decided) = s.steps.iter().find(|step| step.step == Step::Decided) else { return true };
     let decided = Stamp { at: decided.at, wall: decided.wall };
     let moves = |drill: &Drill| matches!(drill.kind, DrillKind::Switch | DrillKind::Outage);
-    let recent = |drill: &Drill| {
+    let recent = |ended: Option<Stamp>| {
         // The wall time may have been set back in between, so ledger time tells the order.
-        drill.ended.is_some_and(|ended| {
+        ended.is_some_and(|ended| {
             ended.at <= decided.at && age_ms(ended, decided) <= whole_ms(requirement)
         })
     };
-    view.ledger.drills().kept.values().any(|drill| {
-        book.settings.first_name(&drill.group) == book.settings.first_name(&s.group)
-            && drill.verdict == Some(Verdict::Succeeded)
-            && moves(drill)
-            && recent(drill)
-    })
+    let mut of_sites = view.ledger.site_drills().values();
+    of_sites.any(|it| it.verdict == Some(Verdict::Succeeded) && recent(it.ended))
+        || view.ledger.drills().kept.values().any(|drill| {
+            book.settings.first_name(&drill.group) == book.settings.first_name(&s.group)
+                && drill.verdict == Some(Verdict::Succeeded)
+                && moves(drill)
+                && recent(drill.ended)
+        })
 }
 
 /// Returns the least time that has passed from `earlier` to `later`. If the wall time was set back

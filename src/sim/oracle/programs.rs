@@ -17,7 +17,7 @@ use crate::queue::Micros;
 
 /// The switchovers already checked: `left` for the `before` hook, and `opened` for the replication
 /// lag.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Programs {
     left: BTreeSet<SwitchoverId>,
     opened: BTreeSet<SwitchoverId>,

@@ -20,6 +20,7 @@ use biplane_model::{
     SiteName, StatePair, SwitchoverId,
 };
 
+use super::review::is_way_back;
 use super::{Book, Committed, Finding, Oracle, majority};
 use crate::queue::Micros;
 
@@ -37,7 +38,7 @@ struct Vote {
 type Votes = BTreeMap<MemberId, Vote>;
 
 /// The oracle's own tally of health votes and route changes.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct QuorumDecision {
     cluster: Arc<Cluster>,
     services: Vec<ServiceName>,
@@ -114,6 +115,7 @@ impl QuorumDecision {
             && (s.drill.is_some()
                 || s.shift.is_some()
                 || s.evacuation.is_some()
+                || is_way_back(s)
                 || s.by == FAILBACK);
         let stands = drilled
             || commands.iter().any(|command| match (s.kind, command) {

@@ -19,7 +19,7 @@ use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle, majority};
 use crate::queue::Micros;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Reliefs {
     fold: FreezeTracker,
     /// The freezes and drains at each entry that may start a relief or end one of its steps.

@@ -17,7 +17,7 @@ const INPUTS_KEPT: usize = 60_000;
 const CHUNK_LEN: usize = 256;
 
 /// The inputs of one process, and a digest of its outputs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Recorder {
     started: Moment,
     boot: Boot,

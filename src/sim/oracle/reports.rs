@@ -9,7 +9,7 @@ use biplane_model::{GroupName, HealthState, Incarnation, MemberId, ServiceName, 
 use super::{Committed, Settings, majority};
 
 /// The latest report of one observer.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct ObserverReport {
     sequence: (Incarnation, u64),
     lost: bool,
@@ -27,7 +27,7 @@ pub struct MajorityVerdicts {
 }
 
 /// The reports of all observers, and the history of verdicts.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Reports {
     observers: BTreeMap<MemberId, ObserverReport>,
     /// The verdicts after each entry that changed them.

@@ -11,7 +11,7 @@ use biplane_model::GroupName;
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Restores {
     /// The exclusive groups that must stay closed.
     closed: BTreeSet<GroupName>,

@@ -17,7 +17,7 @@ use super::{Book, End, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The progress of each switchover.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Resumable {
     seen: BTreeMap<SwitchoverId, (u64, State, Option<Epoch>)>,
     /// The plane of each epoch of a group, as first published.

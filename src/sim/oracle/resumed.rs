@@ -21,7 +21,7 @@ const LIFE: u64 = 200;
 const MAX_QUOTED_BYTES: usize = 300;
 
 /// Runs a deserialised copy beside the original kernel from time to time.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Resumed {
     draws: u64,
     begins: u64,

@@ -9,7 +9,7 @@ use super::{Book, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The last route table of each node, with the log index that it is from.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Revisions(BTreeMap<usize, (u64, RouteTable)>);
 
 impl Oracle for Revisions {

@@ -23,7 +23,7 @@ use crate::service::Cause;
 const LONG: Micros = 10 * SECOND;
 
 /// The switchovers already checked.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Rules(BTreeSet<SwitchoverId>);
 
 impl Oracle for Rules {

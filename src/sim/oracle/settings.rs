@@ -11,7 +11,7 @@ use biplane_model::GroupName;
 use super::{Committed, Finding};
 
 /// A configuration in the log, which may have been refused.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Offered {
     index: u64,
     /// The version that it is based on.
@@ -21,7 +21,7 @@ struct Offered {
 }
 
 /// The configurations in the log.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Settings {
     offered: Vec<Offered>,
     /// The accepted configurations from version 1 on, each with the index of its entry.

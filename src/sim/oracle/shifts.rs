@@ -19,11 +19,12 @@ use biplane_kernel::shift::{
 use biplane_kernel::switchover::Step;
 use biplane_model::{Epoch, GroupName, Route, ShiftId, SwitchoverId};
 
+use super::review::is_practice;
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::{Micros, SECOND};
 
 /// The operators' requests about shifts, taken from the log.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Shifts {
     /// The groups for which a shift was requested, by log index.
     wanted: BTreeMap<u64, Vec<GroupName>>,
@@ -40,7 +41,7 @@ pub(super) struct Shifts {
 }
 
 /// A share on a plane that is down. Any change of the route or attempt to move it begins a new one.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Stranded {
     state: (Epoch, Option<SwitchoverId>, u64),
     since: Micros,
@@ -96,7 +97,11 @@ fn check_return(view: &View, shift: &Shift) -> Finding {
     let is_restored = last.base.generation < view.ledger.generation();
     let mut later = view.ledger.shifts().kept.values().filter(|it| it.id.index > last.id.index);
     let is_split_again = later.any(|it| it.to_split && it.id < shift.id);
-    if last.kind.by_ballots() || last.drill.is_some() || is_undone || is_restored || is_split_again
+    if last.kind.by_ballots()
+        || is_practice(&view.ledger, last)
+        || is_undone
+        || is_restored
+        || is_split_again
     {
         return Ok(());
     }
@@ -261,6 +266,15 @@ impl Oracle for Shifts {
             let wanted = self.wanted.get(&shift.id.index);
             // The oracle `reliefs` checks who started a shift away from a slow plane.
             let is_automatic = is_return(shift) || shift.relief.is_some();
+            // A site drill moves its groups in steps, and judges them by its own rules.
+            let mut drills =
+                view.ledger.site_drills().values().filter(|it| it.id.index <= shift.id.index);
+            if drills.any(|it| it.ended.is_none_or(|end| shift.began.at <= end.at))
+                && wanted.is_none()
+                && !is_automatic
+            {
+                continue;
+            }
             if !is_automatic && !wanted.is_some_and(|groups| groups.contains(&shift.group)) {
                 return Err(format!("{} was never requested", shift.id));
             }

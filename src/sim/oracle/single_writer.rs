@@ -10,7 +10,7 @@ use super::{Finding, Oracle};
 use crate::queue::Micros;
 
 /// The epoch, plane and arrival time of each group's newest write.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct SingleWriter(BTreeMap<GroupName, (Epoch, usize, Micros)>);
 
 impl Oracle for SingleWriter {

@@ -14,7 +14,7 @@ use crate::states::States;
 use crate::trace::Digest;
 
 /// The routes and state digests published for each applied index.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct StateMachineSafety {
     /// The whole state is compared at every index that is a multiple of this.
     compared: u64,

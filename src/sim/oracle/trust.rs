@@ -4,7 +4,7 @@
 use super::{Finding, Oracle};
 use crate::certificates::Party;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Trust;
 
 impl Oracle for Trust {

@@ -9,6 +9,7 @@ use biplane_kernel::ledger::{Command, FAILBACK};
 use biplane_kernel::switchover::{Kind, Switchover};
 use biplane_model::{GroupName, LedgerTime, PlaneName, SwitchoverId};
 
+use super::review::is_practice;
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
 
@@ -16,7 +17,7 @@ use crate::queue::Micros;
 const EVIDENCE_LIFE: Duration = Duration::from_secs(12);
 
 /// The oracle's own record of proposals and approvals.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct TwoPersons {
     /// The group and the proposer, by the log index of the proposal.
     proposed: BTreeMap<u64, Vec<(GroupName, String)>>,
@@ -39,8 +40,8 @@ impl TwoPersons {
 
     fn judge(&self, book: &Book, s: &Switchover) -> Finding {
         let by_people = matches!(s.kind, Kind::Planned | Kind::Forced);
-        // One operator may run a short drill, and a failback needs no approval.
-        if !by_people || s.drill.is_some() || s.by == FAILBACK {
+        // A failback needs no approval.
+        if !by_people || s.by == FAILBACK {
             return Ok(());
         }
         let Some((_, cluster)) = book.decided_by(s) else { return Ok(()) };
@@ -102,7 +103,10 @@ impl Oracle for TwoPersons {
             if !self.judged.insert(*id) {
                 break;
             }
-            self.judge(book, switchover)?;
+            // One operator may run a short drill.
+            if !is_practice(&view.ledger, switchover) {
+                self.judge(book, switchover)?;
+            }
         }
         Ok(())
     }

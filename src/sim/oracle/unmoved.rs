@@ -24,7 +24,7 @@ enum Followed {
 }
 
 /// The last published route of something that users follow.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Sighting {
     /// The group, by the name that it had before any rename.
     group: GroupName,
@@ -34,7 +34,7 @@ struct Sighting {
     unfinished_from: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Unmoved {
     /// An entry stays when its group, name or route is removed, so that a return is checked too.
     seen: BTreeMap<Followed, Sighting>,

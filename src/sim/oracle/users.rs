@@ -33,7 +33,7 @@ const REPORT_LAG: Micros = 3 * SECOND;
 /// The time after a move within which users who are worse off must be on their way back.
 const TAKEN_BACK_WITHIN: Micros = 25 * SECOND;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Users {
     /// When a leader last wrote the step that changes each switchover's route.
     routed: BTreeMap<SwitchoverId, Micros>,

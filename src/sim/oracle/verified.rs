@@ -18,7 +18,7 @@ use crate::gateway::Gateway;
 use crate::queue::{Micros, SECOND};
 
 /// When nodes and gateways first followed each epoch.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Verified {
     /// When each node first published each epoch or served it by DNS, in ascending order.
     shown: BTreeMap<(GroupName, usize), Vec<(Epoch, Micros)>>,

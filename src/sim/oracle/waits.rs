@@ -17,7 +17,7 @@ use crate::queue::Micros;
 
 const MILLION: u64 = 1_000_000;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Waits {
     /// The highest index that any controller has published.
     shown: u64,

@@ -11,7 +11,7 @@ use super::{Book, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The rollbacks already checked.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Rollbacks {
     judged: BTreeSet<SwitchoverId>,
     /// The highest index that any controller has published.
@@ -23,6 +23,13 @@ fn judge(book: &Book, s: &Switchover, entries: std::ops::RangeInclusive<u64>) ->
     let Some(back) = cluster.and_then(|cluster| cluster.plane_index(&s.from)) else {
         return Ok(());
     };
+    // A database whose standby was never promoted returns to its only primary, whatever its health.
+    let mut before_undo = s.steps.iter().take_while(|it| it.step != Step::Undoing);
+    let has_database =
+        cluster.is_some_and(|it| it.groups.get(&s.group).is_some_and(|it| it.database.is_some()));
+    if has_database && before_undo.any(|it| it.step == Step::Fenced) {
+        return Ok(());
+    }
     if book.reports.was_good(entries, &(s.group.clone(), back)) {
         return Ok(());
     }

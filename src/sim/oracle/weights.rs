@@ -16,7 +16,7 @@ use crate::queue::Micros;
 /// Number of sample users whose planes are compared.
 const USERS: u8 = 64;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Weights {
     /// The zones that each node published last.
     zones: BTreeMap<usize, Arc<BTreeMap<String, Arc<Zone>>>>,

@@ -30,7 +30,7 @@ const NOTICED: Micros = 7 * SECOND;
 const DRILL_NOTICES: Micros = 3 * SECOND;
 
 /// The responses that users received, and the claims that remain to be compared with them.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Witness {
     visits: BTreeMap<GroupName, Vec<(Micros, Visit)>>,
     /// Since when the path of each (gateway, plane) has been blocked, or has led to the other

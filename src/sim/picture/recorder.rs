@@ -59,7 +59,7 @@ pub(super) struct Role {
 }
 
 /// Builds the timeline of a run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Recorder {
     pub(super) members: usize,
     /// The number of standalone observers. Their lanes follow those of the controllers.

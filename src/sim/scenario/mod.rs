@@ -9,7 +9,7 @@ mod reaction;
 pub mod sense;
 mod settings;
 mod users;
-mod verb;
+pub(crate) mod verb;
 mod words;
 mod write;
 
@@ -195,21 +195,8 @@ impl Scenario {
             }
         };
         world.run_until(self.length, &mut after);
-        // A run that a violation has ended cannot come to rest.
-        let core = self.rest.as_ref().filter(|_| !world.is_over());
-        let unrest = core.and_then(|core| rest::wait(&mut world, core, &mut after));
-        world.end(self.rest.as_deref().filter(|_| unrest.is_none()));
-        let mut findings = world.findings().to_vec();
-        findings.extend(unrest.map(|what| self.restless(&world, &what)));
+        let findings = rest::end_run(&mut world, self.rest.as_deref(), &mut after);
         self.report(&mut world, findings, &fired, trace)
-    }
-
-    /// Builds the liveness violation for controllers that did not come to rest.
-    fn restless(&self, world: &World, what: &str) -> Violation {
-        let waited = (world.now() - self.length) / SECOND;
-        let what =
-            format!("{what}, {waited} s after the end of the run: the cluster has not settled");
-        Violation { oracle: "liveness", what, at: world.now() }
     }
 
     fn report(

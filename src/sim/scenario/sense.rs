@@ -166,6 +166,7 @@ fn lacks(params: &Params, absent: &AbsentGroups, action: &Action) -> Option<&'st
         Action::DiskRots(_) => {
             (params.redb, "the model log has no bits: write `world storage redb` above")
         }
+        Action::Test { group, .. } => return absent.get(group.as_str()).copied(),
         Action::Ask { wish: operation, .. } => request_subject_exists(params, absent, operation),
         _ => (true, ""),
     };

@@ -77,7 +77,7 @@ impl Plan {
         self.put(at, Action::Ask { who: ProcessSelector::Leader, wish: operation });
     }
 
-    fn force(&mut self, rng: &mut Rng, at: Micros) {
+    pub(super) fn force(&mut self, rng: &mut Rng, at: Micros) {
         let some = AcceptedLoss::AtMost(Duration::from_secs(rng.between(1, 20)));
         let loss = *rng.pick(&[None, None, Some(some), Some(AcceptedLoss::Any)]);
         let operation =
@@ -87,7 +87,13 @@ impl Plan {
 
     /// Revokes the lease while neither agent hears of it, so that the standby's agent renews it
     /// until just before it gets its own. That agent may restart in between.
-    fn strike_promise(&mut self, rng: &mut Rng, at: Micros, primary: usize, lease: Micros) {
+    pub(super) fn strike_promise(
+        &mut self,
+        rng: &mut Rng,
+        at: Micros,
+        primary: usize,
+        lease: Micros,
+    ) {
         let cut_off_for = lease + rng.between(SECOND, 2 * SECOND);
         self.trouble(at, primary, DatabaseTrouble::ControllersCut, cut_off_for + 2 * lease);
         self.trouble(at, 1 - primary, DatabaseTrouble::ControllersCut, cut_off_for);
@@ -102,7 +108,7 @@ impl Plan {
 
     /// Cuts the primary's site off. Replication may fail first, and the agents may still reach each
     /// other.
-    fn strike_primary_site(&mut self, rng: &mut Rng, at: Micros, primary: usize) {
+    pub(super) fn strike_primary_site(&mut self, rng: &mut Rng, at: Micros, primary: usize) {
         let span = rng.between(8 * SECOND, 16 * SECOND);
         self.trouble(at - rng.small(2 * SECOND), primary, DatabaseTrouble::ReplicationCut, span);
         self.trouble(at, primary, DatabaseTrouble::ControllersCut, span);
@@ -117,7 +123,7 @@ impl Plan {
     }
 
     /// Starts a planned switchover or a drill, just after a fault that may delay it.
-    fn strike_move(&mut self, rng: &mut Rng, at: Micros, primary: usize) {
+    pub(super) fn strike_move(&mut self, rng: &mut Rng, at: Micros, primary: usize) {
         use DatabaseTrouble::{Lag, ReplicationCut, SlowStart};
         let trouble = *rng.pick(&[Lag, ReplicationCut, ReplicationCut, SlowStart]);
         let span = MS + rng.below(8 * SECOND);
@@ -132,7 +138,7 @@ impl Plan {
     }
 
     /// Ends the primary, its host or its plane's services, perhaps after replication has failed.
-    fn strike_primary(&mut self, rng: &mut Rng, at: Micros, primary: usize) {
+    pub(super) fn strike_primary(&mut self, rng: &mut Rng, at: Micros, primary: usize) {
         let span = rng.between(SECOND, 15 * SECOND);
         if rng.chance(500) {
             self.trouble(

@@ -64,7 +64,13 @@ impl Plan {
     /// Fences a plane while one agent learns of the fence late or never. That agent has a slow
     /// clock. Its stop hooks may also use all their time, its registration may be removed, and its
     /// messages about an earlier fence may be replayed.
-    fn strike_lease(&mut self, rng: &mut Rng, at: Micros, group: &GroupName, lease: Micros) {
+    pub(super) fn strike_lease(
+        &mut self,
+        rng: &mut Rng,
+        at: Micros,
+        group: &GroupName,
+        lease: Micros,
+    ) {
         let which = rng.place(AGENTS);
         let span = lease + rng.between(SECOND, 4 * SECOND);
         let mut trouble_agent = |at: Micros, trouble, span| {
@@ -112,7 +118,13 @@ impl Plan {
     /// Fences a plane with clocks at their drift limit. The agents have the slowest clock, and are
     /// cut off between their last renewal and the fence. The leader, which waits for the lease to
     /// end, has the fastest. The agents stop at the last instant.
-    fn strike_at_bound(&mut self, rng: &mut Rng, at: Micros, group: &GroupName, lease: Micros) {
+    pub(super) fn strike_at_bound(
+        &mut self,
+        rng: &mut Rng,
+        at: Micros,
+        group: &GroupName,
+        lease: Micros,
+    ) {
         let plane = rng.place(2);
         let span = 2 * lease + 2 * SECOND;
         for which in (plane..AGENTS).step_by(2) {

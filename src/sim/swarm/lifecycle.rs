@@ -64,7 +64,7 @@ impl Plan {
 
     /// Upgrades one controller after the other. Then asks for the new ruleset a few times, unless
     /// it rises by itself.
-    fn upgrade_all(&mut self, rng: &mut Rng, mut at: Micros) {
+    pub(super) fn upgrade_all(&mut self, rng: &mut Rng, mut at: Micros) {
         let first = rng.place(self.nodes());
         for nth in 0..self.nodes() {
             let who = ProcessSelector::Node((first + nth) % self.nodes());

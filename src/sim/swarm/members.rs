@@ -42,7 +42,7 @@ impl Plan {
     }
 
     /// Injects one replacement, and returns its duration.
-    fn strike_replacement(&mut self, rng: &mut Rng, at: Micros) -> Micros {
+    pub(super) fn strike_replacement(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let holder = rng.place(self.nodes());
         let who =
             if rng.chance(300) { ProcessSelector::Leader } else { ProcessSelector::Node(holder) };

@@ -83,7 +83,7 @@ fn shape(rng: &mut Rng) -> Shape {
 }
 
 /// Gives a run users, two gateways, and the keys that its cluster file would accept.
-fn add_users(params: &mut Params, rng: &mut Rng) {
+pub(super) fn add_users(params: &mut Params, rng: &mut Rng) {
     let shape = &params.shape;
     let is_auto = shape.mode == Mode::Auto && rng.chance(850);
     let when_slow = if is_auto { WhenSlow::Auto } else { WhenSlow::Ask };

@@ -8,6 +8,7 @@ use super::drawing::{draw_action, draw_truth};
 use super::lifecycle::act_on_cluster;
 use super::truth::{note_truth, set_path, set_plane};
 use crate::action::{Action, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::counts::Class;
 use crate::network::NetworkConditions;
 use crate::paths::PathState;
@@ -26,7 +27,12 @@ impl World {
         draw_action(&mut self.env, &self.processes, &self.planes, &action);
         self.idle.check(&self.env, &self.processes, &self.planes, &self.gateways, &action);
         let calm = action == Action::Calm;
+        let disturbs = !matches!(
+            action,
+            Action::Test { .. } | Action::Ask { wish: ClientOperation::Read, .. }
+        );
         match action {
+            Action::Test { forecast, group } => self.test_claim(forecast, group),
             Action::Plane { plane, service, state } => {
                 set_plane(&mut self.env, &mut self.planes, plane, service, state)
             }
@@ -92,6 +98,10 @@ impl World {
             on_a_node => self.act_on_node(on_a_node),
         }
         shake_hands(self);
+        if disturbs && self.env.params.cluster.is_none() {
+            (self.env.book.acted_at, self.claim) = (self.env.now, None);
+            self.note_troubles();
+        }
         draw_truth(&mut self.env, &self.planes, &self.gateways, calm);
     }
 

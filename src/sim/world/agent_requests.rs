@@ -22,7 +22,7 @@ use crate::holders::{gateway_of, host_name};
 use crate::queue::{MS, Micros};
 
 /// An agent's outstanding request, with the details needed to deliver its response.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct PendingAgentRequest {
     which: usize,
     life: u32,

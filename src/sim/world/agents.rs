@@ -35,7 +35,7 @@ const UNHEALTHY_PERIOD: Micros = 7_000 * MS;
 const FIRST_FENCE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// The lease holders, their hosts and the writes of their applications.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Holders {
     /// The holders' hosts. Empty unless a group is exclusive.
     pub(super) hosts: Vec<Host>,

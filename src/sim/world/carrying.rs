@@ -53,6 +53,7 @@ impl World {
                 begin_probe(&mut self.env, &self.processes, &self.planes, place, order)
             }
             Output::Perform(order) => self.perform(place, order),
+            Output::Reply { id, response } if self.on_dry_run(place, id, &response) => {}
             Output::Reply { id, response } => {
                 let index = self.env.book.last();
                 if !self.holders.answer_agent(&mut self.env, id, &response, index) {

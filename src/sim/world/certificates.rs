@@ -29,7 +29,7 @@ const HANDSHAKES: u64 = u64::MAX;
 const FIRST: Certificate = Certificate { signer: 1, until: Micros::MAX };
 
 /// The certificate files of a run. Empty until the first action on certificates.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Certificates {
     /// The controllers, the observers, one party for all gateways, and one for all agents if there
     /// are any.

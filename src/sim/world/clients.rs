@@ -22,7 +22,7 @@ use crate::trace::Note;
 const CLIENT_TIMEOUT: Micros = 4 * SECOND;
 
 /// The API clients and their operations.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Clients {
     pub(super) history: Vec<Op>,
     /// Requests that a node has received and not answered.
@@ -150,6 +150,7 @@ impl Clients {
         });
         let newest = view.and_then(|view| view.ledger.switchovers().keys().next_back().copied());
         let drill = view.and_then(|view| view.ledger.drills().live.values().max().copied());
+        let drill = drill.or_else(|| Some(view?.ledger.site_drill()?.id));
         let shift = view.and_then(|view| view.ledger.shifts().live.values().max().copied());
         let config = view.and_then(|view| view.cluster.as_deref());
         let fork = view.and_then(|view| waiting_fork(&view.ledger));

@@ -13,7 +13,7 @@ use crate::plane::Planes;
 use crate::queue::Micros;
 
 /// Cuts links, and assigns the ids of cuts.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Cutter {
     next_cut: u64,
 }

@@ -141,6 +141,8 @@ fn describe_operation(op: &Op) -> String {
         }
         ClientOperation::Intervene { what, .. } => format!("{what} the newest switchover"),
         ClientOperation::Drill { group, kind, .. } => format!("a drill of {group}: {kind}"),
+        ClientOperation::SiteDrill { plane, .. } => format!("a site drill of {plane}"),
+        ClientOperation::AbortEvacuation => "abort the evacuation".to_owned(),
         ClientOperation::AbortDrill => "abort the drill".to_owned(),
         ClientOperation::Shift { group, .. } => format!("a shift of {group}"),
         ClientOperation::Evacuate(plane) => format!("evacuate {plane}"),

@@ -20,7 +20,7 @@ use crate::trace::{Note, Trace};
 use crate::ways::{OutsideLinks, Passage};
 
 /// The random number streams of a running world.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Streams {
     pub(super) network: Rng,
     pub(super) disk: Rng,
@@ -43,7 +43,7 @@ impl Streams {
 }
 
 /// Virtual time, randomness, the network and the records of the run. It holds no process.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Env {
     pub(super) now: Micros,
     pub(super) params: Params,

@@ -14,7 +14,7 @@ use crate::plane::Target;
 use crate::queue::Micros;
 
 /// A scheduled event. `life` identifies a process, so that events for an earlier one are dropped.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Event {
     Wake {
         node: usize,
@@ -67,6 +67,8 @@ pub(super) enum Event {
     RequestsTick,
     PathsTick,
     DatabaseTick,
+    /// The oracles of waits review the world.
+    Review,
     GatewayTake {
         which: usize,
         from: usize,
@@ -103,7 +105,7 @@ pub(super) enum Event {
     Lift(u64),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ProbeUnderWay {
     pub(super) order: ProbeOrder,
     /// The probed endpoint, if it exists in the world.
@@ -115,7 +117,7 @@ pub(super) struct ProbeUnderWay {
 }
 
 /// The end of an agent's hook.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct HookEnd {
     pub(super) which: usize,
     pub(super) life: u32,
@@ -125,7 +127,7 @@ pub(super) struct HookEnd {
 }
 
 /// A node's query to the DNS server of another node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct DnsQuery {
     pub(super) from: usize,
     pub(super) life: u32,
@@ -135,7 +137,7 @@ pub(super) struct DnsQuery {
 }
 
 /// A scheduled event of a lease holder or its host.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum HolderEvent {
     AgentWakes { which: usize },
     AgentLooks { which: usize },

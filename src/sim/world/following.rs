@@ -30,7 +30,7 @@ const SERIAL_QUERY_INTERVAL: Micros = SECOND;
 const STOOD_STILL: Micros = 3 * SECOND / 2;
 
 /// One node's DNS server, which ends with the node's process.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct NodeDnsServer {
     following: Following,
     served: ServedZones,
@@ -51,7 +51,7 @@ impl NodeDnsServer {
 }
 
 /// The DNS servers of all nodes.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct DnsServers {
     /// The server of each node, or `None` while its process is dead.
     servers: Vec<Option<NodeDnsServer>>,
@@ -72,7 +72,7 @@ pub(super) struct QueryableServer {
 
 /// The epochs that a server does not serve yet, each with the time from which it could have known
 /// it.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Missed(BTreeMap<Epoch, Micros>);
 
 impl Missed {

@@ -20,7 +20,7 @@ use crate::queue::{MS, Micros, SECOND};
 const REPORTS: Micros = SECOND;
 
 /// The gateways of the cluster.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Gateways {
     pub(super) all: Vec<Gateway>,
 }

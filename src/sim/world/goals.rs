@@ -40,7 +40,7 @@ struct UncommittableEntry {
 }
 
 /// The state needed to detect these situations.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Goals {
     /// Since when each node has been running without reaching a quorum.
     alone_since: Vec<Option<Micros>>,

@@ -11,7 +11,7 @@ use crate::action::{Action, Frames, LinkQuality, ProcessSelector};
 use crate::plane::Planes;
 
 /// Collects the actions that had no effect.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct IdleActions {
     /// The actions that target kinds of frame.
     frame_faults: Vec<Action>,

@@ -19,7 +19,7 @@ use super::{Mark, Phase, World};
 use crate::action::{Action, ProcessSelector};
 use crate::client::ClientOperation;
 use crate::counts::Class;
-use crate::lifecycle::{LifecycleAction, OLD_RULESET};
+use crate::lifecycle::LifecycleAction;
 use crate::queue::{MS, Micros, SECOND};
 
 /// Downtime of a controller while its version changes.
@@ -33,7 +33,7 @@ const WAIT_AFTER_DOWNGRADE: Micros = 8 * SECOND;
 const LATE_START: Incarnation = Incarnation(1_000);
 
 /// The operator's backup and memory of earlier steps.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Lifecycle {
     backup: Option<Arc<Ledger>>,
     /// The number of requests made before the last restore. The log may have lost them.
@@ -58,7 +58,9 @@ pub(super) fn act_on_cluster(world: &mut World, action: LifecycleAction) {
         LifecycleAction::OldControllers(how, span) => old_controllers::start(world, how, span),
         LifecycleAction::Certify => certify(world),
         LifecycleAction::Upgrade(who) => change_version(world, who, RULESET),
-        LifecycleAction::Downgrade(who) => change_version(world, who, OLD_RULESET),
+        LifecycleAction::Downgrade(who) => {
+            change_version(world, who, world.env.params.old_ruleset())
+        }
         LifecycleAction::FinishUpgrade => finish_upgrade(world),
     };
     if let Err(why) = done {
@@ -205,13 +207,10 @@ fn certify(world: &mut World) -> Done {
 }
 
 fn change_version(world: &mut World, who: ProcessSelector, ruleset: u32) -> Done {
-    if ruleset == OLD_RULESET {
+    if ruleset < RULESET {
         let due = world.lifecycle.upgraded.zip(world.env.params.raise_after);
         let is_due = due.is_some_and(|(at, wait)| world.env.now + WAIT_AFTER_DOWNGRADE > at + wait);
-        if is_due
-            || world.lifecycle.finishing
-            || world.replacements.newest().ruleset() != OLD_RULESET
-        {
+        if is_due || world.lifecycle.finishing || world.replacements.newest().ruleset() != ruleset {
             return Err("the ruleset may have risen");
         }
         world.lifecycle.downgraded = Some(world.env.now);

@@ -12,6 +12,7 @@ mod carrying;
 mod census;
 mod certificates;
 mod checker;
+mod claims;
 mod clients;
 mod connectivity;
 mod cutting;
@@ -39,6 +40,7 @@ mod running;
 mod scripted;
 mod sites;
 mod standalone_observers;
+mod troubles;
 mod truth;
 mod turn;
 mod using;
@@ -53,9 +55,10 @@ use std::sync::Arc;
 
 use agents::Holders;
 use biplane_kernel::controller::{Output, View};
-use biplane_kernel::ledger::Cluster;
+use biplane_kernel::ledger::{Cluster, Ledger};
 use biplane_model::GroupName;
 use certificates::Certificates;
+use claims::TestedClaim;
 use clients::Clients;
 use connectivity::note_connectivity;
 use cutting::Cutter;
@@ -95,8 +98,8 @@ pub use phases::Phase;
 pub use scripted::{ProbeReply, Scripted};
 pub use watching::{Mark, Watch};
 
-/// The whole state of one simulated run.
-#[derive(Debug)]
+/// The whole state of one simulated run. Clone it only while [`Self::can_branch`] is true.
+#[derive(Clone, Debug)]
 pub struct World {
     env: Env,
     processes: Processes,
@@ -119,6 +122,7 @@ pub struct World {
     lifecycle: Lifecycle,
     old: OldControllers,
     certificates: Certificates,
+    claim: Option<TestedClaim>,
     turns: u64,
     /// A reusable buffer for the outputs that one input of a controller causes.
     outputs: VecDeque<Output>,
@@ -156,6 +160,7 @@ impl World {
             lifecycle: Lifecycle::default(),
             old: OldControllers::default(),
             certificates: Certificates::default(),
+            claim: None,
             turns: 0,
             outputs: VecDeque::new(),
         };
@@ -199,9 +204,29 @@ impl World {
         self.env.queue.put(0, Event::UsersTick);
         self.env.queue.put(0, Event::PathsTick);
         self.env.queue.put(0, Event::DnsServersPoll);
+        // The oracles of waits know the timers of the built-in cluster only.
+        if self.env.params.cluster.is_none() {
+            self.env.queue.put(0, Event::Review);
+        }
         self.requests = Requests::start(&mut self.env, &mut self.gateways);
         self.holders.make_hosts(&mut self.env, &mut self.gateways);
         note_connectivity(&mut self.env, &self.processes, &self.gateways);
+    }
+
+    /// Returns whether the run can be cloned now. Raft's state can be copied only while it is quiet.
+    pub fn can_branch(&self) -> bool {
+        let mut controllers = self.processes.nodes.iter().filter_map(|it| it.controller.as_ref());
+        !self.env.params.redb && !self.old.any_runs() && controllers.all(|it| it.is_quiet())
+    }
+
+    /// Returns the newest state that any controller has published.
+    pub(crate) fn ledger(&self) -> Arc<Ledger> {
+        self.replacements.newest()
+    }
+
+    /// Returns a number that changes with the newest ledger, the marks and the faults in force.
+    pub(crate) fn version(&self) -> u64 {
+        self.env.book.last() + self.env.watch.marks.len() as u64 + self.troubles().changed
     }
 
     /// Returns the true time.
@@ -269,6 +294,13 @@ impl World {
     /// Schedules an action at a true time, or immediately if that time has passed.
     pub fn act_at(&mut self, at: Micros, action: Action) {
         self.env.queue.put(at.max(self.env.now), Event::Act(action));
+    }
+
+    /// Applies an action before all other events of its time, as if it had been scheduled before the
+    /// run began. All earlier events must have happened.
+    pub(crate) fn act_first_at(&mut self, at: Micros, action: Action) {
+        self.env.now = at;
+        self.happen(Event::Act(action));
     }
 
     /// Applies the action of an `on` line after `delay`. Without a delay, it precedes all queued

@@ -18,13 +18,12 @@ use crate::action::CrashPoint;
 use crate::clock::Clock;
 use crate::counts::Class;
 use crate::disk::{Disk, OpenError};
-use crate::lifecycle::OLD_RULESET;
 use crate::oracle::Recorder;
 use crate::queue::{MS, Micros, SECOND};
 use crate::trace::{self, Note};
 
 /// The state of a paused process.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Pause {
     pub(super) until: Micros,
     /// Whether the process reads its clock for the next input before it stalls. That input is then
@@ -37,7 +36,7 @@ pub(super) struct Pause {
 }
 
 /// A machine, and the controller process on it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Node {
     /// The controller id that belongs to its disk.
     pub(super) id: MemberId,
@@ -91,7 +90,7 @@ impl Node {
             founders: env.cluster.members.keys().copied().collect(),
             file: params.first_file(&env.cluster),
             seat: place,
-            ruleset: if params.old_version { OLD_RULESET } else { RULESET },
+            ruleset: if params.old_version { params.old_ruleset() } else { RULESET },
             blank: false,
             controller: None,
             life: 0,

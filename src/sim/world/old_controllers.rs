@@ -32,14 +32,14 @@ use crate::queue::{MS, Micros};
 const TURN: Micros = 10 * MS;
 
 /// The stores that a restore has left behind, each with the index of its controller.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Stores {
     pub(super) lineage: Lineage,
     pub(super) boots: Vec<(usize, Boot)>,
 }
 
 /// A running controller from before the restore.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct OldController {
     seat: usize,
     id: MemberId,
@@ -53,7 +53,7 @@ struct OldController {
 }
 
 /// The old controllers of a run.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct OldControllers {
     /// The disks as they were at the restore.
     disks: Stores,
@@ -71,6 +71,10 @@ pub(super) struct OldControllers {
 }
 
 impl OldControllers {
+    pub(super) const fn any_runs(&self) -> bool {
+        !self.running.is_empty()
+    }
+
     /// Stores the disks and copies that a restore leaves behind. Controllers of earlier generations
     /// never return.
     pub(super) fn leave_behind(&mut self, disks: Stores, copies: Stores) {

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use biplane_config::limits::TIMEOUT;
 use biplane_kernel::controller::Raise;
-use biplane_kernel::ledger::{Cluster, Member};
+use biplane_kernel::ledger::{Cluster, DATABASES_SINCE, Member};
 use biplane_model::{Address, MemberId, MemberName};
 
 use crate::cluster::{self, Shape};
 use crate::disk::{DiskLatency, Storage};
 use crate::distance::Distance;
+use crate::lifecycle::OLD_RULESET;
 use crate::network::NetworkConditions;
 use crate::queue::{MS, Micros};
 use crate::rng::{Rng, Stream};
@@ -93,6 +94,11 @@ impl Params {
             raise_after: None,
             first_only: false,
         }
+    }
+
+    /// Returns the newest ruleset of the old version. With a database, that is the first one with databases.
+    pub(crate) const fn old_ruleset(&self) -> u32 {
+        if self.shape.database.is_some() { DATABASES_SINCE } else { OLD_RULESET }
     }
 
     /// Returns when a leader raises the ruleset.

@@ -35,14 +35,14 @@ const NEXT_USERS_AFTER: Micros = 100 * MS;
 const USERS: u64 = 5;
 
 /// The path checks of all gateways and controllers.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct PathChecks {
     gateways: BTreeMap<usize, GatewayChecks>,
     controllers: BTreeMap<usize, ControllerChecks>,
 }
 
 /// The state of the path checks in one gateway's process.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct GatewayChecks {
     report: CarrierReport,
     /// The last report that the gateway sent, and when.
@@ -52,7 +52,7 @@ struct GatewayChecks {
 }
 
 /// The state of the path checks in one controller's process.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct ControllerChecks {
     life: u32,
     routes: Arc<BTreeMap<GroupName, Route>>,

@@ -25,7 +25,7 @@ use crate::queue::{MS, Micros};
 const OPERATOR_POLL_INTERVAL: Micros = 200 * MS;
 
 /// The operator's knowledge of the cluster, and the steps taken so far.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Replacements {
     /// The newest state that any node has published.
     newest: Arc<Ledger>,

@@ -28,7 +28,7 @@ const BATCH: Micros = 100 * MS;
 const NOTICEABLE_ERRORS: u8 = 5;
 
 /// The users of one run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Requests {
     workload: Workload,
     group: GroupName,

@@ -63,6 +63,7 @@ impl World {
                 self.requests.iter_mut().for_each(|it| it.tick(env, processes, planes, gateways));
             }
             Event::PathsTick => self.path_checks.tick(env, processes, planes, gateways),
+            Event::Review => self.review(),
             Event::DatabaseTick => self.holders.database_tick(env, planes),
             Event::ClientAsks { op, node } => {
                 if let Some(request) = self.clients.arrives(env, processes, &self.goals, op, node) {

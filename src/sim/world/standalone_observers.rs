@@ -21,7 +21,7 @@ use crate::rng::Rng;
 use crate::trace::{self, Note};
 
 /// A standalone observer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct StandaloneObserver {
     pub(super) id: MemberId,
     /// Boxed, because each turn (the handling of one input) moves it out and back.

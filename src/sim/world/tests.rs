@@ -17,7 +17,7 @@ use biplane_model::{Epoch, MemberId, Moment};
 use bytes::Bytes;
 
 use super::*;
-use crate::action::{CrashPoint, ProcessSelector};
+use crate::action::{CrashPoint, Forecast, ProcessSelector};
 use crate::client::{ClientOperation, ClientResponse, Op};
 use crate::cluster::{NODES, PLANES, Shape, cluster, group, plane};
 use crate::oracle::{self, Book, Committed, Finding, Oracle, Recorder, Vote};
@@ -41,6 +41,21 @@ fn detects_write_at_older_epoch_or_from_second_plane() {
 
 fn sick(plane: usize, state: ServiceState) -> Action {
     Action::Plane { plane, service: None, state }
+}
+
+#[test]
+fn detects_claim_that_does_not_come_true() {
+    for forecast in [Forecast::Ready, Forecast::ReadyForSite, Forecast::Explain] {
+        let mut world = World::new(Params::fair(1));
+        world.run_until(9 * SECOND, |_| {});
+        world.act(Action::Test { forecast, group: group("shop") });
+        // The standby dies, as if the leader had overlooked that. An action would end the test.
+        let claim = world.claim.take();
+        world.act(sick(1, ServiceState::Dead));
+        world.claim = claim;
+        world.run_until(30 * SECOND, |_| {});
+        assert_eq!(world.violation().map(|it| it.oracle), Some("claims"), "{forecast}");
+    }
 }
 
 /// Returns a world in which `shop` failed over to west, and later back because one service died.

@@ -18,6 +18,9 @@ use crate::trace::{self, Note};
 /// loop.
 const TURNS_PER_SECOND: u64 = 200_000;
 
+/// The sizes of tables are checked after every applied entry, and in one of this many other turns.
+const SIZES_EVERY: u64 = 7;
+
 impl World {
     /// Gives a process an input, at once or when its pause ends.
     pub(super) fn feed(&mut self, place: usize, input: Input) {
@@ -94,10 +97,12 @@ impl World {
         let leads = controller.is_leader().then(|| controller.term());
         let mut large: Vec<Size> = Vec::new();
         let is_large = |size: &Size| size.is > size.at_most;
-        controller.own_sizes(|size| large.extend(Some(size).filter(is_large)));
         let index = controller.ledger().index();
         let applied = std::mem::replace(&mut node.sized, index) != index;
         let counted = (applied && self.env.params.spare).then(|| controller.membership());
+        if applied || self.turns.is_multiple_of(SIZES_EVERY) {
+            controller.own_sizes(|size| large.extend(Some(size).filter(is_large)));
+        }
         if applied {
             large.extend(controller.ledger_sizes().into_iter().filter(is_large));
         }

@@ -21,7 +21,7 @@ const RESOLVER_TIMEOUT: Micros = 800 * MS;
 const USERS_EVERY: Micros = 500 * MS;
 
 /// The DNS resolvers that users query.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Resolvers {
     all: Vec<Resolver>,
 }

@@ -163,7 +163,7 @@ pub fn line(at: Micros, sentence: &str) -> String {
 }
 
 /// The marks of a run.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Watch {
     /// The marks, in order of time.
     pub marks: Vec<(Micros, Mark)>,
@@ -316,7 +316,7 @@ impl Watch {
                 counts.see(Class::ConfiguredInMidSwitch);
             }
             let before = std::mem::replace(&mut self.ruleset, view.ledger.ruleset());
-            if before == OLD_RULESET && self.ruleset > before {
+            if before >= OLD_RULESET && self.ruleset > before {
                 counts.see(Class::Upgraded);
                 self.mark(at, Mark::Upgraded);
             }

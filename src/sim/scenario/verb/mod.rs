@@ -6,6 +6,7 @@ mod api;
 mod ask;
 mod calm;
 mod certificates;
+mod claim;
 mod clock;
 mod crash;
 mod crash_point;
@@ -39,7 +40,7 @@ pub(super) struct Verb {
 }
 
 /// All verbs, in the order in which they are tried.
-pub(super) const VERBS: [Verb; 24] = [
+pub(super) const VERBS: [Verb; 25] = [
     plane::VERB,
     room::VERB,
     sight::VERB,
@@ -65,6 +66,7 @@ pub(super) const VERBS: [Verb; 24] = [
     api::VERB,
     ask::VERB,
     calm::VERB,
+    claim::VERB,
 ];
 
 /// Parses an action.
@@ -80,7 +82,7 @@ pub(super) fn read(words: &[&str]) -> Result<Action, String> {
 }
 
 /// Formats an action so that it parses back to the same value.
-pub(super) fn write(action: &Action) -> String {
+pub(crate) fn write(action: &Action) -> String {
     let words = VERBS.iter().find_map(|verb| (verb.write)(action));
     words.expect("a test writes an action of every kind")
 }

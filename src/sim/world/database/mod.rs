@@ -34,7 +34,7 @@ const GUARD_DELAY: Micros = 100 * MS;
 const UNREADY_GRACE: Micros = 10 * SECOND;
 
 /// A scheduled event of the database or its agents.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum DatabaseEvent {
     StateRead {
         plane: usize,
@@ -54,7 +54,7 @@ pub(super) enum DatabaseEvent {
 }
 
 /// The state of one database host, beside its server and its agent.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Site {
     /// The last entry of the lease table that an agent stored.
     entry: Option<LeaseEntry>,
@@ -69,7 +69,7 @@ struct Site {
 }
 
 /// The faults of the links between the two hosts, each with the time at which it ends.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Links {
     replication_cut: Micros,
     /// The end of the fault, and the delay of replication.
@@ -79,7 +79,7 @@ struct Links {
 }
 
 /// The database and everything around it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct DatabaseWorld {
     pub(super) group: GroupName,
     pub(super) database: Database,

@@ -2,7 +2,7 @@
 
 use biplane_kernel::lease::AgentInput;
 
-use super::Links;
+use super::{DatabaseWorld, Links};
 use crate::action::AgentTrouble;
 use crate::counts::Class;
 use crate::database::DatabaseTrouble;
@@ -10,11 +10,32 @@ use crate::queue::{MS, Micros, SECOND};
 use crate::world::agents::Holders;
 use crate::world::env::Env;
 use crate::world::gateways::Gateways;
+use crate::world::troubles::marked;
 
 /// Time after a fault within which the primary may still have to stop because of it.
 pub(super) const AFTERMATH: Micros = 6 * SECOND;
 /// The longest absence of an agent between two processes that must cost no write.
 const QUICK_HAND_OVER: Micros = 500 * MS;
+
+impl DatabaseWorld {
+    /// Returns the faults in force of a server and its links.
+    pub(in crate::world) fn troubles(
+        &self,
+        plane: usize,
+        now: Micros,
+    ) -> impl Iterator<Item = DatabaseTrouble> {
+        let (server, links) = (&self.database.servers[plane], &self.links);
+        marked([
+            (DatabaseTrouble::Crash, server.broken_until > now),
+            (DatabaseTrouble::Hang, server.hung_until > now),
+            (DatabaseTrouble::SlowStart, server.slow_until > now),
+            (DatabaseTrouble::ReplicationCut, links.replication_cut > now),
+            (DatabaseTrouble::Lag, links.lag.0 > now),
+            (DatabaseTrouble::PeerCut, links.peer_cut > now),
+            (DatabaseTrouble::PeerRough, links.peer_rough > now),
+        ])
+    }
+}
 
 impl Holders {
     pub(in crate::world) fn trouble_database(

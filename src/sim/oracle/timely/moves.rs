@@ -1,0 +1,294 @@
+//! The moves that Biplane owes, by `docs/guides/failover-policy.md` and the guides beside it.
+
+use std::time::Duration;
+
+use biplane_kernel::ledger::{AskState, Evidence, FAILBACK, Mode, SPLIT, limits};
+use biplane_kernel::policy::Demand;
+use biplane_kernel::switchover::{Kind, State, Step, Switchover};
+use biplane_model::{PlaneName, Verdict, reasons};
+
+use super::{Duties, Subject};
+use crate::action::Outsider;
+use crate::cluster::{PLANES, plane};
+use crate::oracle::review::{is_move, time_of};
+use crate::troubles::Trouble;
+use crate::workload::{ALL, GROUP};
+
+/// The time for gateways to prove that a plane fails a third of its users, and for the decision.
+const ERRORS_PROVEN: Duration = Duration::from_secs(30);
+
+fn name_of(index: usize) -> PlaneName {
+    plane(PLANES[index])
+}
+
+fn is_for_errors(switchover: &Switchover) -> bool {
+    switchover.cause.kind() == reasons::users_fail(&"", &"", &"").kind()
+}
+
+impl Subject<'_> {
+    pub(super) fn owed_moves(&self, duties: &mut Duties) {
+        for source in (0..2).filter(|it| self.has_users(*it) && self.is_dead(*it)) {
+            self.away_from_dead_plane(source, duties);
+        }
+        if self.is_healthy(0) && self.is_healthy(1) {
+            self.failback(duties);
+            self.return_of_split(duties);
+            self.away_from_errors(duties);
+        }
+        self.service(duties);
+    }
+
+    fn away_from_dead_plane(&self, source: usize, duties: &mut Duties) {
+        let (name, target, from) = (self.name, 1 - source, PLANES[source]);
+        if self.ledger.sum(name, source, Evidence::Reports).unproven.is_some() {
+            return;
+        }
+        if source != self.active && !self.ledger.is_split(name) {
+            if self.is_healthy(target)
+                && self.state.frozen.is_none()
+                && !self.troubles.has(Trouble::Users(target))
+            {
+                duties.add(
+                    self.time_to_decide(),
+                    format!("a shift keeps users of {name} on {from}, which is dead"),
+                );
+            }
+            return;
+        }
+        if self.is_barred(target) {
+            return;
+        }
+        if !self.is_healthy(target) {
+            let was_never_woken =
+                self.settings.hooks.wake.is_some() && self.state.wakings.is_none();
+            if was_never_woken && self.is_dead(target) && self.may_fail_over() {
+                duties.add(
+                    self.time_to_decide(),
+                    format!("{from} is dead, and the standby of {name} is not woken"),
+                );
+            }
+            return;
+        }
+        let ask = self.state.ask.and_then(|id| self.ledger.asks().get(&id));
+        let is_approved = ask.is_some_and(|it| matches!(it.state, AskState::Approved { .. }));
+        if self.may_fail_over() || is_approved {
+            duties.add(
+                self.time_to_move(),
+                format!(
+                    "users of {name} stay on {from}, which is dead, although nothing holds them"
+                ),
+            );
+        } else if self.mode() == Some(Mode::Ask) && ask.is_none() {
+            duties.add(
+                self.time_to_move(),
+                format!("{from} is dead, and no one is asked to move {name}"),
+            );
+        }
+    }
+
+    /// Returns the mode in effect, or `None` while the drill requirement may or may not be met.
+    fn mode(&self) -> Option<Mode> {
+        let policy = &self.settings.policy;
+        let Some(period) = policy.license.filter(|_| policy.mode == Mode::Auto) else {
+            return Some(policy.mode);
+        };
+        let drills = self.ledger.drills().kept.values().filter(|it| it.group == *self.name);
+        let passed =
+            drills.filter(|it| it.verdict == Some(Verdict::Succeeded) && it.away.is_some());
+        let is_met = passed.into_iter().any(|it| self.now < it.began.at + period);
+        match self.state.drilled {
+            _ if is_met && self.ledger.licensed(self.name) => Some(Mode::Auto),
+            None => Some(Mode::Ask),
+            Some(_) => None,
+        }
+    }
+
+    /// Returns whether the mode, the freeze, the cooldown and the budget surely allow a failover.
+    fn may_fail_over(&self) -> bool {
+        let policy = &self.settings.policy;
+        let is_failover = |it: &Switchover| it.kind == Kind::Automatic && !is_for_errors(it);
+        let is_recent = |it: &Switchover, span: Duration| {
+            it.steps.last().is_some_and(|step| self.now < step.at + span)
+        };
+        // An operator's switchover ends the cooldown.
+        let is_by_operator = |it: &Switchover| {
+            !it.kind.by_ballots()
+                && it.by != FAILBACK
+                && it.shift.is_none()
+                && is_move(self.ledger, it)
+        };
+        let mut since_operator = self.switchovers().take_while(|it| !is_by_operator(it));
+        let cools_down = since_operator
+            .any(|it| is_failover(it) && it.state.ended() && is_recent(it, policy.dwell));
+        let is_spent = policy.budget.is_some_and(|budget| {
+            let counts = |it: &&Switchover| {
+                is_failover(it) && it.drill.is_none() && is_recent(it, budget.window)
+            };
+            self.switchovers().filter(counts).count() as u64 >= budget.switches.into()
+        });
+        let was_renamed = !self.state.former_names.is_empty();
+        self.mode() == Some(Mode::Auto)
+            && self.state.frozen.is_none()
+            && !cools_down
+            && !is_spent
+            && !was_renamed
+    }
+
+    /// Returns whether anything but its health may keep the group from `target`, even with approval.
+    fn is_barred(&self, target: usize) -> bool {
+        let (ledger, name) = (self.ledger, self.name);
+        let rules = ledger.config().into_iter().flat_map(|it| it.rules.values());
+        let yields = rules
+            .into_iter()
+            .any(|it| matches!(&it.demand, Demand::AtMost { yields, .. } if yields.contains(name)));
+        let is_sick = |plane| {
+            self.troubles.has(Trouble::Dead(plane)) || self.troubles.has(Trouble::Sick(plane))
+        };
+        let fails_users = self.troubles.any(|it| {
+            it.plane() == Some(target) && matches!(it, Trouble::Users(_) | Trouble::GatewayPath(..))
+        });
+        ledger.drained().contains_key(&name_of(target))
+            || yields
+            || (!self.settings.shared.is_empty() && is_sick(0) && is_sick(1))
+            || self.failures.may_flap(ledger, name, target, self.now)
+            || (fails_users && self.settings.policy.max_errors.is_some())
+            || self.troubles.any(|it| matches!(it, Trouble::Hook(_)))
+            || ledger.against_fence(name, &name_of(target), None).is_some()
+            || self.cannot_start_on(target)
+    }
+
+    /// Returns whether an exclusive group may have to wait for an agent, for data or for a person.
+    fn cannot_start_on(&self, target: usize) -> bool {
+        let Some(lease) = self.ledger.tenure(self.name) else { return false };
+        let lacks_data = self.settings.database.is_some()
+            && self
+                .switchovers()
+                .next()
+                .is_some_and(|it| it.state == State::Fencing && self.ledger.caught_up(it).is_err());
+        self.troubles.any(|it| it.hinders_start_on(target))
+            || (lease.keeps() && lease.active().is_none())
+            || lease.awaits_certificate()
+            || lacks_data
+    }
+
+    /// Returns whether an operation, a freeze, a rule or a fault may put off a move without urgency.
+    fn is_occupied(&self) -> bool {
+        let (ledger, name) = (self.ledger, self.name);
+        let is_harmless = |it| matches!(it, Trouble::ControllerDown(_) | Trouble::Receiver);
+        self.switchovers().next().is_some_and(|it| !it.state.ended() || it.state == State::Stuck)
+            || ledger.drills().live.contains_key(name)
+            || ledger.shifts().live.contains_key(name)
+            || ledger.site_drill().is_some()
+            || self.state.frozen.is_some()
+            || ledger.config().is_some_and(|it| !it.rules.is_empty())
+            || self.troubles.any(|it| !is_harmless(it))
+            || self.is_barred(1 - self.active)
+    }
+
+    /// Returns the failover that has put the group where it is, unless a restore came after it.
+    fn last_failover(&self) -> Option<&Switchover> {
+        let last = self.switchovers().find(|it| is_move(self.ledger, it))?;
+        let is_current =
+            last.to == self.route.plane && last.base.generation == self.ledger.generation();
+        (is_current && last.kind.by_ballots() && !is_for_errors(last)).then_some(last)
+    }
+
+    fn failback(&self, duties: &mut Duties) {
+        let Some(after) = self.settings.policy.failback else { return };
+        let is_away = self.route.plane != self.settings.home && self.settings.split.is_empty();
+        // Few groups fail back at a time.
+        let is_its_turn =
+            || self.ledger.switchovers().values().all(|it| it.by != FAILBACK || it.state.ended());
+        if is_away
+            && self.name.as_str() == GROUP
+            && let Some(failover) = self.last_failover()
+            && self.mode() == Some(Mode::Auto)
+            && !self.is_occupied()
+            && is_its_turn()
+        {
+            let what = format!(
+                "{} is healthy, and {} does not fail back after {}",
+                failover.from, self.name, failover.id
+            );
+            duties.add(after.max(limits::FAILBACK_LOOK) + self.time_to_decide(), what);
+        }
+    }
+
+    /// Only the first return of a split is owed at a known time, because setbacks double the wait.
+    fn return_of_split(&self, duties: &mut Duties) {
+        let after = self.settings.policy.failback.filter(|_| !self.settings.split.is_empty());
+        let Some(after) = after.filter(|_| self.route.share == 0) else { return };
+        let has_shifted =
+            self.ledger.shifts().kept.values().any(|it| it.by == SPLIT || !it.rungs.is_empty());
+        let was_split = self.ledger.config_version() == 1
+            && self.switchovers().all(|it| {
+                it.kind.by_ballots() || it.drill.is_some() || time_of(it, Step::Routed).is_none()
+            });
+        if was_split
+            && !has_shifted
+            && self.last_failover().is_some()
+            && self.may_fail_over()
+            && !self.is_occupied()
+        {
+            duties.add(
+                after.max(limits::FAILBACK_LOOK) + self.time_to_decide(),
+                format!("both planes are healthy, and the split of {} does not return", self.name),
+            );
+        }
+    }
+
+    /// Only a first trial is owed, because a setback may forbid the next one.
+    fn away_from_errors(&self, duties: &mut Duties) {
+        let Some(level) = self.book.service.last().filter(|_| self.name.as_str() == GROUP) else {
+            return;
+        };
+        let (here, there) = (level.of(self.active), level.of(1 - self.active));
+        let is_free = self.state.trial.is_none()
+            && self.state.ask.is_none()
+            && self.route.share == 0
+            && !self.ledger.drills().live.contains_key(self.name)
+            && !self.troubles.any(|it| it != Trouble::Users(self.active));
+        if self.settings.policy.max_errors.is_some_and(|it| it <= 10)
+            && here.failing_safe >= ALL / 3
+            && there.failing == 0
+            && self.review.planes.partial.is_plain(self.active)
+            && is_free
+            && self.may_fail_over()
+            && !self.is_barred(1 - self.active)
+        {
+            duties.add(
+                ERRORS_PROVEN,
+                format!(
+                    "{} fails a third of the users, and the other plane is not tried",
+                    self.route.plane
+                ),
+            );
+        }
+    }
+
+    /// Gateways follow the route, and an exclusive group runs on the plane that has its lease.
+    fn service(&self, duties: &mut Duties) {
+        let (name, epoch) = (self.name, self.route.epoch);
+        let running = self.review.gateways.iter().filter(|it| it.up);
+        let mut behind = running.filter(|it| it.epochs().get(name).is_some_and(|it| *it < epoch));
+        if let Some(gateway) =
+            behind.next().filter(|_| !self.troubles.has(Trouble::Outside(Outsider::Gateway)))
+        {
+            duties.add(
+                self.time_to_decide(),
+                format!("the gateway {} does not follow {name} to {epoch}", gateway.name()),
+            );
+        }
+        let leased = self.ledger.tenure(name).and_then(|it| it.active());
+        if leased.is_some_and(|(plane, _)| *plane == self.route.plane)
+            && !self.review.writers.acts(name, self.active)
+            && !self.cannot_start_on(self.active)
+            && (self.settings.database.is_none() || !self.cannot_start_on(1 - self.active))
+        {
+            duties.add(
+                2 * self.time_to_move(),
+                format!("{name} has its lease of {epoch}, and does not run"),
+            );
+        }
+    }
+}

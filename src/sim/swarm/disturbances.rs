@@ -1,0 +1,496 @@
+//! Draws the next fault, repair or request of a search, from what is possible in the state at hand.
+//! To have a new action explored, add it here.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::ledger::{AskState, Cluster, Ledger, RULESET, ShiftControl};
+use biplane_kernel::switchover::{Hook, Intervention, State};
+use biplane_model::{GroupName, whole_ms};
+
+use super::requests::intervene;
+use super::{END, Fault, HEALED_AT, Plan};
+use crate::action::{Action, AgentTrouble, DeviceTrouble, MemberAction, Outsider, ProcessSelector};
+use crate::certificates::{CertificateAction, Hosts};
+use crate::client::ClientOperation as Operation;
+use crate::cluster::{OTHERS, PLANES, group, plane};
+use crate::database::DatabaseTrouble;
+use crate::holders::{AGENTS, gateway_at};
+use crate::lifecycle::{LifecycleAction, Return};
+use crate::paths::{PathState, Via};
+use crate::plane::ServiceState;
+use crate::programs::HookBehaviour;
+use crate::queue::{MS, Micros, SECOND};
+use crate::receivers::ReceiverBehaviour;
+use crate::rng::Rng;
+use crate::troubles::Trouble;
+use crate::workload::{GROUP, Scope, UserAction};
+use crate::world::{Params, World};
+
+/// A plan's faults are drawn for this time, which leaves room before and after them, and then moved.
+const AT: Micros = 10 * SECOND;
+
+/// Actions, each with its delay after the first.
+pub(crate) type Disturbance = Vec<(Micros, Action)>;
+
+/// What a disturbance depends on.
+#[derive(Clone, Debug)]
+pub(crate) struct Scene {
+    params: Params,
+    cluster: Arc<Cluster>,
+    ledger: Arc<Ledger>,
+    pub(crate) troubles: Vec<Trouble>,
+    /// The index of the first group's active plane.
+    pub(crate) active: usize,
+}
+
+/// A plan with one disturbance.
+struct Draft<'a> {
+    scene: &'a Scene,
+    rng: &'a mut Rng,
+    plan: Plan,
+}
+
+impl Scene {
+    pub(crate) fn of(world: &World) -> Self {
+        let (ledger, cluster) = (world.ledger(), Arc::clone(world.cluster()));
+        let active = ledger.routes().get(GROUP).and_then(|it| cluster.plane_index(&it.plane));
+        let troubles = world.troubles().in_force().collect();
+        Self {
+            params: world.params().clone(),
+            cluster,
+            ledger,
+            troubles,
+            active: active.unwrap_or(0),
+        }
+    }
+
+    fn draft<'a>(&'a self, rng: &'a mut Rng) -> Draft<'a> {
+        let plan = Plan {
+            params: self.params.clone(),
+            cluster: Arc::clone(&self.cluster),
+            faults: BTreeSet::new(),
+            struck: 0,
+            actions: Vec::new(),
+            triggers: Vec::new(),
+            reactions: Vec::new(),
+            core: Vec::new(),
+            dead: None,
+        };
+        Draft { scene: self, rng, plan }
+    }
+
+    /// Returns one or more actions.
+    pub(crate) fn disturbance(&self, rng: &mut Rng) -> Disturbance {
+        type Draw<'a> = &'a dyn Fn(&mut Draft<'_>);
+        let (params, shape) = (&self.params, &self.params.shape);
+        let answers = self.answers(rng);
+        let when = |is: bool, weight: u64| if is { weight } else { 0 };
+        let kinds: [(u64, Draw<'_>); 15] = [
+            (20, &|it| it.plane_fault()),
+            (20, &|it| it.request()),
+            (when(!answers.is_empty(), 25), &|it| it.one_of(&answers)),
+            (12 * self.troubles.len() as u64, &|it| it.repair()),
+            (12, &|it| it.general_fault()),
+            (12, &|it| it.lasting_fault()),
+            (when(shape.exclusive.is_some(), 25), &|it| it.holder_fault()),
+            (when(shape.database.is_some(), 35), &|it| it.database_fault()),
+            (when(shape.hooks, 12), &|it| it.hook_fault()),
+            (when(shape.wake.is_some(), 15), &|it| it.scale_down()),
+            (when(params.workload.is_some(), 45), &|it| it.users_fault()),
+            (when(params.spare, 12), &|it| it.replacement()),
+            (when(shape.observers == 0 && !shape.keep, 4), &|it| it.restore()),
+            (when(self.ledger.ruleset() < RULESET && params.old_version, 40), &|it| it.upgrade()),
+            (1, &|it| it.rotation()),
+        ];
+        let mut draft = self.draft(rng);
+        while draft.plan.actions.is_empty() {
+            let mut lot = draft.rng.below(kinds.iter().map(|(weight, _)| weight).sum());
+            for (weight, draw) in kinds {
+                if lot < weight {
+                    draw(&mut draft);
+                    break;
+                }
+                lot -= weight;
+            }
+        }
+        draft.finish()
+    }
+
+    /// Returns the actions that heal a quorum, and its controllers, which must then come to rest.
+    pub(crate) fn healing(&self, rng: &mut Rng) -> (Disturbance, Vec<usize>) {
+        let mut draft = self.draft(rng);
+        draft.plan.draw_rest(draft.rng, self.params.spare);
+        for at in (HEALED_AT + SECOND..=END).step_by(1_900_000) {
+            let certifies = self.ledger.tenures().values().any(|it| it.awaits_certificate());
+            let chores = [
+                self.params.spare.then_some(Action::Member(MemberAction::Mend)),
+                certifies.then_some(Action::Lifecycle(LifecycleAction::Certify)),
+            ];
+            chores.into_iter().flatten().for_each(|it| draft.plan.put(at, it));
+        }
+        let core = std::mem::take(&mut draft.plan.core);
+        (draft.finish(), core)
+    }
+
+    /// Returns what an operator could do about the operations and holds of this state.
+    fn answers(&self, rng: &mut Rng) -> Vec<Action> {
+        let ledger = &self.ledger;
+        let mut all = Vec::new();
+        let newest = ledger.switchovers().values().next_back().map(|it| it.state);
+        if newest.is_some_and(|it| !it.ended() || it == State::Stuck) {
+            let what = match newest {
+                Some(State::Paused) => Intervention::Resume,
+                Some(State::Prechecking | State::Preparing) => Intervention::Pause,
+                _ => Intervention::Abort,
+            };
+            all.extend([intervene(rng), Operation::Intervene { what, loss: None }]);
+        }
+        if ledger.asks().values().any(|it| it.state == AskState::Open {}) {
+            all.extend(
+                [(); 2]
+                    .map(|()| Operation::Answer { approve: rng.chance(750), own: rng.chance(250) }),
+            );
+        }
+        let is_drilled = !ledger.drills().live.is_empty() || ledger.site_drill().is_some();
+        all.extend(is_drilled.then_some(Operation::AbortDrill));
+        all.extend(
+            ledger.shifts().live.keys().map(|_| Operation::Steer(*rng.pick(&ShiftControl::ALL))),
+        );
+        all.extend(ledger.evacuating().map(|_| Operation::AbortEvacuation));
+        all.extend(
+            ledger.drained().keys().map(|it| Operation::Drain { plane: it.clone(), on: false }),
+        );
+        let is_frozen = ledger.groups().values().any(|it| it.frozen.is_some());
+        all.extend(is_frozen.then_some(Operation::Freeze { groups: Vec::new(), on: false }));
+        let who = ProcessSelector::Leader;
+        let mut all: Vec<Action> = all.into_iter().map(|wish| Action::Ask { who, wish }).collect();
+        let is_closed = ledger.tenures().values().any(|it| it.awaits_certificate());
+        all.extend(is_closed.then_some(Action::Lifecycle(LifecycleAction::Certify)));
+        let steps = [MemberAction::Mend, MemberAction::Mend, MemberAction::Cancel];
+        all.extend(ledger.members().change.as_ref().map(|_| Action::Member(*rng.pick(&steps))));
+        all
+    }
+}
+
+impl Draft<'_> {
+    fn finish(self) -> Disturbance {
+        let mut actions = self.plan.actions;
+        let first = actions.iter().map(|(at, _)| *at).min().unwrap_or(0);
+        actions.iter_mut().for_each(|(at, _)| *at -= first);
+        actions
+    }
+
+    fn act(&mut self, action: Action) {
+        self.plan.put(AT, action);
+    }
+
+    fn one_of(&mut self, actions: &[Action]) {
+        let action = self.rng.pick(actions).clone();
+        self.act(action);
+    }
+
+    /// Returns the duration of a fault: an instant, about a lease, or longer than every timer.
+    fn span(&mut self) -> Micros {
+        let longest = *self.rng.pick(&[400 * MS, 4 * SECOND, 12 * SECOND, 90 * SECOND]);
+        self.rng.between(longest / 3, longest)
+    }
+
+    /// Starts a fault that has no end of its own, and sometimes ends it.
+    fn during(&mut self, start: Action, end: Action) {
+        self.act(start);
+        if self.rng.chance(400) {
+            let span = self.span();
+            self.plan.put(AT + span, end);
+        }
+    }
+
+    fn any_plane(&mut self) -> usize {
+        if self.rng.chance(580) { self.scene.active } else { 1 - self.scene.active }
+    }
+
+    fn any_controller(&mut self) -> ProcessSelector {
+        if self.rng.chance(400) {
+            ProcessSelector::Leader
+        } else {
+            ProcessSelector::Node(self.rng.place(self.plan.nodes()))
+        }
+    }
+
+    fn any_group(&mut self) -> GroupName {
+        let groups = self.scene.ledger.groups();
+        let any = groups.keys().nth(self.rng.place(groups.len())).filter(|_| self.rng.chance(500));
+        any.cloned().unwrap_or_else(|| group(GROUP))
+    }
+
+    fn lease(&self) -> Micros {
+        whole_ms(self.scene.params.shape.exclusive.unwrap_or_default()) * MS
+    }
+
+    fn plane_fault(&mut self) {
+        let plane = self.any_plane();
+        let service =
+            self.rng.chance(250).then(|| self.rng.place(self.scene.cluster.services.len()));
+        let slow = ServiceState::Slow(self.rng.between(20, 150) * MS);
+        let state = if self.rng.chance(800) {
+            ServiceState::Dead
+        } else {
+            *self.rng.pick(&[ServiceState::Hang, ServiceState::Error, slow])
+        };
+        let set = |plane, state| Action::Plane { plane, service, state };
+        self.during(set(plane, state), set(plane, ServiceState::Up));
+        // The world reverses: the plane that had failed is the good one now.
+        if self.scene.troubles.contains(&Trouble::Dead(1 - plane)) && self.rng.chance(600) {
+            self.act(Action::Plane { plane: 1 - plane, service: None, state: ServiceState::Up });
+        }
+    }
+
+    fn repair(&mut self) {
+        match *self.rng.pick(&self.scene.troubles) {
+            Trouble::Dead(plane) | Trouble::Sick(plane) => {
+                self.act(Action::Plane { plane, service: None, state: ServiceState::Up })
+            }
+            Trouble::ControllerDown(node) => self.act(Action::Start(ProcessSelector::Node(node))),
+            Trouble::GatewayDown => (0..self.scene.params.gateways)
+                .for_each(|which| self.act(Action::Gateway { which, up: true })),
+            _ => [Action::Calm, Action::Heal].into_iter().for_each(|it| self.act(it)),
+        }
+    }
+
+    fn request(&mut self) {
+        let (group, plane) = (self.any_group(), plane(PLANES[self.rng.place(2)]));
+        let who =
+            if self.rng.chance(600) { ProcessSelector::Leader } else { self.any_controller() };
+        let rng = &mut *self.rng;
+        let (to, stay_ms) = (rng.chance(200).then(|| plane.clone()), rng.between(0, 6_000));
+        let can_shift = !self.scene.ledger.is_exclusive(&group) && !self.scene.params.shape.hooks;
+        let wish = match rng.below(26) {
+            0..4 if can_shift => Operation::Shift { group, bake_ms: rng.between(500, 3_000) },
+            0..8 => Operation::Switch { group, to, forced: false, loss: None },
+            8 | 9 => Operation::Switch { group, to, forced: true, loss: None },
+            10..14 => {
+                use DrillKind::{Controllers, DryRun, Outage, Switch};
+                Operation::Drill {
+                    group,
+                    kind: *rng.pick(&[Switch, Switch, Switch, Outage, Outage, Controllers, DryRun]),
+                    stay_ms,
+                }
+            }
+            14 => Operation::SiteDrill { plane, stay_ms: stay_ms + 3_000 },
+            15 | 16 => Operation::Freeze { groups: vec![group], on: true },
+            17 | 18 => Operation::Drain { plane, on: true },
+            19 | 20 => Operation::Evacuate(plane),
+            21 => Operation::ProposerAsks { group, to },
+            22 => Operation::Propose { group, to },
+            _ => Operation::Configure(rng.below(OTHERS)),
+        };
+        self.act(Action::Ask { who, wish });
+        let read = Action::Ask { who: ProcessSelector::All, wish: Operation::Read };
+        self.plan.put(AT + self.rng.small(300 * MS), read);
+    }
+
+    fn general_fault(&mut self) {
+        let kind = *self.rng.pick(&Fault::ALL);
+        self.plan.strike(self.rng, kind, AT);
+    }
+
+    fn lasting_fault(&mut self) {
+        let (who, plane, span) = (self.any_controller(), self.rng.place(2), self.span());
+        let which = self.rng.place(self.scene.params.gateways);
+        match self.rng.below(12) {
+            0..3 => self.act(Action::Crash { who, down: Some(span) }),
+            3 => {
+                self.act(Action::Crash { who: ProcessSelector::All, down: Some(span.min(SECOND)) })
+            }
+            4 => self.act(Action::Blind { who, plane, on: true, span: Some(span) }),
+            5 | 6 => {
+                let from = *self.rng.pick(&Outsider::ALL);
+                self.act(Action::CutApi {
+                    who: ProcessSelector::All,
+                    from,
+                    on: true,
+                    span: Some(span),
+                });
+            }
+            7 => self
+                .during(Action::Gateway { which, up: false }, Action::Gateway { which, up: true }),
+            8 => {
+                use ReceiverBehaviour::{Accepts, Fails, Hangs, Refuses, Throttles};
+                let does = *self.rng.pick(&[Fails, Hangs, Refuses, Throttles(3 * SECOND)]);
+                let which = self.rng.place(self.scene.params.shape.receivers);
+                self.during(
+                    Action::Receiver { which, does },
+                    Action::Receiver { which, does: Accepts },
+                );
+            }
+            _ => {
+                use PathState::{Blocked, Crossed, Open, Saturated};
+                let state = *self.rng.pick(&[Blocked, Blocked, Crossed, Saturated]);
+                // No controller can detect a DNS address that refuses only users.
+                let via = if state != Saturated && self.rng.chance(250) {
+                    Via::Dns
+                } else {
+                    Via::Gateway(which)
+                };
+                self.during(
+                    Action::Path { via, plane, state },
+                    Action::Path { via, plane, state: Open },
+                );
+            }
+        }
+    }
+
+    fn holder_fault(&mut self) {
+        let (params, shop) = (&self.scene.params, group(GROUP));
+        let (which, span, lease) = (self.rng.place(AGENTS), self.span(), self.lease());
+        let common = [AgentTrouble::Crash, AgentTrouble::CutOff, AgentTrouble::Down];
+        let kinds: &[_] = if self.rng.chance(500) { &common } else { &AgentTrouble::ALL };
+        let trouble = match *self.rng.pick(kinds) {
+            // An agent that has lost its disk is a second agent, until an operator removes the first.
+            AgentTrouble::Wiped if params.shape.database.is_some() => AgentTrouble::Down,
+            trouble => trouble,
+        };
+        match self.rng.below(14) {
+            0 | 1 => self.plan.strike_lease(self.rng, AT, &shop, lease),
+            2 => self.plan.strike_at_bound(self.rng, AT, &shop, lease),
+            3 => self
+                .act(Action::Ask { who: ProcessSelector::Leader, wish: Operation::Remove(which) }),
+            4 | 5 if params.shape.devices => {
+                let trouble = *self.rng.pick(&DeviceTrouble::HONEST);
+                self.act(Action::Device { which, trouble, span });
+            }
+            6 | 7 if params.shape.carriers => {
+                let which = gateway_at(self.rng.place(params.gateways));
+                self.act(Action::Agent { which, trouble, span });
+            }
+            8..11 => (self.any_plane()..AGENTS)
+                .step_by(2)
+                .for_each(|which| self.act(Action::Agent { which, trouble, span })),
+            _ => self.act(Action::Agent { which, trouble, span }),
+        }
+    }
+
+    fn database_fault(&mut self) {
+        let (primary, plane, span, lease) =
+            (self.scene.active, self.any_plane(), self.span(), self.lease());
+        let trouble = *self.rng.pick(&DatabaseTrouble::ALL);
+        match self.rng.below(12) {
+            0 => self.plan.strike_promise(self.rng, AT, primary, lease),
+            1 => self.plan.strike_primary_site(self.rng, AT, primary),
+            2 => self.plan.strike_move(self.rng, AT, primary),
+            3 => self.plan.strike_primary(self.rng, AT, primary),
+            4 if self.rng.chance(500) => self.plan.force(self.rng, AT),
+            4 => self.act(Action::Ask { who: ProcessSelector::Leader, wish: Operation::Rejoin }),
+            _ => self.act(Action::Database { plane, trouble, span }),
+        }
+    }
+
+    fn hook_fault(&mut self) {
+        use HookBehaviour::{Fails, Hangs, Lags, Passes};
+        let lags = Lags(self.rng.between(300, 3_000));
+        let faults = [
+            (Hook::Before, Hangs),
+            (Hook::Before, Fails),
+            (Hook::After, Hangs),
+            (Hook::After, Fails),
+            (Hook::Replication, lags),
+            (Hook::Replication, Fails),
+        ];
+        let (hook, does) = *self.rng.pick(&faults);
+        self.during(Action::Program { hook, does }, Action::Program { hook, does: Passes });
+    }
+
+    /// Stops the standby, and sets what the hook `wake` will do.
+    fn scale_down(&mut self) {
+        use HookBehaviour::{Fails, Hangs, Passes, Starts};
+        let starts = Starts(100 + self.rng.small(8_000));
+        let does = *self.rng.pick(&[starts, starts, starts, starts, Passes, Fails, Hangs]);
+        self.act(Action::Program { hook: Hook::Wake, does });
+        self.act(Action::Plane {
+            plane: 1 - self.scene.active,
+            service: None,
+            state: ServiceState::Dead,
+        });
+    }
+
+    fn users_fault(&mut self) {
+        let (plane, standby, params) =
+            (self.any_plane(), 1 - self.scene.active, &self.scene.params);
+        let rng = &mut *self.rng;
+        let (scope, percent) = (*rng.pick(&Scope::ALL), *rng.pick(&[15, 20, 35, 60, 100]));
+        let rate = params.workload.map_or(0, |it| it.rate) * rng.between(60, 260) / 100;
+        let late = rng.between(20, 120) * MS;
+        let action = match rng.below(18) {
+            0..3 if params.shape.users.when_slow.is_some() => {
+                Action::Plane { plane: 1 - standby, service: None, state: ServiceState::Slow(late) }
+            }
+            3 => Action::Users(UserAction::Delay { plane: standby, by: late }),
+            4 => Action::Users(UserAction::Capacity { plane: standby, rate }),
+            5 => Action::Users(UserAction::Collapse { plane: standby, rate }),
+            6 => Action::Users(UserAction::Lose { plane: standby, percent: 100 }),
+            7 => Action::Users(UserAction::Fail {
+                plane: standby,
+                scope: Scope::Writes,
+                percent: 100,
+            }),
+            8 => Action::Users(UserAction::Provoke {
+                planes: [plane == 0, plane == 1],
+                rate: *rng.pick(&[5, 20, 100]),
+            }),
+            9 => {
+                let kind = *rng.pick(&[DrillKind::Errors, DrillKind::Errors, DrillKind::Delay]);
+                let wish =
+                    Operation::Drill { group: group(GROUP), kind, stay_ms: rng.below(5_000) };
+                Action::Ask { who: ProcessSelector::Leader, wish }
+            }
+            10 => {
+                self.act(Action::Users(UserAction::Fail { plane: 1 - plane, scope, percent }));
+                Action::Users(UserAction::Fail { plane, scope, percent })
+            }
+            _ => Action::Users(UserAction::Fail { plane, scope, percent }),
+        };
+        self.act(action);
+    }
+
+    fn replacement(&mut self) {
+        self.plan.strike_replacement(self.rng, AT);
+    }
+
+    fn restore(&mut self) {
+        let restored = AT + self.span().min(15 * SECOND);
+        self.act(Action::Lifecycle(LifecycleAction::BackUp));
+        self.plan.put(restored, Action::Lifecycle(LifecycleAction::Restore));
+        if self.rng.chance(400) {
+            let how = *self.rng.pick(&[Return::Near, Return::Apart]);
+            let old = LifecycleAction::OldControllers(how, self.rng.between(3, 12) * SECOND);
+            self.plan.put(restored + 1 + self.rng.small(6 * SECOND), Action::Lifecycle(old));
+        }
+    }
+
+    fn upgrade(&mut self) {
+        use LifecycleAction::{Downgrade, FinishUpgrade, Upgrade};
+        let who = self.any_controller();
+        if self.rng.chance(600) {
+            return self.one_of(
+                &[Upgrade(who), Upgrade(who), Downgrade(who), FinishUpgrade].map(Action::Lifecycle),
+            );
+        }
+        self.plan.upgrade_all(self.rng, AT);
+        // The old version's cluster file lacks the newer keys.
+        self.plan.put(AT + 8 * SECOND, Action::Ask { who, wish: Operation::Configure(0) });
+    }
+
+    /// Runs the steps of `rotate-ca`, and copies the files to most hosts after each.
+    fn rotation(&mut self) {
+        use CertificateAction::{CopyBundle, CopyCertificate, Rotate};
+        for at in (0..4).map(|step| AT + step * 2_500 * MS) {
+            let hosts = (0..self.plan.places()).filter(|_| self.rng.chance(800)).map(Hosts::Member);
+            for action in
+                [Rotate, CopyBundle(Hosts::All)].into_iter().chain(hosts.map(CopyCertificate))
+            {
+                self.plan.put(at, Action::Certificates(action));
+            }
+        }
+    }
+}
