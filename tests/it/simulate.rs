@@ -31,7 +31,7 @@ fn search_by_feedback_repeats_in_another_process() {
     assert!(first.status.success(), "{first:?}");
     assert_eq!(first.stdout, second.stdout);
     let output = String::from_utf8(first.stdout).unwrap();
-    assert!(output.contains("\n6 branches, "), "{output}");
+    assert!(output.contains("\nbranches: 6, "), "{output}");
     assert!(output.lines().all(|line| line.chars().count() <= 80), "{output}");
 }
 
@@ -56,12 +56,34 @@ fn search_by_feedback_writes_a_scenario_that_fails_only_with_the_planted_fault()
 #[cfg(debug_assertions)]
 fn general_oracles_find_a_planted_fault_of_their_kind() {
     for (oracle, mutant, file) in [
-        ("timely: ", "M150", "split-fails-over-although-a-switch-is-paused.txt"),
-        ("premature: ", "M152", "failback-waits-for-a-paused-switch.txt"),
-        ("needless: ", "M153", "exclusive-switch-needs-an-agent-on-the-standby.txt"),
+        ("timely at ", "M150", "split-fails-over-although-a-switch-is-paused.txt"),
+        ("premature at ", "M152", "failback-waits-for-a-paused-switch.txt"),
+        ("needless at ", "M153", "exclusive-switch-needs-an-agent-on-the-standby.txt"),
     ] {
         let output = simulate(&[file, "--runs", "1", "--mutant", mutant]);
         assert!(String::from_utf8_lossy(&output.stdout).contains(oracle), "{output:?}");
+    }
+}
+
+#[test]
+fn claim_without_a_verdict_gets_a_note() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("claim.txt");
+    for (rest, has_note) in
+        [("run 9s", false), ("run 6050ms", true), ("at 6050ms plane east up\nrun 9s", true)]
+    {
+        std::fs::write(
+            &path,
+            format!("at 6s test ready of shop\n{rest}\nmust keep every promise\n"),
+        )
+        .unwrap();
+        let output = simulate(&[path.to_str().unwrap()]);
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(
+            String::from_utf8_lossy(&output.stdout).contains("no verdict"),
+            has_note,
+            "{output:?}"
+        );
     }
 }
 

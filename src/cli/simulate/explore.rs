@@ -65,7 +65,7 @@ pub(super) fn run(args: &SimulateArgs, json: bool) -> Result<Exit, Failure> {
     if json {
         print_json(&document)?;
     } else {
-        print(&(table(&document.coverage) + &summary(&document)));
+        print(&(table(&document.coverage) + &summary(&document, &args.repeat_options())));
     }
     Ok(if document.violations.is_empty() { Exit::Done } else { Exit::Failed })
 }
@@ -121,23 +121,23 @@ fn table(coverage: &Coverage) -> String {
     text + "\n"
 }
 
-fn summary(ExploredJson { coverage, violations }: &ExploredJson) -> String {
+fn summary(ExploredJson { coverage, violations }: &ExploredJson, options: &str) -> String {
     let mut text = String::new();
     for ViolationJson { seed, branch, oracle, what, scenario, file } in violations {
         let repeat = file.as_ref().map_or_else(
             || scenario.clone(),
             |file| {
                 format!(
-                    "repeat it: biplane simulate {} --story",
+                    "repeat it: biplane simulate {}{options} --story",
                     shell_word(&file.display().to_string())
                 )
             },
         );
-        let _ = writeln!(text, "\nseed {seed}, branch {branch}: {oracle}: {what}\n{repeat}");
+        let _ = writeln!(text, "\nseed {seed}, branch {branch}: {oracle}\n{what}\n{repeat}");
     }
     let Coverage { branches, states, pairs, .. } = coverage;
     text + &format!(
-        "\n{branches} branches, {states} states, {pairs} pairs of facts, {} violations\n",
+        "\nbranches: {branches}, states: {states}, pairs of facts: {pairs}, violations: {}\n",
         violations.len()
     )
 }

@@ -27,7 +27,7 @@ use crate::exit::{Exit, Failure};
 #[derive(Clone, Debug, Args)]
 pub struct SimulateArgs {
     /// Scenario files to run
-    #[arg(value_name = "FILE", required_unless_present_any = ["seeds", "search", "time", "shrink", "trace", "cluster", "compare", "explore"])]
+    #[arg(value_name = "FILE", required_unless_present_any = ["seeds", "search", "time", "shrink", "trace", "cluster", "compare", "explore", "branches"])]
     files: Vec<PathBuf>,
     /// Run at most this many combinations of each file with `each` lines, always the same ones
     #[arg(long, value_name = "N", conflicts_with_all = ["seeds", "search", "time", "shrink", "cluster", "compare"], value_parser = clap::value_parser!(u16).range(1..))]

@@ -1,3 +1,5 @@
+//! Tests that the search's branches replay from their scenario files, and which moments are new.
+
 use super::*;
 
 #[test]

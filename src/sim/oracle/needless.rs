@@ -8,11 +8,12 @@
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
-use biplane_kernel::ledger::{Ledger, RULESET};
+use biplane_kernel::lease::RegistrationState;
+use biplane_kernel::ledger::{FAILBACK, Ledger, RULESET};
 use biplane_kernel::switchover::{Step, Switchover};
 use biplane_model::{GroupName, PlaneName};
 
-use super::review::{switchovers_of, time_of};
+use super::review::{is_practice, switchovers_of, time_of};
 use super::{Book, Finding, Oracle, Review};
 use crate::action::Outsider;
 use crate::database::DatabaseTrouble;
@@ -37,6 +38,15 @@ pub(super) struct Needless {
 
 fn has_interrupted(switchover: &Switchover) -> bool {
     [Step::Fencing, Step::Routed].into_iter().any(|step| time_of(switchover, step).is_some())
+}
+
+/// An operator may switch to a plane without a registered agent, after a warning, and start one then.
+fn awaits_new_agent(ledger: &Ledger, switchover: &Switchover) -> bool {
+    let has_none = ledger.tenure(&switchover.group).is_some_and(|lease| {
+        let mut seats = lease.seats().iter().filter(|(it, _)| it.plane == switchover.to);
+        seats.all(|(_, it)| it.gateway || it.standing != (RegistrationState::Live {}))
+    });
+    has_none && switchover.by != FAILBACK && !is_practice(ledger, switchover)
 }
 
 impl Needless {
@@ -109,6 +119,7 @@ impl Needless {
         let before = &self.before;
         let switchover = switchovers_of(now, group).next().filter(|it| {
             it.graceful()
+                && !awaits_new_agent(now, it)
                 && has_interrupted(it)
                 && !before.switchovers().get(&it.id).is_some_and(|was| has_interrupted(was))
         });

@@ -222,6 +222,7 @@ impl Scenario {
             .filter(|(number, _)| !fired.contains_key(number))
             .map(|(_, reaction)| reaction.to_string())
             .collect();
+        world.abandon_claim("no verdict: the run ended first");
         let vain = world.in_vain().iter();
         let in_vain =
             vain.map(|(action, why)| format!("`{}`: {why}", verb::write(action))).collect();

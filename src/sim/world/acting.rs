@@ -99,7 +99,8 @@ impl World {
         }
         shake_hands(self);
         if disturbs && self.env.params.cluster.is_none() {
-            (self.env.book.acted_at, self.claim) = (self.env.now, None);
+            self.env.book.acted_at = self.env.now;
+            self.abandon_claim("no verdict: another action followed");
             self.note_troubles();
         }
         draw_truth(&mut self.env, &self.planes, &self.gateways, calm);

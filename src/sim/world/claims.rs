@@ -124,11 +124,18 @@ impl World {
         }
     }
 
+    /// Ends the running test, with a note, so that its claim does not look confirmed.
+    pub(crate) fn abandon_claim(&mut self, why: &'static str) {
+        if let Some(TestedClaim { forecast, group, .. }) = self.claim.take() {
+            self.idle.in_vain.push((Action::Test { forecast, group }, why));
+        }
+    }
+
     fn begin_test(&mut self, forecast: Forecast, group: &GroupName) -> Result<(), &'static str> {
         let now = self.env.now;
         self.claims_hold_from()
             .filter(|from| *from <= now)
-            .ok_or("Biplane could not know of all faults")?;
+            .ok_or("not tried: Biplane may not know of all faults")?;
         let leader = self.leader().ok_or("there was no leader")?;
         let node = &self.processes.nodes[leader];
         let view = node.controller.as_ref().ok_or("there was no leader")?.view();
@@ -211,7 +218,11 @@ impl World {
         let promise = match response {
             Response::Plan(plan) if !plan.obstacles.is_empty() => Promise::NoSwitchover,
             Response::Plan(plan) if plan.warnings.is_empty() => Promise::Switchover,
-            _ => return true,
+            _ => {
+                self.claim = Some(claim);
+                self.abandon_claim("not tried: the dry run had a warning or no answer");
+                return true;
+            }
         };
         let (group, to) = (claim.group.clone(), Some(plane(PLANES[claim.target])));
         self.env.book.acted_at = self.env.now;
@@ -241,7 +252,8 @@ impl World {
         if self.troubles().changed > claim.began
             && (must_stay || self.troubles().any(Trouble::hinders_decisions))
         {
-            return;
+            self.claim = Some(claim);
+            return self.abandon_claim("no verdict: the faults in force changed");
         }
         if !has_moved && self.env.now < claim.due {
             if *promise == Promise::Served {

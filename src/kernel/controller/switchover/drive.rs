@@ -144,7 +144,7 @@ impl Driver<'_> {
     fn target_without_agent(&self, switchover: &Switchover) -> Option<Reason> {
         let (ledger, Switchover { group, to, .. }) = (&self.cx.ledger, switchover);
         let lease = ledger.tenure(group).filter(|_| switchover.graceful())?;
-        let is_unattended = switchover.by == FAILBACK || switchover.drill.is_some();
+        let is_unattended = switchover.by == FAILBACK || ledger.is_for_drill(switchover);
         let missing = missing_standby_agent(lease, group, to).filter(|_| is_unattended);
         missing
             .or_else(|| self.witnesses.holders.listener(self.cx).silent_standby(ledger, group, to))

@@ -101,7 +101,7 @@ impl HolderLiveness<'_> {
         warnings.iter().map(ToString::to_string).collect()
     }
 
-    /// Describes an agent of the standby `to` if all of them are silent. A switchover would then stop
+    /// Returns a reason if all agents of the standby `to` are silent. A switchover would then stop
     /// the service, and nothing would start it.
     pub(crate) fn silent_standby(
         &self,
@@ -111,14 +111,15 @@ impl HolderLiveness<'_> {
     ) -> Option<Reason> {
         let lease =
             ledger.tenure(group).filter(|it| it.active().is_some_and(|(on, _)| on != to))?;
-        let mut last = None;
-        for (holder, known) in
-            lease.seats().iter().filter(|(it, known)| it.plane == *to && is_agent(known))
-        {
-            last = Some((AgentProblem::Silent(self.silence(lease, holder)?), holder, known));
-        }
-        last.filter(|_| !mutants::active(Mutant::M153SilentStandbyIsUsed))
-            .map(|(problem, holder, known)| describe(ledger, &problem, group, (holder, known)))
+        let mut agents = lease
+            .seats()
+            .iter()
+            .filter(|(it, known)| it.plane == *to && is_agent(known))
+            .peekable();
+        agents.peek()?;
+        let is_silent = agents.all(|(holder, _)| self.silence(lease, holder).is_some())
+            && !mutants::active(Mutant::M153SilentStandbyIsUsed);
+        is_silent.then(|| reasons::standby_agents_silent(&group, &to))
     }
 
     /// Returns the agent alarms by subject, each with the first group that it concerns and its
