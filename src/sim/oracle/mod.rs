@@ -486,6 +486,9 @@ mod tests {
         let mut takers = 0;
         for file in files.expect("the oracles' sources") {
             let path = file.expect("a readable directory").path();
+            if path.is_dir() {
+                continue;
+            }
             let text = std::fs::read_to_string(&path).expect("a source");
             let takes = ["fn led(", "fn turned("].iter().any(|f| text.contains(f));
             takers += usize::from(takes);

@@ -62,12 +62,12 @@ catalogue! {
     no_standby_agent(group, to) =
         "no agent of {group} is registered on {to}, so the service would not start there. Start `biplane agent` on its \
          hosts; if it is running, its log says why it is rejected";
-    standby_agents_silent(group, to) =
-        "all agents of {group} on {to} have stopped reporting, so the service would not start there. Restart `biplane agent` \
-         on its hosts; if it is running, read its log";
     plane_activated(plane, group, epoch, proof, unconfirmed) =
         "{plane} may act for {group} at epoch {epoch}: {proof}[; {unconfirmed}]"
         => "{plane} is active for {group} at epoch {epoch}: {proof}[; {unconfirmed}]";
+    standby_agents_silent(group, to) =
+        "all agents of {group} on {to} have stopped reporting, so the service would not start there. Restart `biplane agent` \
+         on its hosts; if it is running, read its log";
     stop_unconfirmed(name, host, more) = "{name} on {host}[ and {more} more] never said that it had stopped"
         => "{name} on {host}[ and {more} more] never confirmed that it had stopped";
     users_on_inactive_plane(group, plane, users) =
