@@ -279,7 +279,7 @@ listed! {
         M149PauseHoldsShift = 149,
         /// A paused switchover hides the failure of its target in a split.
         M150PauseHidesPlane = 150,
-        /// An attempt that moved nobody, or a drill, cancels the failback.
+        /// An attempt that moved no users, or a drill, cancels the failback.
         M151AttemptIsLastMove = 151,
         /// A failback replaces a switchover that an operator has paused.
         M152FailbackIgnoresPause = 152,

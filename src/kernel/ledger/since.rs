@@ -148,6 +148,6 @@ pub const STANDBY_SINCE: u32 = 13;
 /// holds through drills, followers and revocations.
 pub const TEAMS_SINCE: u32 = 13;
 
-/// First ruleset in which a waiting switchover hides no failed plane, and an attempt that moved nobody
+/// First ruleset in which a waiting switchover hides no failed plane, and an attempt that moved no users
 /// does not replace a group's last move.
 pub(super) const ATTEMPTS_SINCE: u32 = 13;

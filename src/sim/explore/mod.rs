@@ -46,7 +46,7 @@ pub struct Finding {
     pub scenario: Scenario,
 }
 
-/// What searches have reached. The numbers of several searches are summed.
+/// The states that searches have reached. The numbers of several searches are summed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct Coverage {

@@ -11,7 +11,7 @@ use crate::workload::GROUP;
 use crate::world::World;
 
 labelled! {
-    /// What a fact is about.
+    /// The subject of a fact.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Topic {
         /// A feature that the cluster uses, or an event in its past.

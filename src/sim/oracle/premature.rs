@@ -29,7 +29,7 @@ pub(super) struct Premature {
     failures: Failures,
 }
 
-/// Two successive states of one group under one configuration. What both say was true in between.
+/// Two successive states of one group under one configuration. A fact of both also held in between.
 #[derive(Clone, Copy)]
 struct Change<'a> {
     before: &'a Ledger,

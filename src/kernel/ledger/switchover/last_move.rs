@@ -13,7 +13,7 @@ use crate::ledger::users::errors::left_for_user_errors;
 use crate::ledger::{GroupState, Ledger};
 use crate::switchover::{State, Step, Switchover};
 
-/// What later decisions need from a move. It outlasts the switchover's record.
+/// The facts of a move that later decisions need. They outlast the switchover's record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastMove {
     pub switchover: SwitchoverId,
@@ -45,7 +45,7 @@ impl Ledger {
         self.last_move_in(self.groups().get(group)?)
     }
 
-    /// Without an earlier move, as below ruleset 13, the latest switchover stands for the last move.
+    /// Without an earlier move, as below ruleset 13, the latest switchover counts as the last move.
     pub(crate) fn last_move_in(&self, state: &GroupState) -> Option<LastMove> {
         let last = state.switchover.and_then(|id| self.switchovers().get(&id));
         match last.filter(|it| {
