@@ -197,10 +197,16 @@ mod tests {
     #[test]
     fn longest_takes_the_maximum_of_each_field() {
         let long = Terms { lease: ms(9_000), drift_ppm: 100, ..terms() };
-        let wide = Terms { margin: ms(700), ..terms() };
+        let wide = Terms { margin: ms(700), renew: ms(900), ..terms() };
         let both = long.longest(wide);
         assert_eq!((both.lease, both.margin, both.drift_ppm), (ms(9_000), ms(700), 500));
         assert_eq!(both, wide.longest(long));
         assert!(both.wait() > long.wait() && both.wait() > wide.wait());
+    }
+
+    #[test]
+    fn drift_beyond_the_limit_counts_as_the_limit() {
+        let wait = |drift_ppm| Terms { drift_ppm, ..terms() }.wait();
+        assert_eq!(wait(1_000_000), wait(DRIFT_PPM));
     }
 }

@@ -512,3 +512,51 @@ fn each_fence_of_an_epoch_is_confirmed_and_ends_an_unused_lease() {
         assert_eq!((hold.owed(), hold.granted_until()), (Some(fence), None));
     }
 }
+
+#[test]
+fn late_grant_under_older_terms_does_not_make_the_lease_endless() {
+    let mut hold = acting(0);
+    let [older, newer] = [true, false].map(|keep| {
+        hold.set_terms(Terms { keep, ..terms() });
+        hold.renew(epoch(1), at(500)).expect("nothing is fenced")
+    });
+    hold.granted(&newer, at(600));
+    hold.granted(&older, at(700));
+    assert_eq!(hold.ends(), Some(at(500 + LEASE_MS)));
+}
+
+#[test]
+fn newer_epoch_does_not_move_the_deadline_of_a_running_service() {
+    let mut hold = acting(0);
+    let newer = hold.renew(epoch(2), at(500)).expect("nothing is fenced");
+    hold.granted(&newer, at(600));
+    hold.passed(epoch(2));
+    assert_eq!(hold.order(at(600)), Some(HolderAction::Stop { epoch: epoch(1), by: at(LEASE_MS) }));
+}
+
+#[test]
+fn promise_for_another_epoch_changes_nothing() {
+    let mut hold = acting(0);
+    let newer = hold.renew(epoch(2), at(500)).expect("nothing is fenced");
+    let before = hold.clone();
+    hold.extended(&newer, at(600));
+    assert_eq!(hold, before);
+}
+
+#[test]
+fn refused_promise_delays_no_start() {
+    let mut hold = hold("agent-e", 1, "east");
+    let own = hold.renew(epoch(1), at(0)).expect("nothing is fenced");
+    assert!(!hold.promise(&own, at(9_000)));
+    hold.granted(&own, at(100));
+    assert!(matches!(hold.order(at(100)), Some(HolderAction::Start { .. })));
+}
+
+#[test]
+fn fence_of_a_newer_generation_counts_despite_a_lower_log_index() {
+    let mut hold = acting(0);
+    let restored = Epoch { generation: 2, counter: 1 };
+    hold.fence(epoch(1), 40);
+    hold.fence(restored, 9);
+    assert_eq!((hold.fenced(), hold.owed()), (Some(restored), Some(9)));
+}

@@ -120,3 +120,23 @@ fn partitioned_learner_reports_no_quorum() {
     trio.run(30);
     assert!(!trio.nodes[&4].consensus.quorum_recently_active());
 }
+
+#[test]
+fn change_is_sent_without_waiting_for_a_tick() {
+    let (mut trio, leader) = Trio::with_leader(1);
+    assert_eq!(trio.propose_change(leader, &members(&[1, 2, 3], &[], &[4])), Ok(()));
+    assert!(!trio.net.is_empty());
+}
+
+#[test]
+fn delayed_change_does_not_undo_membership_of_snapshot_that_is_not_stored_yet() {
+    let (mut trio, leader) = Trio::with_leader(3);
+    let slow = trio.others(leader)[0];
+    let Node { consensus, next, .. } = trio.node(slow);
+    let new = members(&[leader, slow, 4], &[], &[]);
+    let mut message = wire::snapshot(consensus.term(), *next + 5, new.voters.clone(), vec![]);
+    (message.from, message.to) = (leader, slow);
+    assert_eq!(consensus.step(MemberId(leader), &codec::encode(&message), |_| Ok(())), Ok(()));
+    assert_eq!(consensus.changed(*next - 1, Some(members(&[1, 2, 3], &[], &[4]))), Ok(()));
+    assert!(consensus.membership().same_as(&new));
+}

@@ -334,13 +334,16 @@ mod tests {
         HostName::new("host-1").unwrap()
     }
 
-    /// Returns a request that has been logged and sent. The device has one second to respond.
-    fn asked() -> (Fixture, Devices, EffectId) {
+    fn rack() -> DeviceName {
+        DeviceName::new("rack").unwrap()
+    }
+
+    /// Returns a fence whose holder has used up its time to stop.
+    fn overdue() -> (Fixture, Devices, LeaseWaits) {
         let mut cluster = exclusive();
-        let rack = DeviceName::new("rack").unwrap();
         let device =
             Device { hosts: [host()].into(), groups: [].into(), timeout: MS * 1_000, after: MS };
-        cluster.devices.insert(rack.clone(), device);
+        cluster.devices.insert(rack(), device);
         let mut f = Fixture::new(cluster);
         let mut devices = Devices::default();
         let mut waits = LeaseWaits::default();
@@ -351,13 +354,19 @@ mod tests {
         devices.ask(&f.cx, &mut f.out, &waits);
         assert_eq!(f.out.commands(), [], "the holder has time to stop");
         f.cx.now = devices.next_due();
+        (f, devices, waits)
+    }
+
+    /// Returns a request that has been logged and sent. The device has one second to respond.
+    fn asked() -> (Fixture, Devices, EffectId) {
+        let (mut f, mut devices, waits) = overdue();
         devices.ask(&f.cx, &mut f.out, &waits);
         assert_eq!(f.effects(), [], "the request is logged first");
         let Command::AskDevice { fences, .. } = f.out.commands()[0].clone() else {
             panic!("a request")
         };
         f.commit();
-        devices.on_asked(&f.cx, &mut f.out, (rack, host()), &fences);
+        devices.on_asked(&f.cx, &mut f.out, (rack(), host()), &fences);
         let [id] = f.effects();
         (f, devices, id)
     }
@@ -380,5 +389,14 @@ mod tests {
         assert!(!devices.on_receipt(&f.cx, &mut f.out, &failed(id)));
         assert!(matches!(f.out.commands(), [Command::DeviceFailed { .. }]));
         assert_eq!(devices.failing().next().unwrap().3, "broken");
+    }
+
+    #[test]
+    fn host_with_an_agent_of_the_target_is_checked_again_after_a_pause() {
+        let (mut f, mut devices, waits) = overdue();
+        f.register_agent("copied", "west");
+        devices.ask(&f.cx, &mut f.out, &waits);
+        assert_eq!(f.out.commands(), []);
+        assert_eq!(devices.next_due(), f.cx.now + limits::DEVICE_PAUSE);
     }
 }

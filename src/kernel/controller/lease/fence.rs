@@ -211,4 +211,16 @@ mod tests {
         HolderRelease::default().release(&f.cx, &mut f.out, &waits);
         assert_eq!(f.out.commands(), []);
     }
+
+    #[test]
+    fn switchover_is_driven_once_when_its_wait_is_over() {
+        let mut f = Fixture::new(exclusive());
+        let (mut fencing, mut steps) = (Fencing::default(), Steps::default());
+        fencing.wait_until(SwitchoverId { index: 9, nth: 0 }, f.cx.now + MS);
+        for driven in [0, 1, 0] {
+            fencing.wake_due(&f.cx, &mut steps);
+            assert_eq!(steps.take_due().len(), driven);
+            f.pass(MS);
+        }
+    }
 }

@@ -205,4 +205,22 @@ mod tests {
         let granted = answers.iter().map(|it| matches!(it, RenewalReply::Granted(_)));
         assert!(granted.eq([true, false, true]), "{answers:?}");
     }
+
+    #[test]
+    fn only_contacts_of_registered_holders_are_kept() {
+        let mut f = Fixture::new(exclusive());
+        f.register();
+        let lease = f.cx.ledger.tenure(&shop()).unwrap();
+        let known = lease.seats().keys().next().unwrap().holder.clone();
+        let unknown = Holder { run: Run(9), ..known.clone() };
+        let mut holders = Holders::default();
+        for holder in [known.clone(), unknown.clone()] {
+            let mut hold = HeldLease::new((holder, shop(), plane("east")), *lease.terms(), None);
+            holders.record_contact(&f.cx, &[hold.renew(lease.last(), f.cx.now).unwrap()]);
+        }
+        assert!(holders.contacts.0.keys().eq([&known]));
+        holders.on_holders(&f.cx, vec![unknown]);
+        holders.report_to_controllers(&f.cx, &mut f.out, &Peers::default());
+        assert!(holders.contacts.0.keys().eq([&known]));
+    }
 }

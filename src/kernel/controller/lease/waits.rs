@@ -142,3 +142,75 @@ impl LeaseWaits {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use biplane_model::{HolderName, Lineage, MemberId};
+
+    use super::*;
+    use crate::controller::tests::fixture::*;
+    use crate::ledger::{ConfigCommand, Member, Restore, first_member_id};
+
+    /// Returns the fence of a group that was made shared while its agent had a lease without an end.
+    fn made_shared(is_restored: bool) -> (Fixture, LeaseWaits) {
+        let mut cluster = exclusive();
+        cluster.groups.get_mut(&shop()).unwrap().exclusive.as_mut().unwrap().terms.keep = true;
+        let mut f = Fixture::new(cluster);
+        f.register();
+        let (request, cluster) = (f.key(), Box::new(shared()));
+        let [by, reason, text] = ["ann", "test", "shared"].map(String::from);
+        f.log(Command::Reconfigure(ConfigCommand { request, by, reason, base: 1, text, cluster }));
+        if is_restored {
+            let ids = (first_member_id(&f.cx.ledger, 2).0..).map(MemberId);
+            let members = ids.zip(shared().members.into_values());
+            let restore = Restore {
+                lineage: Lineage::new(2, [7; 12]),
+                name: shared().name,
+                members: members.map(|(id, it)| (id, Member { id, ..it })).collect(),
+                text: "restored".into(),
+                routes: [].into(),
+                keep_ruleset: false,
+                at: f.cx.wall_now(),
+                by: "ann".into(),
+                reason: "fire".into(),
+            };
+            f.cx.ledger = restore.apply(&f.cx.ledger).unwrap().0;
+        }
+        let mut waits = LeaseWaits::default();
+        waits.on_restored(&f.cx);
+        (f, waits)
+    }
+
+    #[test]
+    fn old_controller_restarts_only_the_wait_for_the_fence_of_a_restore() {
+        for is_restored in [false, true] {
+            let (mut f, mut waits) = made_shared(is_restored);
+            f.pass(MS);
+            waits.on_old_controller(&f.cx);
+            let fence = f.cx.ledger.last_tenure(&shop()).unwrap().fence_standing().unwrap();
+            assert_eq!(waits.waited(&shop(), fence.index, f.cx.now, MS), !is_restored);
+        }
+    }
+
+    #[test]
+    fn alarm_about_an_endless_fence_says_whether_a_restore_set_it() {
+        for (is_restored, kind) in [(false, "group_name_not_free"), (true, "closed_by_restore")] {
+            let (mut f, waits) = made_shared(is_restored);
+            f.pass(limits::NO_ACTIVE_AGENT_AFTER);
+            assert_eq!(waits.names_not_free(&f.cx).next().unwrap().1.kind(), Some(kind));
+        }
+    }
+
+    #[test]
+    fn removed_holder_keeps_only_its_own_wait() {
+        let mut f = Fixture::new(exclusive());
+        let mut waits = LeaseWaits::default();
+        f.register();
+        waits.on_waits(&f.cx, &shop(), f.cx.ledger.index());
+        let (request, name) = (f.key(), HolderName::new("db").unwrap());
+        f.log(Command::RemoveHolder { request, by: "ann".into(), name, reason: "gone".into() });
+        waits.on_waits(&f.cx, &shop(), f.cx.ledger.index());
+        waits.on_lease(&f.cx.ledger, &shop());
+        assert_eq!(waits.size(), 1);
+    }
+}

@@ -303,4 +303,27 @@ mod tests {
         f.pass(f.cx.timing().election_min);
         assert_eq!(turn(part, f, all), "Leave");
     }
+
+    #[test]
+    fn controller_knows_its_own_progress_without_a_heartbeat() {
+        let (f, peers, cards) = (planned(3), Peers::default(), BTreeMap::new());
+        let (status, ledger) = (PeerStatus::by(&f.cx, &peers, &cards), &f.cx.ledger);
+        assert!(status.has_applied(ledger, f.cx.me, ledger.index()));
+        assert!(!status.has_applied(ledger, f.cx.me, ledger.index() + 1));
+    }
+
+    #[test]
+    fn replaced_controller_is_released_only_once() {
+        let mut f = planned(3);
+        let plan = f.cx.ledger.index();
+        for step in [Transition::Admit, Transition::Enter, Transition::Leave] {
+            f.log(Command::Members(MemberCommand::Step { plan, step }));
+        }
+        for releases in [1, 0] {
+            let peers = peers(&f, &[2, 4]);
+            Replacing::default().release(&f.cx, &mut f.out, &peers);
+            assert_eq!(f.out.commands().len(), releases);
+            f.commit();
+        }
+    }
 }

@@ -155,11 +155,16 @@ impl Fixture {
 
     /// Registers the agent `db` on `host-1` of east.
     pub(crate) fn register(&mut self) {
+        self.register_agent("db", "east");
+    }
+
+    /// Registers an agent of the plane `at` on `host-1`.
+    pub(crate) fn register_agent(&mut self, name: &str, at: &str) {
         self.log(Command::Register {
             request: self.key(),
-            holder: Holder { name: HolderName::new("db").expect("a name"), run: Run(1) },
+            holder: Holder { name: HolderName::new(name).expect("a name"), run: Run(1) },
             host: HostName::new("host-1").expect("a name"),
-            planes: [plane("east")].into(),
+            planes: [plane(at)].into(),
             groups: [shop()].into(),
             after: BTreeSet::new(),
             gateway: false,

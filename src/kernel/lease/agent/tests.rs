@@ -502,3 +502,63 @@ fn agent_that_missed_the_fence_stops_on_seeing_a_newer_epoch() {
         assert!(matches!(hook, HookKind::Deactivate | HookKind::Fence) && at == Some(epoch(1)));
     }
 }
+
+#[test]
+fn lost_registration_is_repeated_at_once_while_another_group_is_refused() {
+    let Bench { mut agent, tenure, now, .. } = Bench::new();
+    let mail = GroupName::new("mail").expect("a name");
+    agent.take_up(&mail);
+    let mut registers = |input| {
+        agent.handle(now, input);
+        let outputs = std::iter::from_fn(|| agent.poll());
+        outputs.filter(|it| matches!(it, AgentOutput::Register(_))).count()
+    };
+    let both = [shop(), mail.clone()];
+    let table = both.clone().map(|it| (it, LeaseEntry::new(&tenure, Duration::ZERO)));
+    registers(AgentInput::Followed(table.into()));
+    for group in both.clone() {
+        registers(AgentInput::HookEnded { group, hook: HookKind::Fence, well: true });
+    }
+    assert_eq!(registers(AgentInput::Registered { asked: both.into(), refused: [mail].into() }), 0);
+    let told = [(shop(), epoch(1))].into();
+    assert_eq!(registers(AgentInput::StartedTold { told, unseated: [shop()].into() }), 1);
+}
+
+#[test]
+fn service_without_a_database_is_stopped_instead_of_handed_over() {
+    let mut bench = Bench::acting();
+    bench.put(AgentInput::HandOver);
+    assert!(!bench.acts() && !bench.agent.is_over());
+}
+
+#[test]
+fn service_that_is_being_stopped_is_not_reported_as_started() {
+    let mut bench = Bench::new();
+    bench.hook(HookKind::Fence, true);
+    bench.follow();
+    bench.controllers_reachable = false;
+    bench.hook(HookKind::Activate, true);
+    bench.put(AgentInput::Leave);
+    bench.controllers_reachable = true;
+    bench.pass(600);
+    assert_eq!(bench.tenure.acting(&plane("east"), epoch(1)), (1, 0));
+}
+
+#[test]
+fn result_of_a_hook_that_was_not_running_confirms_no_stop() {
+    let mut bench = Bench::acting();
+    bench.fence();
+    bench.follow();
+    assert!(matches!(bench.running.take(), Some((HookKind::Deactivate, ..))));
+    bench.put(AgentInput::HookEnded { group: shop(), hook: HookKind::Fence, well: true });
+    assert!(bench.tenure.accounted().is_err());
+}
+
+#[test]
+fn agent_wakes_once_to_retry_a_failed_hook() {
+    let mut bench = Bench::new();
+    bench.hook(HookKind::Fence, false);
+    assert_eq!(bench.wake, bench.now + RETRY_INTERVAL);
+    bench.pass(600);
+    assert!(bench.wake > bench.now);
+}

@@ -251,4 +251,12 @@ mod tests {
             assert!(guarantor.pending.len() <= POSITIONS);
         }
     }
+
+    #[test]
+    fn concern_about_loss_on_the_primary_alone_is_reported() {
+        let mut guarantor = Guarantor::new(Epoch { generation: 1, counter: 1 });
+        let concerns = vec![biplane_model::Concern::new(ConcernKind::Loss, "a filter", "")];
+        guarantor.sample(Moment::ZERO, &DatabaseState { concerns, ..DatabaseState::default() });
+        assert!(guarantor.report(Moment::ZERO).is_partial);
+    }
 }

@@ -75,3 +75,16 @@ fn certification_covers_all_hosts_but_only_the_named_fence() {
     assert_eq!(nobody.fence(3), Ok(()));
     assert_eq!(nobody.certified(&plane("east"), 3), Err(TenureError::NobodyWaitedFor {}));
 }
+
+#[test]
+fn device_request_is_void_once_the_holder_has_confirmed_its_stop() {
+    let (mut lease, host) = (tenure(), host("east-1"));
+    let asked = DeviceRequestId { index: 7, term: 1 };
+    assert_eq!(lease.fence(6), Ok(()));
+    assert_eq!(lease.ask_device(&host, 6, asked), Ok(()));
+    assert_eq!(lease.returned(&holder("agent-e", 1), &BTreeSet::new(), 6), Ok(()));
+    assert_eq!(lease.clone().confirmed(&host, 6, asked), Err(TenureError::Unknown {}));
+    assert_eq!(lease.fence_done(6, Proof::Accounted), Ok(()));
+    assert_eq!(lease.activate(plane("west"), epoch(2)), Ok(()));
+    assert_eq!(lease.asked(&host), None);
+}

@@ -126,3 +126,10 @@ fn holders_must_register_again_after_a_restore_is_certified() {
     lease.certify_restore(6);
     assert!(lease.seats().is_empty());
 }
+
+#[test]
+fn holder_cannot_bar_a_process_of_another_name_as_its_predecessor() {
+    let mut lease = tenure();
+    assert_eq!(lease.register(seat("one", 5, "east"), (host("a"), &[Run(6)].into()), 4), Ok(()));
+    assert_eq!(lease.register(seat("two", 6, "east"), without_predecessors("a"), 5), Ok(()));
+}

@@ -368,3 +368,22 @@ fn plane_that_holds_the_lease_would_lose_nothing() {
     assert_eq!(bound("east"), Some(MaxLoss::None));
     assert_ne!(bound("west"), Some(MaxLoss::None));
 }
+
+#[test]
+fn guarantee_from_a_backup_bounds_no_loss() {
+    let mut book = TestLedger::replicating(Rejoin::Ask);
+    let routes = [(group("shop"), plane("west"))].into();
+    let restore = Restore { routes, ..restores::restore_of(&book.ledger, 2) };
+    restores::go_on_restored(&mut book, &restore);
+    let fence = book.ledger.tenure(&group("shop")).unwrap().fence_standing().unwrap().index;
+    book.after_fence(fence, server("west", DatabaseRole::Standby, 95));
+    assert_eq!(book.ledger.data_loss(&group("shop"), &plane("west")).unwrap().bound, None);
+}
+
+#[test]
+fn lag_of_a_synchronous_standby_is_no_estimate_of_loss() {
+    let mut book = TestLedger::replicating(Rejoin::Ask);
+    book.tell(primary(Some(MaxLoss::None), 250));
+    let loss = book.ledger.data_loss(&group("shop"), &plane("west")).unwrap();
+    assert_eq!((loss.bound, loss.estimate_ms), (Some(MaxLoss::None), None));
+}

@@ -154,7 +154,8 @@ fn device_confirmation_counts_only_for_latest_logged_request() {
     assert_eq!(lease_refused(&taken), TenureError::NotAsked {});
 
     book.log_command(device_failed("east-1", second, fence));
-    book.log_command(confirm("east-1", second, fence));
+    let confirmed = book.log_command(confirm("east-1", second, fence));
+    assert_eq!(book.ledger.revision(), confirmed);
     let proof = Some(FenceProof { fence, proof: Proof::Accounted });
     let id = newest(&book).id;
     assert_eq!(
@@ -225,4 +226,23 @@ fn expired_or_denied_fence_certificate_does_not_count() {
     assert_eq!(book.settle(deny), Outcome::Done {});
     assert!(book.ledger.tenure(&group("shop")).expect("it is there").accounted().is_err());
     assert!(matches!(approve_by(&mut book, "bob", ask), Outcome::Refused(_)));
+}
+
+#[test]
+fn refused_request_is_not_sent_to_the_device() {
+    let applied = TestLedger::with_device().log(vec![ask_device("east-1", 4)]);
+    assert!(!applied.iter().any(|it| matches!(it, Applied::DeviceAsked(..))), "{applied:?}");
+}
+
+#[test]
+fn fence_certificate_names_its_hosts_and_is_void_once_their_holders_have_stopped() {
+    let mut book = TestLedger::with_device();
+    let fence = book.fenced();
+    let command = book.certify_command("ann", Some(fence));
+    let Outcome::Asked(ask) = book.settle(command) else { panic!("asked") };
+    assert!(book.ledger.asks()[&ask].cause.legacy().contains("east-1"));
+    let stopped = book.return_command(&holder("agent-e", 1), fence);
+    book.settle(stopped);
+    assert!(matches!(approve_by(&mut book, "bob", ask), Outcome::Refused(_)));
+    assert!(matches!(book.ledger.asks()[&ask].state, AskState::Over { .. }));
 }

@@ -128,3 +128,14 @@ fn evacuation_ends_whether_the_leader_leaves_or_stays() {
         assert_eq!(evacuation.moved.len(), if leaves { 2 } else { 0 });
     }
 }
+
+#[test]
+fn unhealthy_follower_does_not_hold_a_failover() {
+    let mut book = healthy(following());
+    book.all_report("web=du imap=ud");
+    let round = book.ask("shop");
+    book.all_vote(round, "web=du");
+    book.decide(round, "shop", "west");
+    book.advance(book.last("shop").unwrap(), Event::Route);
+    assert_eq!(book.on("shop"), "west");
+}

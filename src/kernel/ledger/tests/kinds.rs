@@ -34,6 +34,7 @@ fn group_made_exclusive_is_activated_after_standby_plane_is_fenced() {
     let record = &book.ledger.switchovers()[&id];
     assert_eq!((record.from.as_str(), record.to.as_str()), ("west", "east"));
     assert_eq!(record.cause, "configuration 2 made it exclusive");
+    assert_eq!(record.skipped.len(), crate::switchover::forced_skips().len());
     assert_eq!((acts(&book, "shop"), book.on("shop").as_str()), (None, "east"));
     // An agent on the active plane can register at once, but gets no lease yet.
     let taken = Outcome::Leases { refused: BTreeMap::new() };
@@ -104,4 +105,28 @@ fn group_kind_cannot_change_during_switchover() {
     assert_eq!(why.to_string(), text);
     book.advance(id, Event::Abandon);
     assert_eq!(book.configure(exclusive()), Outcome::Configured(2));
+}
+
+/// Returns a ledger whose last entry has made the exclusive group `shop` shared.
+fn made_shared() -> TestLedger {
+    let mut book = TestLedger::exclusive();
+    book.log(vec![Command::Raise { ruleset: RULESET }]);
+    assert_eq!(book.configure(cluster()), Outcome::Configured(2));
+    book
+}
+
+#[test]
+fn end_of_the_lease_of_a_group_made_shared_is_an_event() {
+    let mut book = made_shared();
+    let proof = FenceProof { fence: book.ledger.index(), proof: Proof::Waited };
+    book.log_command(Command::Dissolve { group: group("shop"), proof });
+    assert!(book.has_event("lease_dissolved"));
+}
+
+#[test]
+fn restore_starts_no_switchover_for_a_group_made_shared() {
+    let mut book = made_shared();
+    let restore = restores::restore_of(&book.ledger, 2);
+    restores::go_on_restored(&mut book, &restore);
+    assert_eq!(book.last("shop"), None);
 }

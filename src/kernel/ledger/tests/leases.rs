@@ -496,3 +496,40 @@ fn plane_whose_holder_resigned_is_fenced_without_waiting() {
     assert!(refused(&book.step(id, Event::Activate, Some(proof))).is_empty());
     assert_eq!(book.judge(&holder("agent-w", 2), "west", 2), Ok(()));
 }
+
+#[test]
+fn registration_that_replaces_no_holder_starts_no_wait() {
+    let mut book = TestLedger::exclusive();
+    for (name, waits) in [("agent-w", true), ("other", false)] {
+        let command = book.register_command(&holder(name, 7), "west");
+        let applied = book.log(vec![command]);
+        assert_eq!(applied.iter().any(|it| matches!(it, Applied::Waits(..))), waits, "{name}");
+    }
+}
+
+#[test]
+fn confirmation_of_a_stop_for_another_fence_is_refused() {
+    let (mut book, _, stands) = TestLedger::fencing();
+    let why = RefusalReason::Lease(TenureError::OtherFence { named: 1, stands });
+    assert_eq!(lease_refused(&give_back(&mut book, &holder("agent-e", 1), 1)), Some(&why));
+}
+
+#[test]
+fn removal_of_a_lost_agent_is_an_event_and_outlasts_a_restart_of_its_successor() {
+    let mut book = TestLedger::exclusive();
+    book.log(vec![Command::Raise { ruleset: RULESET }]);
+    book.register(&holder("agent-e", 7), "west", "shop");
+    let remove = book.remove_command(&holder("agent-e", 1));
+    book.settle(remove);
+    assert!(book.has_event("lost_holder_removed"));
+    book.register(&holder("agent-e", 8), "west", "shop");
+    assert!(book.ledger.unreturned().is_empty());
+}
+
+#[test]
+fn refusal_for_a_fenced_group_without_a_database_mentions_none() {
+    let (mut book, ..) = TestLedger::fencing();
+    book.log(vec![Command::Raise { ruleset: RULESET }]);
+    let there = Outcome::Refused(RefusalReason::AlreadyThere(plane("east")));
+    assert_eq!(book.switch(Kind::Planned, "shop", "east"), there);
+}

@@ -192,6 +192,33 @@ fn local_file_gives_no_address_for_an_id_that_it_gives_to_another_controller() {
     assert_eq!(roster.get(OLD).map(|it| it.name.as_str()), Some("third"));
 }
 
+#[test]
+fn move_of_a_controller_is_an_event_and_is_forgotten_with_its_replacement() {
+    let mut book = MemberBook::without_three();
+    let address = Address::try_from("new.example.com:2".to_owned()).expect("an address");
+    let file = book.file(|controller, _| controller.member_address = address);
+    let moves = book.wish(MemberWish::Move { file, member: OLD });
+    book.settle(moves);
+    assert!(book.has_event("controller_moved"));
+    let plan = book.plan(4);
+    for step in [Transition::Admit, Transition::Enter, Transition::Leave] {
+        assert!(book.step(plan, step));
+    }
+    assert!(book.ledger.members().moved.is_empty());
+}
+
+#[test]
+fn learner_has_an_address_and_its_promotion_is_an_event() {
+    let mut book = MemberBook::without_three();
+    let plan = book.plan(4);
+    assert!(book.step(plan, Transition::Admit));
+    let roster = Roster { ledger: &book.ledger, file: &cluster() };
+    assert_eq!([4, 5].map(|id| roster.get(MemberId(id)).is_some()), [true, false]);
+    let promote = book.wish(MemberWish::Promote {});
+    book.settle(promote);
+    assert!(book.has_event("replacement_promoted"));
+}
+
 pub(super) fn story_of_members(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut book = MemberBook::without_three();
     let plan = book.ledger.index() + 1;

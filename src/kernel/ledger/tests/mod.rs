@@ -359,6 +359,11 @@ impl TestLedger {
         self.ledger.switchovers()[&id].state
     }
 
+    /// Returns whether an event has a text of this kind. Texts have kinds from ruleset 9 on.
+    fn has_event(&self, kind: &str) -> bool {
+        self.ledger.events().kept.iter().any(|event| event.text.kind() == Some(kind))
+    }
+
     /// Returns the latest switchover of a group.
     fn last(&self, name: &str) -> Option<SwitchoverId> {
         self.ledger.groups()[&group(name)].switchover

@@ -291,3 +291,19 @@ fn move_to_active_plane_or_of_unknown_group_is_refused() {
     let applied = book.log(vec![Command::Decide { question, moves: vec![moved] }]);
     assert_eq!(refused(&applied), [&RefusalReason::NoSuchGroup(group("nothing"))]);
 }
+
+#[test]
+fn outage_drill_needs_health_votes_from_two_sites() {
+    let mut cluster = cluster();
+    for id in [4, 5].map(MemberId) {
+        cluster.members.insert(id, Member { id, ..cluster.members[&MemberId(2)].clone() });
+    }
+    let mut book = TestLedger::with(cluster);
+    book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
+    book.all_report("web=uu");
+    book.start(crate::drill::DrillKind::Outage, "shop");
+    let round = book.ask("shop");
+    let votes = [2, 4, 5].map(|observer| book.ballot(round, observer, "web=uu"));
+    book.log(votes.into());
+    assert_eq!(only_hold(&book.decide(round, "shop", "west")), Hold::OneSiteVoted);
+}

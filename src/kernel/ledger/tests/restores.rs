@@ -33,7 +33,7 @@ pub(super) fn restore_of(backup: &Ledger, generation: u32) -> Restore {
 
 /// Replaces the ledger with the restored state, read back from a snapshot as controllers would read
 /// it.
-fn go_on_restored(book: &mut TestLedger, restore: &Restore) -> AuditRecord {
+pub(super) fn go_on_restored(book: &mut TestLedger, restore: &Restore) -> AuditRecord {
     let (ledger, record) = restore.apply(&book.ledger).expect("it fits");
     book.ledger = Ledger::from_bytes(&ledger.pack()).expect("a snapshot");
     assert_eq!(book.ledger, ledger);

@@ -154,6 +154,7 @@ fn failed_shared_dependency_blocks_failover() {
         book.all_vote(round, output);
         let refusal = format!("{:?}", refused(&book.decide(round, "shop", "west")));
         assert_eq!(refusal.contains("SharedDown"), held, "{refusal}");
+        assert_eq!(book.ledger.shared_down().contains_key(&service("imap")), held);
         assert_eq!(book.last("shop").is_none(), held, "{refusal}");
     }
 }
@@ -316,4 +317,25 @@ fn drill_returns_although_a_rule_would_hold_another_move() {
     book.pass(secs(60));
     book.carry_out("web=uu");
     assert_eq!(book.on("shop"), "east");
+}
+
+#[test]
+fn room_is_kept_from_ruleset_12_and_only_for_groups_that_will_fail_over() {
+    for (ruleset, mode, is_kept) in
+        [(12, Mode::Auto, true), (11, Mode::Auto, false), (12, Mode::Observe, false)]
+    {
+        // The third group, `files`, is on west already.
+        let mut cluster = wider();
+        cluster.groups.get_mut(&group("shop")).unwrap().policy.mode = mode;
+        let demand = Demand::AtMost { count: 2, yields: [group("mail")].into() };
+        let of = cluster.groups.keys().cloned().collect();
+        cluster.rules.insert(name(), Rule { demand, of, on: None });
+        let mut book = TestLedger::with(cluster);
+        book.log(vec![Command::Raise { ruleset }]);
+        book.all_report("web=du imap=du dav=du");
+        let west = plane("west");
+        let kept = book.ledger.rules_keeping_room(&group("mail"), &west, Evidence::Reports);
+        let why = biplane_model::reasons::rule_room_kept(&west, &vec![group("shop")]);
+        assert_eq!(kept, Vec::from_iter(is_kept.then_some((&name(), why))), "{ruleset} {mode:?}");
+    }
 }

@@ -88,6 +88,9 @@ fn lists_of_agents_without_stop_report_are_bounded() {
         note_silent(&mut book.ledger, &shop, &east, (from..from + count).map(who).collect());
         assert_eq!(book.ledger.unreturned().len(), kept);
     }
+    let host = who(0).1;
+    note_silent(&mut book.ledger, &shop, &east, vec![(who(1).0, host.clone())]);
+    assert_eq!(book.ledger.unreturned()[&host].len(), 1, "the limit applies to known hosts too");
 }
 
 #[test]

@@ -366,3 +366,21 @@ fn trial_with_skipped_step_is_interrupted_and_stores_no_result() {
     );
     assert_eq!(book.ledger.groups()[&group("shop")].tried, None);
 }
+
+#[test]
+fn last_step_of_a_shift_can_be_resumed_although_the_group_now_needs_two_persons() {
+    use crate::switchover::Intervention::{Pause, Resume};
+    let mut book = TestLedger::practising();
+    let id = start_shift(&mut book, "shop");
+    for _ in 0..2 {
+        book.compare(id, StepComparisonResult::Fit, 60);
+    }
+    book.log(vec![Command::Raise { ruleset: RULESET }]);
+    let mut protected = cluster();
+    protected.groups.get_mut(&group("shop")).unwrap().two_persons = true;
+    assert_eq!(book.configure(protected), Outcome::Configured(2));
+    for what in [Pause, Resume] {
+        let command = book.intervene_command(book.last("shop").unwrap(), what, None);
+        assert_eq!(book.settle(command), Outcome::Done {});
+    }
+}

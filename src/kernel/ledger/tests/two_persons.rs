@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::drill::{DrillKind, SiteDrillKind, SiteDrillWish};
-use crate::policy::Decision;
+use crate::policy::{Decision, Demand, Rule};
 use crate::switchover::Intervention;
 
 const HEALTHY: &str = "web=uu imap=uu";
@@ -222,4 +222,64 @@ fn request_of_a_revoked_name_cannot_be_approved() {
         assert!(matches!(book.settle(approve), Outcome::Refused(RefusalReason::AskAnswered(..))));
         assert_eq!(book.last("shop"), None);
     }
+}
+
+#[test]
+fn healthy_active_plane_without_the_lease_is_an_outage() {
+    let (mut book, id, fence) = TestLedger::fencing();
+    book.all_report(HEALTHY);
+    book.step(id, Event::Activate, Some(FenceProof { fence, proof: crate::lease::Proof::Waited }));
+    assert!(book.ledger.has_outage(&group("shop")));
+    book.step(id, Event::Route, None);
+    assert!(!book.ledger.has_outage(&group("shop")));
+}
+
+#[test]
+fn drill_does_not_leave_an_excluded_plane() {
+    let mut book = protecting("shop");
+    let exclude = book.drain("east", true);
+    book.settle(exclude);
+    book.start(DrillKind::Switch, "shop");
+    assert_eq!(book.last("shop"), None);
+}
+
+#[test]
+fn only_a_drill_that_moves_the_group_keeps_its_plane_from_being_excluded() {
+    for (kind, is_taken) in [(DrillKind::Controllers, true), (DrillKind::Switch, false)] {
+        let mut book = protecting("shop");
+        book.start(kind, "shop");
+        let exclude = book.drain("east", true);
+        assert_eq!(book.settle(exclude) == Outcome::Done {}, is_taken, "{kind}");
+    }
+}
+
+#[test]
+fn site_drill_owes_the_return_of_a_group_that_has_yet_to_leave() {
+    let mut book = protecting("shop");
+    let mut cluster = Cluster::clone(book.ledger.config().unwrap());
+    let demand = Demand::After { groups: [group("mail")].into() };
+    let rule = Rule { demand, of: [group("shop")].into(), on: None };
+    cluster.rules.insert(biplane_model::RuleName::new("order").unwrap(), rule);
+    book.configure(cluster);
+    book.all_report(HEALTHY);
+    assert_eq!(name_of(&give(&mut book, 0)), "site-drill");
+    assert_eq!((book.last("mail").is_some(), book.last("shop")), (true, None));
+    assert!(book.ledger.owes_return(&group("shop")));
+}
+
+#[test]
+fn one_person_may_intervene_in_a_drill_except_to_stop_its_return() {
+    let barred = |book: &TestLedger| {
+        [Intervention::Abort, Intervention::Pause, Intervention::Skip].map(|what| {
+            let mut book = book.clone();
+            let command = book.intervene_command(book.last("shop").unwrap(), what, None);
+            matches!(book.settle(command), Outcome::Refused(RefusalReason::DrillMustReturn(_)))
+        })
+    };
+    let mut book = protecting("shop");
+    book.start(DrillKind::Switch, "shop");
+    assert_eq!(barred(&book), [false; 3]);
+    book.carry_out("web=uu");
+    book.pass(secs(61));
+    assert_eq!(barred(&book), [true, true, false]);
 }

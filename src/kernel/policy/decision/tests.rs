@@ -6,6 +6,7 @@ use biplane_model::{LedgerTime, PlaneName, RuleName, ServiceName, reasons};
 
 use super::*;
 use crate::health::Verdict;
+use crate::policy::conditions::{drill_holds, holds_in_outage};
 use crate::policy::{ASK_EXPIRES, Budget, OutWhen, PlaneSum, Policy, WhenBothDown};
 
 fn sum(verdict: Verdict) -> PlaneSum {
@@ -168,4 +169,27 @@ fn budget_counts_only_its_window() {
     );
     let one_left = [LedgerTime(now - 3_600_000), LedgerTime(now - 100_000)];
     assert_eq!(decide(&Facts { automatic: &one_left, ..outage(&policy) }), Decision::Switch);
+}
+
+#[test]
+fn only_an_outage_drill_has_the_holds_of_automation_and_lists_them_last() {
+    let policy = policy(Mode::Auto);
+    let facts = Facts { member_sites: 2, in_flight: true, ..outage(&policy) };
+    assert_eq!(drill_holds(&facts, false), [Hold::InFlight]);
+    assert_eq!(drill_holds(&facts, true), [Hold::InFlight, Hold::TooFewSites]);
+}
+
+#[test]
+fn holds_of_an_assumed_outage_leave_out_the_health_of_the_standby_plane() {
+    let policy = policy(Mode::Auto);
+    let facts = Facts { target: sum(Verdict::Down), in_flight: true, ..outage(&policy) };
+    assert_eq!(holds_in_outage(facts), [Hold::InFlight]);
+}
+
+#[test]
+fn holds_are_shown_with_a_semicolon_between_them() {
+    let (first, second) = (Hold::InFlight, Hold::TooFewSites);
+    let both = format!("{first}; {second}");
+    let text = Decision::Hold(vec![first, second]).to_string();
+    assert_eq!(text, both);
 }

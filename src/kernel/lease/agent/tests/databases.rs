@@ -1,5 +1,7 @@
 //! Tests of one agent with a scripted database server, standby and log.
 
+mod tending;
+
 use biplane_model::{Concern, ConcernKind, DatabaseRole, EngineKind, MaxLoss};
 
 use super::*;
@@ -11,7 +13,7 @@ use crate::lease::{
 const FIVE_SECONDS: MaxLoss = MaxLoss::AtMost(ms(5_000));
 const PROMISE: Duration = ms(5_200);
 
-/// The agent on east. Hooks succeed at once, and the server writes while it is the primary.
+/// The agent on east. Hooks end at once, and the server writes while it is the primary.
 struct Host {
     now: Moment,
     wake: Moment,
@@ -27,6 +29,8 @@ struct Host {
     /// The last report that the log accepted.
     logged: Option<DatabaseReport>,
     ran: Vec<HookKind>,
+    hooks_fail: bool,
+    outputs: Vec<AgentOutput>,
     petted: Option<Moment>,
 }
 
@@ -73,6 +77,8 @@ impl Host {
             peer_answers: true,
             logged: None,
             ran: Vec::new(),
+            hooks_fail: false,
+            outputs: Vec::new(),
             petted: None,
         };
         host.pass(8_000);
@@ -121,6 +127,7 @@ impl Host {
     }
 
     fn carry_out(&mut self, output: AgentOutput) -> Option<AgentInput> {
+        self.outputs.push(output.clone());
         Some(match output {
             AgentOutput::WaitUntil(at) => {
                 self.wake = at;
@@ -129,6 +136,9 @@ impl Host {
             AgentOutput::Pet { .. } => {
                 self.petted = Some(self.now);
                 return None;
+            }
+            AgentOutput::Run { group, hook, .. } if self.hooks_fail => {
+                AgentInput::HookEnded { group, hook, well: false }
             }
             AgentOutput::Run { group, hook, .. } => {
                 self.run(hook);

@@ -287,3 +287,43 @@ fn watchdog_is_not_petted_for_a_grant_that_it_would_outlast() {
         assert_eq!(bench.pets.len(), pets, "after {delay} ms");
     }
 }
+
+#[test]
+fn reply_to_an_older_unhealthy_report_does_not_cancel_the_newer_one() {
+    let mut bench = Bench::acting_with(checks(true));
+    bench.pass(1_000);
+    bench.controllers_reachable = false;
+    bench.hook(HookKind::Check, false);
+    bench.hook(HookKind::Deactivate, true);
+    bench.controllers_reachable = true;
+    let older = Unwell { plane: plane("east"), epoch: epoch(1), stopped: false };
+    bench.put(AgentInput::UnwellTold { told: [(shop(), older)].into(), unseated: [].into() });
+    assert_eq!(bench.unwell(), Some(true));
+}
+
+#[test]
+fn active_agent_whose_renewals_are_refused_is_not_ready() {
+    let mut bench = Bench::acting();
+    bench.tenure.set_terms(Terms { lease: ms(6_000), ..*bench.tenure.terms() });
+    bench.pass(4_100);
+    bench.hook(HookKind::Fence, true);
+    bench.pass(1_500);
+    let ready = bench.agent.readiness(&shop(), bench.now);
+    assert_eq!(ready, Some(Err("its plane is active, but it has no lease")));
+}
+
+#[test]
+fn failed_start_counts_against_readiness_only_in_its_epoch() {
+    let mut bench = Bench::new();
+    bench.hook(HookKind::Fence, true);
+    bench.follow();
+    bench.hook(HookKind::Activate, false);
+    bench.hook(HookKind::Fence, true);
+    bench.follow();
+    assert_eq!(bench.agent.readiness(&shop(), bench.now), Some(Err("its hook `activate` fails")));
+    let fence = bench.fence();
+    assert_eq!(bench.tenure.fence_done(fence, Proof::Waited), Ok(()));
+    assert_eq!(bench.tenure.activate(plane("east"), epoch(2)), Ok(()));
+    bench.follow();
+    assert_eq!(bench.agent.readiness(&shop(), bench.now), Some(Ok(())));
+}

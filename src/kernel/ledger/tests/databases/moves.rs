@@ -1,9 +1,10 @@
 //! Tests of drills and evacuations that move a database: test rows, and waits for the standby.
 
-use biplane_model::{DrillId, Verdict};
+use biplane_model::{DrillId, RuleName, Verdict};
 
 use super::*;
 use crate::drill::{self, Drill, DrillKind, FaultRequest, limits as drill_limits};
+use crate::policy::{Demand, Rule};
 
 fn other(at: &str) -> &'static str {
     if at == "east" { "west" } else { "east" }
@@ -222,4 +223,22 @@ fn outage_is_not_dated_from_one_observer_that_lost_sight_long_before() {
     book.all_report("web=du stats=uu");
     let began = book.ledger.groups()[&group("shop")].outage.expect("an outage");
     assert_eq!(began.at, book.ledger.time());
+}
+
+#[test]
+fn drill_of_the_controllers_asks_for_no_test_row() {
+    let (book, _) = TestLedger::drilling(EngineKind::Postgresql, DrillKind::Controllers);
+    assert_eq!(book.published_drill(), None);
+}
+
+#[test]
+fn drill_checks_the_safety_rules_again_after_its_first_row() {
+    let (mut book, id) = TestLedger::drilling(EngineKind::Postgresql, DrillKind::Switch);
+    let mut cluster = with_database(Rejoin::Ask);
+    let demand = Demand::Gate { groups: [group("mail")].into() };
+    let rule = Rule { demand, of: [group("shop")].into(), on: None };
+    cluster.rules.insert(RuleName::new("order").unwrap(), rule);
+    assert_eq!(book.configure(cluster), Outcome::Configured(2));
+    book.tell_rows(&[book.lease().1], true);
+    assert_eq!((book.rows_drill(id).verdict, book.last("shop")), (Some(Verdict::Refused), None));
 }

@@ -83,3 +83,20 @@ fn maintenance_of_the_other_server_does_not_end_or_shorten_the_first() {
     let entry = book.ledger.database_entry(&group("shop")).unwrap();
     assert!(entry.leaves_alone(&plane("east")) && entry.leaves_alone(&plane("west")));
 }
+
+#[test]
+fn operator_can_end_a_maintenance_early() {
+    let mut book = TestLedger::with_concerns();
+    assert!(is_taken(&mut book, maintain_west()) && is_taken(&mut book, OrderWish::End));
+    assert_eq!(published(&book), None);
+}
+
+#[test]
+fn order_to_rebuild_the_standby_ends_with_its_promotion() {
+    let mut book = TestLedger::with_concerns();
+    assert!(is_taken(&mut book, OrderWish::Rebuild));
+    let (id, fence) = book.fence_east(Kind::Forced);
+    book.after_fence(fence, server("west", DatabaseRole::Standby, 95));
+    assert!(book.promotes(id, fence));
+    assert_eq!(published(&book), None);
+}
