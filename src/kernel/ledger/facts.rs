@@ -13,6 +13,7 @@ use super::round::verdicts::Evidence;
 use super::since::{DATABASES_SINCE, OWN_COOLDOWN_SINCE, SHARED_ENTRY_SINCE};
 use super::{AskState, Ledger};
 use crate::health::Verdict;
+use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::policy::{Decision, Facts, decide};
 use crate::switchover::State;
 
@@ -215,8 +216,9 @@ pub(super) fn rules_against_manual_move<'a>(
 /// must precede their confirmation round.
 fn approved(ledger: &Ledger, group: &GroupName, to: &PlaneName, evidence: Evidence) -> bool {
     let ask = ledger.groups().get(group).and_then(|state| ledger.asks().get(&state.ask?));
-    // A split can fail over either way, and an approval is for one of them.
-    let ask = ask.filter(|ask| ask.to == *to || !ledger.is_split(group));
+    // An approval is for one direction. A split can fail over either way, and a rollback reverses it.
+    let is_directed = ledger.is_split(group) || ledger.ruleset() >= ATTEMPTS_SINCE;
+    let ask = ask.filter(|ask| ask.to == *to || !is_directed);
     match (ask.map(|ask| &ask.state), evidence) {
         (Some(AskState::Approved { index, .. }), Evidence::Ballots(round)) => {
             // An approval closes the group's round, so one of the same entry was opened after it.

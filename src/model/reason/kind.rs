@@ -18,6 +18,7 @@ labelled! {
         GroupHeldByPolicy = "group_held_by_policy",
         HoldRule = "hold_rule",
         HoldTargetLacksData = "hold_target_lacks_data",
+        LagUnmeasured = "lag_unmeasured",
         MadeExclusive = "made_exclusive",
         Member = "member",
         NoQuorum = "no_quorum",

@@ -248,6 +248,8 @@ impl AlarmSources<'_> {
                 all.add(AlarmKind::MemberApart, name, text);
             } else if state.is_some_and(|state| state.lost)
                 || self.soft.peers.was_never_reached(self.cx, *id)
+                // The log cannot mark one as lost that died before its first report.
+                || (state.is_none() && self.soft.peers.has_fallen_silent(self.cx, *id))
             {
                 let text = if voter {
                     reasons::controller_unreachable(&name)

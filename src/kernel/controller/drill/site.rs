@@ -188,7 +188,10 @@ fn served_worse(cx: &Context, records: &UserRecords) -> Option<StandbyNews> {
         if !away.contains(group) && !is_resident {
             return None;
         }
-        let is_down = !is_resident && is_there(group) && ledger.reported(group, to).fails();
+        // While databases move, their callers on both planes are down for a moment.
+        let is_tested = drill.is_some_and(|it| it.state == State::Staying);
+        let is_down =
+            (is_tested || !is_resident) && is_there(group) && ledger.reported(group, to).fails();
         let down = ledger.unhealthy(group, to).filter(|_| is_down && !ledger.in_flight(group));
         let why = down.or_else(|| {
             let what = records.worse_than_before(cx, group, evacuation.began.wall, quiet_since?)?;

@@ -200,6 +200,10 @@ impl Leader {
             // would trigger a confirmation round.
             self.questions.ask_if_suspect(cx, &switchover.group);
         }
+        if switchover.state == State::Undone && !switchover.kind.by_ballots() {
+            // The attempt has closed the approval request of an outage, which must not wait for the backoff.
+            self.questions.on_new_evidence(cx, &switchover.group);
+        }
         if !switchover.state.ended() || wants_after(&cx.ledger, &switchover) {
             self.steps.wake(id);
         }

@@ -86,6 +86,12 @@ impl Peers {
             && cx.now.since(cx.started) > cx.timing().observer_silence
     }
 
+    /// Returns whether a controller has been heard, but not for the time after which it counts as lost.
+    pub(crate) fn has_fallen_silent(&self, cx: &Context, id: MemberId) -> bool {
+        let last = self.last_contact.get(&id).filter(|_| id != cx.me);
+        last.is_some_and(|at| cx.now.since(*at) > cx.timing().observer_silence)
+    }
+
     /// Sends a frame to the controllers that support `ruleset`, which introduced that frame.
     pub(crate) fn broadcast_since(
         &self,

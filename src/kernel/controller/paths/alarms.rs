@@ -52,9 +52,9 @@ impl PathAlarms {
             }
             // A running or stuck switchover is reported separately, as is an exclusive group that
             // no agent runs.
-            let settled = ledger
-                .last_switchover(group)
-                .is_none_or(|it| it.state.ended() && it.stuck_in.is_none());
+            let settled = ledger.last_switchover(group).is_none_or(|it| {
+                it.state.is_waiting() || (it.state.ended() && it.stuck_in.is_none())
+            });
             let runs = ledger
                 .tenure(group)
                 .is_none_or(|it| it.active().is_some_and(|(plane, _)| plane == active));

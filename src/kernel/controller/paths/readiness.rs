@@ -482,6 +482,9 @@ impl<'a> Inspector<'a> {
         {
             let text = reasons::standby_lags(standby, &lag.lag_ms, &hook.max_lag);
             findings.push(Finding::no(Agents, text, "repair the replication").quiet_if(true));
+        } else if let Some(alarm) = ledger.alarms_kept().about(AlarmKind::Lag, name.as_str()) {
+            let advice = "repair the replication or its program: a failover would wait for them";
+            findings.push(Finding::no(Agents, alarm.condition.text.clone(), advice).quiet_if(true));
         }
         findings
     }

@@ -83,7 +83,7 @@ impl HolderLiveness<'_> {
     }
 
     /// Returns warnings for an operator who is about to move a group: silent agents whose service
-    /// may keep running, and a target without an agent.
+    /// may keep running, a target without an agent, and anything that prolongs the stop.
     pub(crate) fn before_a_switch(
         &self,
         ledger: &Ledger,
@@ -98,6 +98,25 @@ impl HolderLiveness<'_> {
             }
         }
         warnings.extend(missing_standby_agent(lease, group, to));
+        let cannot_confirm = lease.seats().iter().find(|(it, known)| {
+            let is_gone = known.standing != (RegistrationState::Live {})
+                || (known.gateway && self.silence(lease, it).is_some());
+            is_gone && it.plane != *to && lease.keeps()
+        });
+        warnings.extend(cannot_confirm.map(|(it, _)| {
+            Reason::from(format!(
+                "a process of {} is gone or silent: {group} would stay down until a fencing device or two people confirm its stop",
+                it.holder.name
+            ))
+        }));
+        let settings =
+            ledger.config().and_then(|it| it.groups.get(group)?.hooks.replication.as_ref());
+        if let Some((lag, hook)) =
+            ledger.known_lag(group).filter(|it| it.plane == *to).zip(settings)
+            && u128::from(lag.lag_ms) > hook.max_lag.as_millis()
+        {
+            warnings.push(reasons::standby_lags(to, &lag.lag_ms, &hook.max_lag));
+        }
         warnings.iter().map(ToString::to_string).collect()
     }
 

@@ -9,6 +9,7 @@ use biplane_model::{LedgerTime, PlaneName, Reason, SwitchoverId, Verdict, reason
 use super::data::{DataStep, after_row, is_rejoining, new_row, next_of_due, next_of_preparing};
 use super::fault::{FaultStep, next_of_fault, next_of_unmoved};
 use crate::drill::{Drill, DrillKind, State};
+use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::{Evidence, GroupState, Ledger};
 use crate::policy::{Decision, PlaneSum};
 use crate::switchover::{self, Step, Switchover};
@@ -105,6 +106,11 @@ fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Opti
     if reported.fails() {
         // The simulated outage has become a real one.
         return end(reasons::drill_home_down(&home, &reported.reason()));
+    }
+    // The target has users of a split, and the simulated outage would keep them from leaving it.
+    let target = ledger.reported(group, &drill.to);
+    if target.fails() && ledger.is_split(group) && ledger.ruleset() >= ATTEMPTS_SINCE {
+        return end(reasons::drill_target_unhealthy(group, &drill.to, &target.reason()));
     }
     if let Some((ask, done)) = ledger.denied(group) {
         return end(reasons::drill_denied(&done.by, &ask.id));

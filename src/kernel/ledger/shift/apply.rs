@@ -199,6 +199,15 @@ pub(crate) fn shift_compared(
 /// unless the shift is a trial or ends at a split.
 pub(crate) fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId) {
     let Some(shift) = ledger.shifts().kept.get(&id).cloned() else { return };
+    // A further step would undo the route of a switchover that is still being verified.
+    if let Some(last) = ledger.last_switchover(&shift.group)
+        && last.id.index >= id.index
+        && last.epoch.is_some()
+        && ledger.ruleset() >= ATTEMPTS_SINCE
+    {
+        let why = reasons::interrupted_by_switchover(&last.id, &last.kind, &last.cause);
+        return end_shift(ledger, entry, id, Verdict::Interrupted, why);
+    }
     if let Some(share) = shift.higher() {
         ledger.shifts.advance(id, Event::Raise);
         return take_rung(ledger, entry, id, share);

@@ -119,6 +119,12 @@ fn trouble_of_move(ledger: &Ledger, drill: &SiteDrill, evacuation: &Evacuation) 
     let has_arrived =
         |it: &&GroupName| evacuation.ended.is_some() || evacuation.moved.contains(*it);
     for group in ledger.routes().keys().filter(has_arrived) {
+        // The plane no longer carries all users, so the drill would prove too much.
+        let shift = ledger.shifts().running_for(group);
+        if let Some(shift) = shift.filter(|it| it.to == drill.home && it.relief.is_none()) {
+            let why = reasons::site_drill_group(group, &reasons::in_progress(&shift.id));
+            return Some(Step::Stop(Verdict::Interrupted, why));
+        }
         let last = ledger.last_switchover(group).filter(|it| it.id.index >= drill.id.index);
         if let Some(last) = last.filter(|it| it.to == drill.home) {
             let why = reasons::interrupted_by_switchover(&last.id, &last.kind, &last.cause);

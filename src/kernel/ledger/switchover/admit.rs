@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{GroupName, PlaneName, Reason, RuleName, reasons};
+use biplane_model::{GroupName, PlaneName, Reason, ReasonKind, RuleName, reasons};
 
 use super::apply::new_switchover;
 use super::checks::check_base;
@@ -12,7 +12,8 @@ use super::command::{Move, SwitchCommand};
 use crate::ledger::author::shortened;
 use crate::ledger::conditions::rules::known_rules;
 use crate::ledger::facts::rules_against_manual_move;
-use crate::ledger::{CONCERNS_SINCE, Evidence, KINDS_SINCE, Ledger, RefusalReason};
+use crate::ledger::since::ATTEMPTS_SINCE;
+use crate::ledger::{AlarmKind, CONCERNS_SINCE, Evidence, KINDS_SINCE, Ledger, RefusalReason};
 use crate::policy::{Hold, MoveKind, WhenBothDown};
 use crate::switchover::{AcceptedLoss, Kind, State, Switchover, forced_skips};
 
@@ -199,6 +200,9 @@ fn holds_against(
         holds.push(Hold::InFlight);
     }
     holds.extend(ledger.against_fence(group, to, accepted).map(Hold::TargetLacksData));
+    if kind == Kind::Planned && accepted != Some(AcceptedLoss::Any) {
+        holds.extend(unmeasured_lag(ledger, group).map(Hold::TargetLacksData));
+    }
     let excluded = ledger.drained().get(to);
     let excluded = excluded.filter(|_| !mutants::active(Mutant::M76PlannedToDrained));
     holds.extend(excluded.cloned().map(Hold::TargetDrained));
@@ -207,6 +211,14 @@ fn holds_against(
     holds.retain(|hold| hold.stops(move_kind));
     holds.extend(holds_of_any_request(ledger, group, move_kind));
     holds
+}
+
+/// Returns the alarm about a replication program that keeps failing. A planned switchover would stop
+/// the service, wait for that program in vain, and return.
+fn unmeasured_lag(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
+    let text = &ledger.alarms_kept().about(AlarmKind::Lag, group.as_str())?.condition.text;
+    (ledger.ruleset() >= ATTEMPTS_SINCE && text.is_kind(ReasonKind::LagUnmeasured))
+        .then(|| text.clone())
 }
 
 /// Returns the holds that stop a kind of move whatever the request says, as they stop a failover.

@@ -9,7 +9,7 @@ use biplane_model::{GroupName, LedgerTime};
 
 use super::kept::{FAILBACK, SwitchoverKey};
 use crate::ledger::groups::GroupStore;
-use crate::ledger::since::{ALL_TIMES_SINCE, OWN_COOLDOWN_SINCE};
+use crate::ledger::since::{ALL_TIMES_SINCE, ATTEMPTS_SINCE, OWN_COOLDOWN_SINCE};
 use crate::ledger::{Ledger, SERVED_SINCE, is_take_back, limits};
 use crate::policy::Facts;
 use crate::switchover::{Kind, Step};
@@ -31,7 +31,13 @@ pub(super) fn cooldowns_from(
     let last = ledger.last_switchover(group)?;
     let is_trial = ledger.trial(group).is_some_and(|it| it.switchover == Some(last.id))
         && (last.kind == Kind::Automatic || ledger.is_automatic_relief(last.shift));
+    // An exclusive group that returns before its target has started gets a new epoch on the same plane.
+    let is_attempt = ledger.ruleset() >= ATTEMPTS_SINCE
+        && last.kind != Kind::Automatic
+        && last.steps.iter().any(|it| it.step == Step::Undoing)
+        && last.steps.iter().all(|it| it.step != Step::Routed);
     match last.kind {
+        _ if is_attempt => before,
         _ if is_trial && !mutants::active(Mutant::M148TrialUsesBudget) => before,
         Kind::Automatic if !practised => Some(ledger.time),
         // An automatic failback is not an operator's switchover, and it leaves a healthy plane, so

@@ -82,7 +82,11 @@ impl Ledger {
     /// A site drill moves its groups with an evacuation, and with shifts.
     fn is_part_of_site_drill(&self, switchover: &Switchover) -> bool {
         let is_way_back = switchover.cause.kind() == reasons::evacuation_returns(&"").kind();
-        if switchover.evacuation.is_none() && switchover.shift.is_none() && !is_way_back {
+        // An operator's evacuation begins in the entry in which it ends a drill.
+        let evacuation = switchover.evacuation.and_then(|id| self.evacuations().get(&id));
+        if evacuation.is_some_and(|it| it.drill.is_none())
+            || (switchover.evacuation.is_none() && switchover.shift.is_none() && !is_way_back)
+        {
             return false;
         }
         let decided = switchover.steps.iter().find(|it| it.step == Step::Decided).map(|it| it.at);

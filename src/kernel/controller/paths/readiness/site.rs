@@ -9,6 +9,7 @@ use super::super::finding::{Finding, ReadinessTopic};
 use super::super::sites::{Job, Placement};
 use super::super::survey::Target;
 use super::{Inspector, Subject};
+use crate::policy::Demand;
 use crate::zone::NameServer;
 
 impl Inspector<'_> {
@@ -29,6 +30,8 @@ impl Inspector<'_> {
             findings.push(Finding::note(ReadinessTopic::Quorum, text));
         } else {
             findings.extend(self.receivers_at_site(group));
+            findings.extend(self.leases_kept_at_site(group));
+            findings.extend(self.room_after_site(group));
         }
         let Some(target) = survey.target(group.name, group.standby) else { return };
         for route in &target.wiring.routes {
@@ -36,6 +39,33 @@ impl Inspector<'_> {
         }
         findings.extend(self.addresses_at_site(group, target));
         findings.extend(self.name_servers_at_site(group, target));
+    }
+
+    /// Says so if the leases of lost hosts would not end by themselves.
+    fn leases_kept_at_site(&self, group: Subject<'_>) -> Option<Finding> {
+        group.settings.exclusive.filter(|it| it.terms.keep)?;
+        let text = format!(
+            "with on_loss = \"keep\", a failover after the loss of site {} waits until a fencing device or two people confirm that its hosts are off",
+            group.active_site
+        );
+        Some(Finding::note(ReadinessTopic::Agents, text))
+    }
+
+    /// Names a rule that has room for the group alone, but not for all groups of its plane.
+    fn room_after_site(&self, group: Subject<'_>) -> Option<Finding> {
+        let (name, _) = self.survey.config.rules.iter().find(|(_, rule)| {
+            let Demand::AtMost { count, yields } = &rule.demand else { return false };
+            let is_rival = |it| it != group.name && self.survey.ledger.is_active(it, group.active);
+            yields.contains(group.name)
+                && rule.on.as_ref().is_none_or(|on| on == group.standby)
+                && rule.of.len() > *count
+                && rule.of.iter().any(is_rival)
+        })?;
+        let text = format!(
+            "if site {} is lost, {} may have to stay: rule `{name}` lets other groups take the room on {}",
+            group.active_site, group.name, group.standby
+        );
+        Some(Finding::note(ReadinessTopic::Policy, text))
     }
 
     /// Judges whether each job that is done for a route is also done at another site.

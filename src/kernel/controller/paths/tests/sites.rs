@@ -258,3 +258,30 @@ fn silence_of_a_lost_site_spoils_a_verification_only_if_users_still_reach_it() {
         );
     }
 }
+
+fn has_note(cluster: Cluster, words: &str) -> bool {
+    let checks = readiness(&Fixture::new(cluster)).checks;
+    checks.iter().any(|it| it.result == ReadinessResult::Note && it.text.contains(words))
+}
+
+#[test]
+fn ready_says_that_kept_leases_outlast_a_lost_site() {
+    for keep in [true, false] {
+        let mut cluster = exclusive();
+        cluster.groups.get_mut(&shop()).unwrap().exclusive.as_mut().unwrap().terms.keep = keep;
+        assert_eq!(has_note(cluster, "confirm that its hosts are off"), keep);
+    }
+}
+
+#[test]
+fn ready_says_that_a_yielding_group_may_stay_at_a_lost_site() {
+    for (count, yields, may_stay) in
+        [(1, shop(), true), (2, shop(), false), (1, group("g-1"), false)]
+    {
+        let mut cluster = many(2, Mode::Auto);
+        let demand = Demand::AtMost { count, yields: [yields].into() };
+        let rule = Rule { demand, of: [shop(), group("g-1")].into(), on: Some(plane("west")) };
+        cluster.rules.insert(RuleName::new("small").unwrap(), rule);
+        assert_eq!(has_note(cluster, "rule `small` lets other groups take the room"), may_stay);
+    }
+}
