@@ -25,7 +25,10 @@ pub(crate) enum Trouble {
     /// A clock runs wrong by more than leases allow.
     ClockRate,
     WallClock,
+    /// A replacement changes who votes, or meets another fault of the controllers.
     Replacement,
+    /// A new controller has no vote yet, and the old one still runs.
+    Learner,
     OldControllers,
     ObserverDown,
     /// An observer cannot reach the plane.
@@ -67,6 +70,14 @@ impl Trouble {
                 | Self::ClockRate
                 | Self::Replacement
                 | Self::OldControllers
+        )
+    }
+
+    /// Returns whether only controllers fail, or the links to them.
+    pub(crate) const fn is_of_controllers(self) -> bool {
+        matches!(
+            self,
+            Self::ControllerDown(_) | Self::NoQuorum | Self::Partition | Self::Outside(_)
         )
     }
 
@@ -112,6 +123,7 @@ impl Trouble {
             Self::ClockRate => "clock-rate",
             Self::WallClock => "wall-clock",
             Self::Replacement => "replacement",
+            Self::Learner => "learner",
             Self::OldControllers => "old-controllers",
             Self::ObserverDown => "observer-down",
             Self::Blind(_) => "blind",

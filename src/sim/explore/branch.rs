@@ -135,7 +135,11 @@ impl Branch {
                     branches: 0,
                 });
             }
-            (self.state, self.changed_at) = (state, at);
+            let lasts = |it: &&FactId| !corpus.facts.is_transient(**it);
+            if !state.iter().filter(lasts).eq(self.state.iter().filter(lasts)) {
+                self.changed_at = at;
+            }
+            self.state = state;
             self.changes += 1;
         });
     }

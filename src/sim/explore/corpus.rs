@@ -10,6 +10,7 @@ use crate::queue::{Micros, SECOND};
 use crate::rng::Rng;
 use crate::swarm::Scene;
 use crate::trace::Digest;
+use crate::troubles::Trouble;
 use crate::world::World;
 
 /// Maximum number of moments that a search keeps. Each may hold a copy of its world.
@@ -31,15 +32,20 @@ pub(super) struct Moment {
     pub(super) at: Micros,
     pub(super) scene: Scene,
     pub(super) state: Vec<FactId>,
-    /// How often the search has gone on from here.
+    /// How often the search has considered going on from here.
     pub(super) branches: u64,
 }
 
 impl Moment {
-    /// Returns how little the search can expect from this moment. Each fault in force excuses some
-    /// of Biplane's duties, and a late moment makes a long scenario.
+    /// Returns how much is going on. Each fault and hold excuses some of Biplane's duties.
+    pub(super) fn complexity(&self) -> u64 {
+        let weight = |it: &Trouble| if it.hinders_decisions() || it.hides_health() { 8 } else { 2 };
+        self.scene.troubles.iter().map(weight).sum::<u64>() + self.state.len() as u64 + 1
+    }
+
+    /// Returns how little the search can expect from this moment. A late one makes a long scenario.
     fn staleness(&self) -> u64 {
-        self.branches + 2 * self.scene.troubles.len() as u64 + self.at / (15 * SECOND)
+        self.branches / 4 + self.complexity() + self.at / (10 * SECOND)
     }
 }
 
@@ -84,11 +90,26 @@ impl Corpus {
     }
 
     /// Returns a number that grows with the facts of `state` with which an action has seldom met.
-    pub(super) fn novelty(&mut self, state: &[FactId], action: FactId) -> u32 {
-        let tries = *self.pair(action, action);
-        let untried = state.iter().filter(|fact| *self.pair(**fact, action) == 0).count();
-        // An action that is rare by design must not win every time.
-        u32::try_from(untried).unwrap_or(0).min(3) * tries.max(2).ilog2()
+    pub(super) fn novelty(&mut self, state: &[FactId], action: FactId) -> u64 {
+        let rarity = |fact: &FactId| {
+            let weight = match self.facts.topic(*fact) {
+                Topic::Outcome | Topic::Alarm => 0,
+                topic if topic.is_situation() || topic == Topic::Feature => 1_000_000,
+                _ => 200_000,
+            };
+            weight / (u64::from(*self.pair(*fact, action)) + 2)
+        };
+        state.iter().map(rarity).sum()
+    }
+
+    /// Returns how often an action has been tried with the fact of `state` that it has met least.
+    pub(super) fn fewest_tries(&mut self, state: &[FactId], action: FactId) -> u32 {
+        let topics = &self.facts;
+        let facts = state.iter().filter(|it| {
+            !matches!(topics.topic(**it), Topic::Outcome | Topic::Alarm | Topic::Kind)
+        });
+        let facts: Vec<FactId> = facts.copied().collect();
+        facts.into_iter().map(|fact| *self.pair(fact, action)).min().unwrap_or(0)
     }
 
     pub(super) fn note_action(&mut self, state: &[FactId], action: FactId) {
@@ -121,16 +142,25 @@ impl Corpus {
     /// Selects a fact, and then a moment that has it. So a step of milliseconds gets as many branches
     /// as the state in which a cluster spends its life.
     pub(super) fn select(&mut self, rng: &mut Rng) -> Option<Moment> {
-        let wants_step = rng.chance(500);
+        let wants_own = rng.chance(800);
         let is_wanted = |fact: &FactId| {
-            self.kept_with[*fact] > 0 && (!wants_step || self.facts.topic(*fact).is_step())
+            self.kept_with[*fact] > 0 && (!wants_own || self.facts.topic(*fact).is_situation())
         };
         let facts: Vec<FactId> = (0..self.kept_with.len()).filter(is_wanted).collect();
         let fact = facts.get(rng.place(facts.len()))?;
-        let places: Vec<usize> = (0..self.moments.len())
+        let mut places: Vec<usize> = (0..self.moments.len())
             .filter(|it| self.moments[*it].state.binary_search(fact).is_ok())
             .collect();
-        let candidates = (0..CANDIDATES).map(|_| *rng.pick(&places));
+        // A second fact gives the step's rare companions as many branches as its usual ones.
+        let others = places.iter().flat_map(|it| &self.moments[*it].state);
+        let others = others.filter(|it| {
+            matches!(self.facts.topic(**it), Topic::Feature | Topic::Hold | Topic::Kind)
+        });
+        let others: Vec<&FactId> = others.collect::<BTreeSet<_>>().into_iter().collect();
+        if let Some(other) = others.get(rng.place(2 * others.len())) {
+            places.retain(|it| self.moments[*it].state.contains(other));
+        }
+        let candidates = (0..2 * CANDIDATES).map(|_| *rng.pick(&places));
         let place = candidates.min_by_key(|it| self.moments[*it].staleness())?;
         self.moments[place].branches += 1;
         Some(self.moments[place].clone())

@@ -4,9 +4,14 @@
 use std::collections::BTreeMap;
 
 use biplane_kernel::ledger::{AskState, Evidence, FAILBACK, GroupState, Ledger, RULESET};
+use biplane_kernel::switchover::State;
 use biplane_model::{GroupName, labelled};
 
-use crate::cluster::group;
+use crate::action::{Action, ProcessSelector};
+use crate::cluster::{PLANES, group};
+use crate::plane::ServiceState;
+use crate::scenario::verb;
+use crate::swarm::Disturbance;
 use crate::workload::GROUP;
 use crate::world::World;
 
@@ -48,11 +53,19 @@ impl Topic {
         (Self::Switchover..=Self::Claim).contains(&self)
     }
 
+    /// Returns whether its facts decide what Biplane must do next.
+    pub(super) fn is_situation(self) -> bool {
+        self.is_inner() && self != Self::Outcome
+    }
+
     /// Returns whether its facts are about Biplane's own state, and not about its surroundings.
     pub(super) fn is_inner(self) -> bool {
         (Self::Switchover..=Self::Hold).contains(&self)
     }
 }
+
+/// The wait for a confirmation round, which repeats while a failover is held.
+const VOTES: &str = "votes";
 
 /// The number of a fact, in the order in which a search has met them.
 pub(super) type FactId = usize;
@@ -77,6 +90,12 @@ impl Facts {
 
     pub(super) fn topic(&self, id: FactId) -> Topic {
         self.all[id].0
+    }
+
+    /// Returns whether a fact comes and goes by itself while nothing else changes.
+    pub(super) fn is_transient(&self, id: FactId) -> bool {
+        let (topic, value) = &self.all[id];
+        *topic == Topic::Alarm || value == VOTES
     }
 
     /// Returns the state of the world, in ascending order.
@@ -143,6 +162,7 @@ impl Reader<'_> {
                 ("exclusive", settings.exclusive.is_some()),
                 ("database", settings.database.is_some()),
                 ("devices", params.shape.devices),
+                ("carriers", params.shape.carriers),
                 ("keep", params.shape.keep),
                 ("twins", params.shape.twins),
                 ("hooks", params.shape.hooks),
@@ -168,7 +188,10 @@ impl Reader<'_> {
 
     fn operations(&mut self) {
         let (ledger, state) = (self.ledger, self.state);
-        if let Some(last) = state.switchover.and_then(|id| ledger.switchovers().get(&id)) {
+        let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
+        let lacks_data =
+            last.is_some_and(|it| it.state == State::Fencing && ledger.caught_up(it).is_err());
+        if let Some(last) = last {
             self.add(Topic::Switchover, [last.state.as_str()]);
             self.add(
                 Topic::Kind,
@@ -208,7 +231,8 @@ impl Reader<'_> {
         self.add_marked(
             Topic::Wait,
             &[
-                ("votes", state.question.is_some()),
+                (VOTES, state.question.is_some()),
+                ("data", lacks_data),
                 ("waking", ledger.waking(self.name).is_some()),
                 ("failback", state.home_well.is_some()),
                 ("split", state.split.as_ref().is_some_and(|it| it.due.is_some())),
@@ -246,6 +270,7 @@ impl Reader<'_> {
         self.add_marked(
             Topic::Hold,
             &[
+                ("split in force", self.ledger.is_split(self.name)),
                 ("frozen", facts.frozen.is_some()),
                 ("excluded", facts.target_drained.is_some()),
                 ("flapping", facts.target_unstable),
@@ -281,4 +306,43 @@ impl Reader<'_> {
             self.add(topic, [trouble.name()]);
         }
     }
+}
+
+/// Returns the first line of a disturbance in a scenario, without its numbers and with the roles of its planes.
+pub(super) fn kind_of(disturbance: &Disturbance, active: usize) -> String {
+    let (_, action) = &disturbance[0];
+    let line = match action {
+        _ if disturbance.len() > 3 => {
+            format!("several {}", verb::write(action).split(' ').next().unwrap_or_default())
+        }
+        Action::Agent { which, trouble, .. } => format!("agent {} {trouble}", PLANES[which % 2]),
+        Action::Crash { who: ProcessSelector::Node(_), .. } => "crash".to_owned(),
+        Action::Blind { plane, .. } => format!("blind {}", PLANES[*plane]),
+        Action::Path { plane, state, .. } => format!("path {} {state}", PLANES[*plane]),
+        Action::Plane { plane, state: ServiceState::Up, .. } => format!("{} up", PLANES[*plane]),
+        Action::Plane { plane, .. } => format!("{} fails", PLANES[*plane]),
+        Action::Ask { wish, .. } => {
+            let line =
+                verb::write(&Action::Ask { who: ProcessSelector::Leader, wish: wish.clone() });
+            line.trim_start_matches("ask leader ")
+                .split(" to ")
+                .next()
+                .unwrap_or_default()
+                .to_owned()
+        }
+        Action::Database { .. }
+        | Action::Program { .. }
+        | Action::Users(_)
+        | Action::Crash { .. } => verb::write(action),
+        // The variants of the other faults would crowd out the actions that policies are about.
+        _ => verb::write(action).split(' ').next().unwrap_or_default().to_owned(),
+    };
+    let words = line.split(' ');
+    let words = words.filter(|word| !word.contains(|c: char| c.is_ascii_digit()) && *word != "for");
+    let role = |word| match PLANES.iter().position(|it| *it == word) {
+        Some(plane) if plane == active => "active",
+        Some(_) => "standby",
+        None => word,
+    };
+    words.take(4).map(role).collect::<Vec<_>>().join(" ")
 }

@@ -4,11 +4,11 @@
 //!
 //! A node orders a write when its kernel requests it, and the write becomes durable later.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use biplane_kernel::consensus::{PersistBatch, Recovered};
-use biplane_kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger};
+use biplane_kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger, Outcome, RequestKey};
 use biplane_kernel::switchover::Switchover;
 use biplane_model::{GroupName, Incarnation, MemberId, ReasonKind, WallTime};
 
@@ -186,6 +186,8 @@ pub struct Book {
     pub sleeps: Vec<(Micros, Micros)>,
     /// The faults in force. Only runs of the built-in cluster record them.
     pub(crate) troubles: Troubles,
+    /// The exclusions that were refused in a cluster with `two_persons`, as they are during a drill.
+    pub(crate) refused_drains: BTreeSet<RequestKey>,
     /// The time of the last action, apart from reads.
     pub(crate) acted_at: Micros,
 }
@@ -365,6 +367,20 @@ impl Book {
     pub fn judge(&mut self, new: std::ops::Range<usize>) {
         for entry in &self.chain[new] {
             self.reports.take(&self.settings, entry);
+        }
+    }
+
+    /// Updates `refused_drains` with the entries at these positions of the chain.
+    pub(crate) fn note_refusals(&mut self, new: std::ops::Range<usize>, ledger: &Ledger) {
+        for command in
+            self.chain[new].iter().flat_map(|it| &it.envelope).flat_map(|it| &it.commands)
+        {
+            if let Command::Drain { request, on: true, .. } = command
+                && matches!(ledger.outcome(request), Some(Outcome::Refused(_)))
+                && ledger.config().is_some_and(|it| it.groups.values().any(|it| it.two_persons))
+            {
+                self.refused_drains.insert(*request);
+            }
         }
     }
 

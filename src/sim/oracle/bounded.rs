@@ -136,12 +136,16 @@ impl Bounded {
         let earlier: Vec<&Arc<Switchover>> = earlier.collect();
         // Whether a cooldown applies depends on the last switchover that was not a failback. A
         // manual one starts no cooldown.
-        let last = earlier.iter().rev().find(|other| other.by != FAILBACK);
+        let last = earlier.iter().rev().find(|other| {
+            other.by != FAILBACK && (is_counted(other) || !is_automatic(view, other))
+        });
         let waits =
             !own || last.is_some_and(|last| is_automatic(view, last) && last.drill.is_none());
         let earlier = earlier
             .into_iter()
             .filter(|other| waits && other.drill.is_none())
+            // A trial that was rolled back has its cooldown from its start.
+            .filter(|other| !is_trial(other) || steps_of(other).all(|it| it != Event::Undo))
             .filter(|other| !own || (is_automatic(view, other) && is_counted(other)));
         let changed = earlier
             .flat_map(|other| steps_of(other).map(|event| (other.id, event)))

@@ -91,7 +91,13 @@ impl Consent {
             return Some(format!("says that {by} skipped a wait"));
         }
         for (step, what) in OPERATORS_STEPS {
-            if s.steps.iter().filter(|it| it.step == step).count() > self.commands(s, what).len() {
+            // A database whose return cannot be proven safe goes on to its target by itself.
+            let given_up =
+                step == "activating-again" && s.steps.iter().any(|it| it.step == "undoing");
+            if !given_up
+                && s.steps.iter().filter(|it| it.step == step).count()
+                    > self.commands(s, what).len()
+            {
                 return Some(format!("took the step `{step}`"));
             }
         }

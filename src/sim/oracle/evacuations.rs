@@ -51,7 +51,10 @@ impl Evacuations {
                 || it.left.contains_key(group)
         };
         let listed = self.listed.entry(it.id).or_default();
-        if let Some(group) = listed.iter().find(|group| !claims(group)) {
+        // A new evacuation takes over the moving groups of a site drill.
+        let is_superseded =
+            it.drill.is_some() && view.ledger.evacuations().keys().any(|id| *id > it.id);
+        if let Some(group) = listed.iter().find(|group| !claims(group) && !is_superseded) {
             return Err(format!("{} has forgotten {group}", it.id));
         }
         let all = it.waiting.iter().chain(it.moving.keys()).chain(&it.moved).chain(it.left.keys());

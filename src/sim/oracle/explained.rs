@@ -38,8 +38,10 @@ fn record_defect(book: &Book, s: &Switchover, ruleset: u32) -> Option<String> {
     let (number, in_force) = book.decided_by(s)?;
     let policy = &in_force.groups.get(&s.group)?.policy;
     let mode = policy.mode.as_str();
-    // If the drill requirement (`license`) is not met, the mode falls back to `ask`.
-    let asks = policy.license.is_some() && conditions.mode == Mode::Ask.as_str();
+    // If the drill requirement (`license`) is not met, or the evidence of users' errors is weak, the
+    // mode falls back to `ask`.
+    let asks = (policy.license.is_some() || policy.max_errors.is_some())
+        && conditions.mode == Mode::Ask.as_str();
     if conditions.config != number || !(conditions.mode == mode || asks) {
         return Some(format!(
             "says that it was made by configuration {} in mode {}, and the log says {number} and {mode}",

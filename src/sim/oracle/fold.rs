@@ -89,6 +89,10 @@ impl FreezeTracker {
                 self.ruleset = self.ruleset.max(*ruleset);
             }
             before(command, &self.now);
+            if matches!(command, Command::Drain { request, .. } if book.refused_drains.contains(request))
+            {
+                continue;
+            }
             if let Some(cluster) = cluster {
                 self.carry_out(command, cluster);
             } else if let Command::Freeze { request, .. } | Command::Drain { request, .. } = command

@@ -84,6 +84,7 @@ pub use memberships::Memberships;
 pub use one_vote::Vote;
 pub use replay::{Recorder, digest_output};
 pub use reports::{MajorityVerdicts, Reports};
+pub(crate) use restores::check_restored;
 pub use review::Review;
 pub use settings::Settings;
 
@@ -323,8 +324,8 @@ pub trait Oracle: Debug + DynClone {
         Ok(())
     }
 
-    /// Returns the next time at which the oracle finds a violation, if nothing changes until then.
-    fn next_verdict(&self) -> Option<Micros> {
+    /// Returns the earliest time, perhaps a past one, from which Biplane owes a step that it has not taken.
+    fn next_duty(&self) -> Option<Micros> {
         None
     }
 

@@ -4,28 +4,31 @@
 //! A move interrupts a service when it fences its plane, or sends its first users away. Its failure
 //! can be foreseen if the target has truly been unfit for longer than Biplane needs to learn that.
 //! A forced switchover is exempt, because the operator has asked to skip the checks.
+//!
+//! And while nothing fails, no service stops and no switchover is given up.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::lease::RegistrationState;
 use biplane_kernel::ledger::{FAILBACK, Ledger, RULESET};
-use biplane_kernel::switchover::{Step, Switchover};
-use biplane_model::{GroupName, PlaneName};
+use biplane_kernel::switchover::{State, Step, Switchover};
+use biplane_model::{Epoch, GroupName, PlaneName};
 
 use super::review::{is_practice, switchovers_of, time_of};
 use super::{Book, Finding, Oracle, Review};
 use crate::action::Outsider;
 use crate::database::DatabaseTrouble;
 use crate::paths::PathState;
-use crate::queue::{Micros, SECOND};
+use crate::queue::{MS, Micros, SECOND};
 use crate::troubles::Trouble;
 use crate::workload::GROUP;
 
 /// The time after which the controllers know of a dead plane or a blocked path.
 const CHECKS_LAG: Micros = 12 * SECOND;
 /// The time after which they know of a silent agent, or of a database that does not replicate.
-const AGENTS_LAG: Micros = 18 * SECOND;
+const AGENTS_LAG: Micros = 22 * SECOND;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Needless {
@@ -34,6 +37,10 @@ pub(super) struct Needless {
     elected_at: Micros,
     /// Whether the book has the faults in force.
     is_reviewed: bool,
+    /// When an agent was last removed, which stops its service.
+    removed_at: Option<Micros>,
+    /// The exclusive groups that ran at the last review, by the epoch of their lease, and since when.
+    running: BTreeMap<(GroupName, Epoch), Micros>,
 }
 
 fn has_interrupted(switchover: &Switchover) -> bool {
@@ -107,12 +114,44 @@ impl Needless {
         } else if is_blocked
             && group.as_str() == GROUP
             && !ledger.is_exclusive(group)
+            // A split returns by trying: the gateway falls back, and the first step is undone.
+            && ledger.groups().get(group)?.split.as_ref().is_none_or(|it| !it.pending)
             && !was_ever_sick(at - CHECKS_LAG)
         {
             Some("is out of a gateway's reach")
         } else {
             None
         }
+    }
+
+    /// Finds a switchover that is given up, although nothing has failed and no operator has acted.
+    fn failure_without_cause(
+        &self,
+        book: &Book,
+        at: Micros,
+        now: &Ledger,
+        group: &GroupName,
+    ) -> Option<String> {
+        let last = switchovers_of(now, group).next()?;
+        let has_failed = |it: &Switchover| matches!(it.state, State::Undone | State::Stuck);
+        self.before
+            .switchovers()
+            .get(&last.id)
+            .filter(|was| has_failed(last) && !has_failed(was))?;
+        let began = book.committed(last.id.index)?.born;
+        let is_undisturbed = self.is_reviewed
+            && self.removed_at.is_none()
+            && now.ruleset() == RULESET
+            && now.config_version() == 1
+            && now.drained().is_empty()
+            && now.config()?.rules.is_empty()
+            && now.database(group).is_none()
+            && !is_practice(now, last)
+            && book.acted_at + 500 * MS < at
+            && book.acted_at < began
+            && !book.troubles.any_since(began.saturating_sub(AGENTS_LAG), |_| true);
+        is_undisturbed
+            .then(|| format!("{} is {} without a fault: {}", last.id, last.state, last.outcome))
     }
 
     fn judge(&self, book: &Book, at: Micros, now: &Ledger, group: &GroupName) -> Finding {
@@ -146,8 +185,28 @@ impl Oracle for Needless {
         "needless"
     }
 
-    fn reviewed(&mut self, _book: &Book, _review: &Review<'_>) -> Finding {
+    fn reviewed(&mut self, book: &Book, review: &Review<'_>) -> Finding {
         self.is_reviewed = true;
+        let ran = std::mem::take(&mut self.running);
+        for (group, lease) in review.ledger.tenures().iter() {
+            let Some((plane, epoch)) = lease.active() else { continue };
+            let index = review.ledger.config().and_then(|it| it.plane_index(plane)).unwrap_or(0);
+            // With `on_loss = "keep"`, a service needs no controller.
+            let may_stop = |it: Trouble| !lease.terms().keep || !it.is_of_controllers();
+            let since = review.at.saturating_sub(CHECKS_LAG);
+            let began = ran.get(&(group.clone(), epoch)).copied().unwrap_or(review.at);
+            // The first writes that a review sees may be the last ones of the epoch before.
+            let has_run = began + 2 * SECOND < review.at;
+            if review.writers.acts(group, index) {
+                self.running.insert((group.clone(), epoch), began);
+            } else if has_run
+                && !book.troubles.any_since(since, may_stop)
+                && (lease.terms().keep || self.elected_at < since)
+                && self.removed_at.is_none_or(|at| at < since)
+            {
+                return Err(format!("{group} stops on {plane}, which has its lease and no fault"));
+            }
+        }
         Ok(())
     }
 
@@ -162,7 +221,13 @@ impl Oracle for Needless {
         {
             self.elected_at = at;
         }
-        let found = now.groups().keys().try_for_each(|group| self.judge(book, at, now, group));
+        if now.tenures().values().any(|it| it.buried().next().is_some()) {
+            self.removed_at = Some(at);
+        }
+        let found = now.groups().keys().try_for_each(|group| {
+            self.judge(book, at, now, group)?;
+            self.failure_without_cause(book, at, now, group).map_or(Ok(()), Err)
+        });
         self.before = Arc::clone(now);
         found
     }

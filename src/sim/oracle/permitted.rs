@@ -66,7 +66,7 @@ impl Permitted {
 fn drilled(book: &Book, view: &View, s: &Switchover, requirement: Duration) -> bool {
     let Some(decided) = s.steps.iter().find(|step| step.step == Step::Decided) else { return true };
     let decided = Stamp { at: decided.at, wall: decided.wall };
-    let moves = |drill: &Drill| matches!(drill.kind, DrillKind::Switch | DrillKind::Outage);
+    let moves = |drill: &Drill| !matches!(drill.kind, DrillKind::DryRun | DrillKind::Controllers);
     let recent = |ended: Option<Stamp>| {
         // The wall time may have been set back in between, so ledger time tells the order.
         ended.is_some_and(|ended| {

@@ -2,20 +2,23 @@
 //! while the policy forbids it. The oracles `bounded`, `drills`, `shifts` and `waits` do the same for
 //! cooldowns and budgets, the stay of a drill, the steps of a shift, and leases.
 
-use std::collections::BTreeMap;
+mod conditions;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::{
-    Evidence, FAILBACK, Group, Ledger, Mode, RULESET, SPLIT, is_take_back,
+    Command, Evidence, FAILBACK, Group, Ledger, Mode, RULESET, SPLIT, SetbackKind, ShiftControl,
+    is_take_back,
 };
 use biplane_kernel::shift::{self, Shift};
 use biplane_kernel::switchover::{State, Step, Switchover};
-use biplane_model::{GroupName, LedgerTime, Verdict};
+use biplane_model::{GroupName, LedgerTime, ShiftId, Verdict};
 
 use super::review::{Failures, is_move, switchovers_of, time_of};
-use super::{Book, Finding, Oracle};
+use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
 
 /// Ledger time counts whole milliseconds, and a step is logged a little after its timer began.
@@ -27,6 +30,10 @@ pub(super) struct Premature {
     /// For each group and plane, a time until which the log did not show it as healthy.
     unhealthy_until: BTreeMap<(GroupName, usize), LedgerTime>,
     failures: Failures,
+    /// The shifts that an operator has aborted before they had turned back.
+    aborted: BTreeSet<ShiftId>,
+    /// The log index at which an operator last skipped the step of a shift.
+    skipped_at: u64,
 }
 
 /// Two successive states of one group under one configuration. A fact of both also held in between.
@@ -36,6 +43,8 @@ struct Change<'a> {
     now: &'a Ledger,
     group: &'a GroupName,
     settings: &'a Group,
+    /// Whether an operator has asked for the next step of a shift, which overrides a freeze.
+    is_skipped: bool,
 }
 
 impl Change<'_> {
@@ -43,9 +52,13 @@ impl Change<'_> {
         is(self.before) && is(self.now)
     }
 
+    fn is_frozen(self) -> bool {
+        self.always(|it| it.groups().get(self.group).is_some_and(|it| it.frozen.is_some()))
+    }
+
     /// Returns why Biplane may start nothing for the group by itself.
     fn against_automation(self) -> Option<&'static str> {
-        if self.always(|it| it.groups().get(self.group).is_some_and(|it| it.frozen.is_some())) {
+        if self.is_frozen() {
             return Some("the group is frozen");
         }
         (self.settings.policy.mode == Mode::Observe).then_some("the group is only observed")
@@ -60,10 +73,11 @@ impl Premature {
 
     /// Returns why a switchover may not have begun yet.
     fn against_switchover(&self, change: Change<'_>, new: &Switchover) -> Option<&'static str> {
-        let Change { before, now, group, settings } = change;
+        let Change { before, now, group, settings, .. } = change;
         let target = now.config()?.plane_index(&new.to)?;
         let is_failback = new.by == FAILBACK && !is_take_back(new);
-        if (is_failback || new.kind.by_ballots()) && self.failures.surely_flaps(now, group, target)
+        if (is_failback || new.kind.by_ballots())
+            && self.failures.surely_flaps(now, group, target, now.time())
         {
             return Some("its target has reached the flap limit");
         }
@@ -92,6 +106,15 @@ impl Premature {
     /// Returns why a split may not have begun to return yet.
     fn against_return(&self, change: Change<'_>, new: &Shift) -> Option<&'static str> {
         let Change { now, group, settings, .. } = change;
+        let earlier = now.shifts().kept.range(..new.id).rev().map(|(_, it)| it);
+        if let Some(last) = earlier.filter(|it| it.group == *group).find(|it| !it.rungs.is_empty())
+            && self.aborted.contains(&last.id)
+            && last.by == SPLIT
+            && last.verdict == Some(Verdict::Interrupted)
+            && switchovers_of(now, group).all(|it| it.id.index < last.id.index)
+        {
+            return Some("an operator has aborted its last return");
+        }
         // After a drill, there is no recovery to wait for.
         let mut routed = switchovers_of(now, group).filter(|it| it.epoch.is_some());
         let last = routed.next().filter(|it| is_move(now, it) && now.drills().kept.is_empty())?;
@@ -107,7 +130,7 @@ impl Premature {
     }
 
     fn judge(&self, change: Change<'_>) -> Finding {
-        let Change { before, now, group, settings } = change;
+        let Change { before, now, group, settings, .. } = change;
         if let Some(last) = switchovers_of(now, group).next() {
             let is_new = last.id.index > before.index();
             if let Some(why) = is_new.then(|| self.against_switchover(change, last)).flatten() {
@@ -158,6 +181,19 @@ impl Premature {
     }
 }
 
+/// Finds a trial that follows a setback, although neither the planes nor the failures have changed.
+fn repeated_trial(Change { before, now, group, .. }: Change<'_>) -> Option<String> {
+    let (last, setback) = before.standing_setback(group)?;
+    let new = now.groups().get(group)?.trial.as_ref().filter(|it| it.began != last.began)?;
+    let (was, is) = (last.plane_before, new.plane_before);
+    let is_repeated = (&new.to, new.errors.is_some(), last.errors.is_some())
+        == (&last.to, true, true)
+        && !matches!(setback.kind, SetbackKind::Recovered | SetbackKind::Unmeasured)
+        && 2 * is.failed * was.requests < 3 * was.failed * is.requests
+        && now.index() == before.index() + 1;
+    is_repeated.then(|| format!("the trial of {} is repeated without a change", new.to))
+}
+
 /// Returns whether a switchover is stuck before its target's start or its verification has timed out.
 fn gave_up_early(change: Change<'_>, switchover: &Switchover) -> Option<bool> {
     let (step, limit) = match switchover.stuck_in? {
@@ -173,6 +209,22 @@ fn gave_up_early(change: Change<'_>, switchover: &Switchover) -> Option<bool> {
 impl Oracle for Premature {
     fn name(&self) -> &'static str {
         "premature"
+    }
+
+    fn committed(&mut self, _book: &Book, entry: &Committed) -> Finding {
+        for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
+            if matches!(command, Command::Steer(it) if it.what == ShiftControl::Skip) {
+                self.skipped_at = entry.index;
+            } else if let Command::Steer(steer) = command
+                && steer.what == ShiftControl::Abort
+                && entry.index == self.before.index() + 1
+                && let Some(shift) = self.before.shifts().kept.get(&steer.shift)
+                && matches!(shift.state, shift::State::Comparing | shift::State::Paused)
+            {
+                self.aborted.insert(shift.id);
+            }
+        }
+        Ok(())
     }
 
     fn published(&mut self, book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
@@ -191,7 +243,15 @@ impl Oracle for Premature {
                     self.unhealthy_until.insert((group.clone(), plane), unchanged_until);
                 }
             }
-            self.judge(Change { before, now, group, settings })?;
+            let change = Change {
+                before,
+                now,
+                group,
+                settings,
+                is_skipped: self.skipped_at > before.index(),
+            };
+            self.judge(change)?;
+            change.broken_condition().or_else(|| repeated_trial(change)).map_or(Ok(()), Err)?;
         }
         self.failures.note(before, now);
         Ok(())

@@ -61,6 +61,8 @@ pub(super) struct QuorumDecision {
     /// The log index of the first evidence from two gateways that a plane fails a group's users,
     /// by the term in which it was logged.
     users_fail: BTreeMap<(GroupName, PlaneName, u64), u64>,
+    /// The same from any gateway, which is enough for an approval.
+    users_seem_to_fail: BTreeMap<(GroupName, PlaneName, u64), u64>,
 }
 
 impl QuorumDecision {
@@ -78,6 +80,7 @@ impl QuorumDecision {
             judged: BTreeSet::new(),
             proposed: BTreeMap::new(),
             users_fail: BTreeMap::new(),
+            users_seem_to_fail: BTreeMap::new(),
         }
     }
 
@@ -205,7 +208,9 @@ impl QuorumDecision {
                 }
             }
         }
-        let evidence = self.users_fail.get(&(s.group.clone(), s.from.clone(), round.term));
+        let known =
+            if s.kind == Kind::Approved { &self.users_seem_to_fail } else { &self.users_fail };
+        let evidence = known.get(&(s.group.clone(), s.from.clone(), round.term));
         if settings.policy.max_errors.is_some() && evidence.is_some_and(|at| *at <= index + 1) {
             return Ok(());
         }
@@ -335,11 +340,12 @@ impl Oracle for QuorumDecision {
                         states.iter().map(|(name, pair)| (name.clone(), (*pair, entry.born)));
                     vote.states.extend(claimed);
                 }
-                Command::UsersFail { group, plane, gateways, .. }
-                    if gateways.values().filter(|it| it.recent.failed > 0).count() >= 2 =>
-                {
+                Command::UsersFail { group, plane, gateways, .. } => {
                     let against = (group.clone(), plane.clone(), entry.term);
-                    self.users_fail.entry(against).or_insert(entry.index);
+                    self.users_seem_to_fail.entry(against.clone()).or_insert(entry.index);
+                    if gateways.values().filter(|it| it.recent.failed > 0).count() >= 2 {
+                        self.users_fail.entry(against).or_insert(entry.index);
+                    }
                 }
                 Command::Propose(switch) => {
                     let moved = (switch.moved.group.clone(), switch.moved.to.clone());

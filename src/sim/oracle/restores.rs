@@ -19,6 +19,22 @@ pub(super) struct Restores {
     certified: BTreeMap<u64, Vec<(GroupName, String)>>,
 }
 
+/// Checks that a restore keeps what limits later moves, and ends every operation of its backup.
+pub(crate) fn check_restored(backup: &Ledger, restored: &Ledger) -> Finding {
+    if !backup.drained().keys().eq(restored.drained().keys()) {
+        return Err("the restore changes which planes are excluded".to_owned());
+    }
+    // The restore itself starts a switchover for each exclusive group.
+    let mut old = restored.switchovers().values().filter(|it| it.id.index <= backup.index());
+    let goes_on = old.any(|it| !it.state.ended())
+        || restored.asks().values().any(|it| it.state.live())
+        || !restored.drills().live.is_empty()
+        || !restored.shifts().live.is_empty()
+        || restored.site_drill().is_some()
+        || restored.evacuating().is_some();
+    if goes_on { Err("an operation of the backup outlasts the restore".to_owned()) } else { Ok(()) }
+}
+
 impl Oracle for Restores {
     fn name(&self) -> &'static str {
         "restores"

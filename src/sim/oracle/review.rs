@@ -68,10 +68,17 @@ pub(crate) fn is_practice(ledger: &Ledger, switchover: &Switchover) -> bool {
             && drill.ended.is_none_or(|end| time_of(switchover, Step::Decided) <= Some(end.at))
             && switchover.by == drill.by.as_str()
     });
+    let evacuation = switchover.evacuation.and_then(|id| ledger.evacuations().get(&id));
     switchover.drill.is_some()
         || (is_in_site_drill
+            && evacuation.is_none_or(|it| it.drill.is_some())
             && switchover.kind == Kind::Planned
             && switchover.cause.kind().is_some())
+}
+
+/// Returns whether a switchover leaves a plane for its users' errors.
+pub(crate) fn is_for_errors(switchover: &Switchover) -> bool {
+    switchover.cause.kind() == reasons::users_fail(&"", &"", &"").kind()
 }
 
 /// Returns whether a switchover brings a group back after an evacuation.
@@ -132,8 +139,17 @@ impl Failures {
         self.reach_limit(ledger, (group, plane), now, |it| &it.all)
     }
 
-    pub(super) fn surely_flaps(&self, ledger: &Ledger, group: &GroupName, plane: usize) -> bool {
-        self.reach_limit(ledger, (group, plane), ledger.time(), |it| &it.sure)
+    pub(super) fn surely_flaps(
+        &self,
+        ledger: &Ledger,
+        group: &GroupName,
+        plane: usize,
+        now: LedgerTime,
+    ) -> bool {
+        // The failures of a plane that is scaled down do not count.
+        let settings = ledger.config().and_then(|it| it.groups.get(group));
+        settings.is_some_and(|it| it.hooks.wake.is_none())
+            && self.reach_limit(ledger, (group, plane), now, |it| &it.sure)
     }
 
     fn reach_limit(

@@ -6,6 +6,7 @@
 
 mod alarms;
 mod moves;
+mod steps;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,28 +14,44 @@ use std::time::Duration;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::{Group, GroupState, Ledger, RULESET};
-use biplane_kernel::switchover::Switchover;
-use biplane_model::{GroupName, LedgerTime, Route};
+use biplane_kernel::switchover::{State, Switchover};
+use biplane_model::{GroupName, LedgerTime, Route, whole_ms};
 
 use super::review::{Failures, switchovers_of, time_to_decide, time_to_move};
 use super::{Book, Finding, Oracle, Review};
+use crate::action::Outsider;
+use crate::cluster::PLANES;
 use crate::queue::{MS, Micros};
 use crate::troubles::{Trouble, Troubles};
+use crate::workload::{ALL, GROUP};
 
-/// The duties at one time: what is wrong, and for how long it may be.
+/// A state that Biplane must end.
+#[derive(Debug)]
+struct Duty {
+    what: String,
+    /// The documented wait, during which the state is usual.
+    wait: Duration,
+    /// The time that Biplane may need after that.
+    within: Duration,
+}
+
+/// The duties at one time.
 #[derive(Debug, Default)]
-struct Duties(Vec<(String, Duration)>);
+struct Duties(Vec<Duty>);
 
 impl Duties {
     fn add(&mut self, within: Duration, what: String) {
-        self.0.push((what, within));
+        self.add_after(Duration::ZERO, within, what);
+    }
+
+    fn add_after(&mut self, wait: Duration, within: Duration, what: String) {
+        self.0.push(Duty { what, wait, within });
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timely {
-    /// When each duty arose, and when it is overdue.
-    open: BTreeMap<String, Deadline>,
+    open: BTreeMap<String, OpenDuty>,
     newest: Arc<Ledger>,
     published_at: Micros,
     /// When the last action, election or fault of the controllers was over.
@@ -43,8 +60,9 @@ pub(super) struct Timely {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Deadline {
+struct OpenDuty {
     arose: Micros,
+    /// The end of the documented wait.
     due: Micros,
 }
 
@@ -76,6 +94,33 @@ impl Subject<'_> {
 
     fn has_users(&self, plane: usize) -> bool {
         plane == self.active || self.route.share > 0
+    }
+
+    fn is_excluded(&self, plane: usize) -> bool {
+        self.ledger.drained().contains_key(PLANES[plane])
+    }
+
+    /// Returns whether a switchover runs, or waits for a person.
+    fn is_switching(&self) -> bool {
+        self.switchovers().next().is_some_and(|it| !it.state.ended() || it.state == State::Stuck)
+    }
+
+    /// Returns whether the reports of all gateways reach the controllers.
+    fn has_gateways(&self) -> bool {
+        let is_silent =
+            |it| matches!(it, Trouble::GatewayDown | Trouble::Outside(Outsider::Gateway));
+        !self.troubles.any(is_silent)
+    }
+
+    /// Returns whether gateways must see that a healthy plane with all users fails a third of them.
+    fn fails_users_plainly(&self) -> bool {
+        self.name.as_str() == GROUP
+            && self.book.service.last().is_some_and(|it| it.of(self.active).failing >= ALL / 3)
+            && self.is_healthy(self.active)
+            && self.has_gateways()
+            && self.route.share == 0
+            && self.review.planes.partial.is_plain(self.active)
+            && !self.troubles.any(|it| matches!(it, Trouble::GatewayPath(..) | Trouble::WallClock))
     }
 
     fn switchovers(&self) -> impl Iterator<Item = &Switchover> {
@@ -118,6 +163,7 @@ impl Timely {
                 active,
             };
             group.owed_moves(&mut duties);
+            group.owed_steps(&mut duties);
             group.owed_alarms(&mut duties);
         }
         Some(duties)
@@ -152,19 +198,19 @@ impl Oracle for Timely {
             return Ok(());
         }
         self.undisturbed_since = self.undisturbed_since.max(book.acted_at);
-        for (what, within) in self.duties(book, review).unwrap_or_default().0 {
+        for Duty { what, wait, within } in self.duties(book, review).unwrap_or_default().0 {
             let arose =
                 known.get(&what).map_or(review.at, |it| it.arose.max(self.undisturbed_since));
-            let due = arose + biplane_model::whole_ms(within) * MS;
-            if due < review.at {
-                return Err(format!("for {} s, {what}", within.as_secs()));
+            let due = arose + whole_ms(wait) * MS;
+            if due + whole_ms(within) * MS < review.at {
+                return Err(format!("for {} s, {what}", (wait + within).as_secs()));
             }
-            self.open.insert(what, Deadline { arose, due });
+            self.open.insert(what, OpenDuty { arose, due });
         }
         Ok(())
     }
 
-    fn next_verdict(&self) -> Option<Micros> {
+    fn next_duty(&self) -> Option<Micros> {
         self.open.values().map(|it| it.due).min()
     }
 }

@@ -5,7 +5,7 @@
 //! `single_writer` detects a wait that is too short only if the holder is unreachable, has a slow
 //! clock and stops at the last instant. This oracle assumes such a holder for every grant.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::controller::View;
 use biplane_kernel::lease::{Proof, Renewal};
@@ -28,6 +28,8 @@ pub(super) struct Waits {
     /// The group and epoch whose leases a switchover waits for, by switchover and the log index of
     /// its fence.
     fences: BTreeMap<(SwitchoverId, u64), (GroupName, Epoch)>,
+    /// The log indexes of the fences whose holders have `on_loss = "keep"`, so that time ends no lease.
+    kept: BTreeSet<(GroupName, u64)>,
     /// The highest fenced epoch of each group.
     fenced: BTreeMap<GroupName, Epoch>,
 }
@@ -88,6 +90,9 @@ impl Oracle for Waits {
                 // permits.
                 && self.drift_ppm.get(&leases.0).is_some_and(|drift| book.worst_ppm <= *drift)
             {
+                if self.kept.contains(&(leases.0.clone(), *fence)) {
+                    return Err(format!("{switchover} waits out leases that never end"));
+                }
                 self.waited(entry.born, leases)?;
             }
         }
@@ -108,6 +113,9 @@ impl Oracle for Waits {
                 }
             }
             let Some(fence) = lease.fence_standing() else { continue };
+            if lease.terms().keep && fence.anybody && fence.restored.is_none() {
+                self.kept.insert((group.clone(), fence.index));
+            }
             self.fenced.insert(group.clone(), fence.epoch);
             if let Some(id) = view.ledger.groups().get(group).and_then(|state| state.switchover) {
                 self.fences.insert((id, fence.index), (group.clone(), fence.epoch));

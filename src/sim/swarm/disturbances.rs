@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use biplane_kernel::drill::DrillKind;
 use biplane_kernel::ledger::{AskState, Cluster, Ledger, RULESET, ShiftControl};
-use biplane_kernel::switchover::{Hook, Intervention, State};
+use biplane_kernel::switchover::{AcceptedLoss, Hook, Intervention, State};
 use biplane_model::{GroupName, whole_ms};
 
 use super::requests::intervene;
@@ -52,6 +53,13 @@ struct Draft<'a> {
     plan: Plan,
 }
 
+/// Adds one kind of disturbance to a draft, unless the state rules it out.
+type Draw<'a> = &'a dyn Fn(&mut Draft<'_>);
+
+const fn when(is_possible: bool, weight: u64) -> u64 {
+    if is_possible { weight } else { 0 }
+}
+
 impl Scene {
     pub(crate) fn of(world: &World) -> Self {
         let (ledger, cluster) = (world.ledger(), Arc::clone(world.cluster()));
@@ -81,33 +89,75 @@ impl Scene {
         Draft { scene: self, rng, plan }
     }
 
-    /// Returns one or more actions.
-    pub(crate) fn disturbance(&self, rng: &mut Rng) -> Disturbance {
-        type Draw<'a> = &'a dyn Fn(&mut Draft<'_>);
+    /// Returns one or more actions. Only rough ones may leave the controllers unable to decide.
+    pub(crate) fn disturbance(&self, rng: &mut Rng, is_rough: bool) -> Disturbance {
         let (params, shape) = (&self.params, &self.params.shape);
         let answers = self.answers(rng);
-        let when = |is: bool, weight: u64| if is { weight } else { 0 };
-        let kinds: [(u64, Draw<'_>); 15] = [
-            (20, &|it| it.plane_fault()),
-            (20, &|it| it.request()),
-            (when(!answers.is_empty(), 25), &|it| it.one_of(&answers)),
-            (12 * self.troubles.len() as u64, &|it| it.repair()),
-            (12, &|it| it.general_fault()),
-            (12, &|it| it.lasting_fault()),
-            (when(shape.exclusive.is_some(), 25), &|it| it.holder_fault()),
-            (when(shape.database.is_some(), 35), &|it| it.database_fault()),
-            (when(shape.hooks, 12), &|it| it.hook_fault()),
+        let has_errors = self.troubles.contains(&Trouble::Users(self.active));
+        let faults = self.troubles.len() as u64;
+        let kinds: [(u64, Draw<'_>); 18] = [
+            (16, &|it| it.plane_fault()),
+            (if shape.flap_limit.is_some() { 14 } else { 4 }, &|it| it.outages()),
+            (45, &|it| it.request()),
+            (when(!answers.is_empty(), 35), &|it| it.one_of(&answers)),
+            (when(faults > 0, 12 + 10 * faults), &|it| it.repair()),
+            (when(is_rough, 70), &|it| it.general_fault()),
+            (7, &|it| it.restart()),
+            (10, &|it| it.lasting_fault()),
+            (when(shape.arranged.shared, 10), &|it| it.shared_fault()),
+            (when(shape.exclusive.is_some(), 28), &|it| it.holder_fault()),
+            (when(shape.database.is_some(), 40), &|it| it.database_fault()),
+            (when(shape.hooks, 35), &|it| it.hook_fault()),
             (when(shape.wake.is_some(), 15), &|it| it.scale_down()),
-            (when(params.workload.is_some(), 45), &|it| it.users_fault()),
-            (when(params.spare, 12), &|it| it.replacement()),
-            (when(shape.observers == 0 && !shape.keep, 4), &|it| it.restore()),
+            (when(params.workload.is_some(), if has_errors { 15 } else { 90 }), &|it| {
+                it.users_fault()
+            }),
+            (when(params.spare, 15), &|it| it.replacement(is_rough)),
+            (when(shape.observers == 0 && !shape.keep, 3), &|it| it.restore()),
             (when(self.ledger.ruleset() < RULESET && params.old_version, 40), &|it| it.upgrade()),
-            (1, &|it| it.rotation()),
+            (when(is_rough, 2), &|it| it.rotation()),
         ];
+        self.draw(rng, &kinds)
+    }
+
+    /// Returns one of the few actions that make Biplane decide. Most other faults, settings and
+    /// requests show their effect only in such a decision.
+    pub(crate) fn challenge(&self, rng: &mut Rng) -> Disturbance {
+        let answers = self.answers(rng);
+        let is_dead = |plane| self.troubles.contains(&Trouble::Dead(plane));
+        let set = |plane, state| Action::Plane { plane, service: None, state };
+        let (active, standby) = (self.active, 1 - self.active);
+        let is_shared = self.ledger.routes().get(GROUP).is_some_and(|it| it.share > 0);
+        let sleeps = self.params.shape.wake.is_some();
+        let wish = Operation::Switch { group: group(GROUP), to: None, forced: false, loss: None };
+        let switch = Action::Ask { who: ProcessSelector::Leader, wish };
+        let is_open = !is_dead(standby) || sleeps;
+        self.draw(
+            rng,
+            &[
+                (when(!is_dead(active) && is_open, 8), &|it| {
+                    it.act(set(active, ServiceState::Dead))
+                }),
+                (when(!is_dead(standby), if is_shared { 6 } else { 1 }), &|it| {
+                    it.act(set(standby, ServiceState::Dead))
+                }),
+                (when(is_dead(active), 3), &|it| it.act(set(active, ServiceState::Up))),
+                (when(!is_open, 10), &|it| it.act(set(standby, ServiceState::Up))),
+                (when(is_open && !is_shared && !self.ledger.in_flight(&group(GROUP)), 4), &|it| {
+                    it.act(switch.clone())
+                }),
+                (when(!answers.is_empty(), 5), &|it| it.one_of(&answers)),
+                (1, &|it| it.restart()),
+            ],
+        )
+    }
+
+    /// Draws one of these kinds by its weight.
+    fn draw(&self, rng: &mut Rng, kinds: &[(u64, Draw<'_>)]) -> Disturbance {
         let mut draft = self.draft(rng);
         while draft.plan.actions.is_empty() {
             let mut lot = draft.rng.below(kinds.iter().map(|(weight, _)| weight).sum());
-            for (weight, draw) in kinds {
+            for &(weight, draw) in kinds {
                 if lot < weight {
                     draw(&mut draft);
                     break;
@@ -147,10 +197,13 @@ impl Scene {
             };
             all.extend([intervene(rng), Operation::Intervene { what, loss: None }]);
         }
+        if newest == Some(State::Fencing) {
+            all.push(Operation::Intervene { what: Intervention::Skip, loss: Some(some_loss(rng)) });
+        }
         if ledger.asks().values().any(|it| it.state == AskState::Open {}) {
             all.extend(
                 [(); 2]
-                    .map(|()| Operation::Answer { approve: rng.chance(750), own: rng.chance(250) }),
+                    .map(|()| Operation::Answer { approve: rng.chance(600), own: rng.chance(250) }),
             );
         }
         let is_drilled = !ledger.drills().live.is_empty() || ledger.site_drill().is_some();
@@ -162,8 +215,9 @@ impl Scene {
         all.extend(
             ledger.drained().keys().map(|it| Operation::Drain { plane: it.clone(), on: false }),
         );
-        let is_frozen = ledger.groups().values().any(|it| it.frozen.is_some());
-        all.extend(is_frozen.then_some(Operation::Freeze { groups: Vec::new(), on: false }));
+        for (name, _) in ledger.groups().iter().filter(|(_, it)| it.frozen.is_some()) {
+            all.push(Operation::Freeze { groups: one_or_all(name.clone(), rng), on: false });
+        }
         let who = ProcessSelector::Leader;
         let mut all: Vec<Action> = all.into_iter().map(|wish| Action::Ask { who, wish }).collect();
         let is_closed = ledger.tenures().values().any(|it| it.awaits_certificate());
@@ -172,6 +226,15 @@ impl Scene {
         all.extend(ledger.members().change.as_ref().map(|_| Action::Member(*rng.pick(&steps))));
         all
     }
+}
+
+/// Returns the groups of a freeze or a thaw. An empty list means all.
+fn one_or_all(group: GroupName, rng: &mut Rng) -> Vec<GroupName> {
+    if rng.chance(600) { vec![group] } else { Vec::new() }
+}
+
+fn some_loss(rng: &mut Rng) -> AcceptedLoss {
+    AcceptedLoss::AtMost(Duration::from_millis(*rng.pick(&[600, 1_000, 4_000, 10_000, 20_000])))
 }
 
 impl Draft<'_> {
@@ -193,14 +256,15 @@ impl Draft<'_> {
 
     /// Returns the duration of a fault: an instant, about a lease, or longer than every timer.
     fn span(&mut self) -> Micros {
-        let longest = *self.rng.pick(&[400 * MS, 4 * SECOND, 12 * SECOND, 90 * SECOND]);
+        let longest =
+            *self.rng.pick(&[400 * MS, 4 * SECOND, 12 * SECOND, 90 * SECOND, 150 * SECOND]);
         self.rng.between(longest / 3, longest)
     }
 
     /// Starts a fault that has no end of its own, and sometimes ends it.
     fn during(&mut self, start: Action, end: Action) {
         self.act(start);
-        if self.rng.chance(400) {
+        if self.rng.chance(200) {
             let span = self.span();
             self.plan.put(AT + span, end);
         }
@@ -230,10 +294,13 @@ impl Draft<'_> {
 
     fn plane_fault(&mut self) {
         let plane = self.any_plane();
+        if self.scene.troubles.contains(&Trouble::Dead(plane)) && self.rng.chance(850) {
+            return;
+        }
         let service =
-            self.rng.chance(250).then(|| self.rng.place(self.scene.cluster.services.len()));
+            self.rng.chance(200).then(|| self.rng.place(self.scene.cluster.services.len()));
         let slow = ServiceState::Slow(self.rng.between(20, 150) * MS);
-        let state = if self.rng.chance(800) {
+        let state = if self.rng.chance(880) {
             ServiceState::Dead
         } else {
             *self.rng.pick(&[ServiceState::Hang, ServiceState::Error, slow])
@@ -246,12 +313,49 @@ impl Draft<'_> {
         }
     }
 
+    /// Lets a plane fail and recover, as often as the flap limit allows.
+    fn outages(&mut self) {
+        let (plane, shape) = (self.any_plane(), &self.scene.params.shape);
+        let noticed = (whole_ms(shape.interval) + 600) * MS;
+        let states = [ServiceState::Dead, ServiceState::Up].into_iter().cycle();
+        for (nth, state) in (0..2 * shape.flap_limit.map_or(1, |it| it.downs)).zip(states) {
+            self.plan
+                .put(AT + u64::from(nth) * noticed, Action::Plane { plane, service: None, state });
+        }
+    }
+
+    /// Ends the service `log`, which is the first, on both planes.
+    fn shared_fault(&mut self) {
+        (0..2).for_each(|plane| {
+            self.act(Action::Plane { plane, service: Some(0), state: ServiceState::Dead })
+        });
+    }
+
+    /// Makes the leader, or all controllers, forget what is not in the log.
+    fn restart(&mut self) {
+        let (who, down) = match self.rng.below(10) {
+            0 => (ProcessSelector::All, self.span().min(30 * SECOND)),
+            1 | 2 => (ProcessSelector::All, self.rng.between(MS, SECOND)),
+            _ => (ProcessSelector::Leader, self.rng.between(MS, SECOND)),
+        };
+        self.act(Action::Crash { who, down: Some(down) });
+    }
+
     fn repair(&mut self) {
         match *self.rng.pick(&self.scene.troubles) {
             Trouble::Dead(plane) | Trouble::Sick(plane) => {
                 self.act(Action::Plane { plane, service: None, state: ServiceState::Up })
             }
             Trouble::ControllerDown(node) => self.act(Action::Start(ProcessSelector::Node(node))),
+            Trouble::NoQuorum => self.act(Action::Start(ProcessSelector::All)),
+            Trouble::Hook(hook) => {
+                let does = if hook == Hook::Wake {
+                    HookBehaviour::Starts(500)
+                } else {
+                    HookBehaviour::Passes
+                };
+                self.act(Action::Program { hook, does });
+            }
             Trouble::GatewayDown => (0..self.scene.params.gateways)
                 .for_each(|which| self.act(Action::Gateway { which, up: true })),
             _ => [Action::Calm, Action::Heal].into_iter().for_each(|it| self.act(it)),
@@ -263,12 +367,18 @@ impl Draft<'_> {
         let who =
             if self.rng.chance(600) { ProcessSelector::Leader } else { self.any_controller() };
         let rng = &mut *self.rng;
-        let (to, stay_ms) = (rng.chance(200).then(|| plane.clone()), rng.between(0, 6_000));
+        let to = rng.chance(150).then(|| plane.clone());
+        // An operation that ends by itself in time would hide that it has missed a fault.
+        let stay_ms = if rng.chance(450) { 30_000 } else { rng.between(500, 3_000) };
+        let loss =
+            (self.scene.ledger.is_exclusive(&group) && rng.chance(500)).then(|| some_loss(rng));
+        let needs_two = self.scene.params.shape.arranged.two_persons;
         let can_shift = !self.scene.ledger.is_exclusive(&group) && !self.scene.params.shape.hooks;
-        let wish = match rng.below(26) {
-            0..4 if can_shift => Operation::Shift { group, bake_ms: rng.between(500, 3_000) },
+        let wish = match rng.below(30) {
+            0..5 if needs_two => Operation::Propose { group, to },
+            0..4 if can_shift => Operation::Shift { group, bake_ms: stay_ms },
             0..8 => Operation::Switch { group, to, forced: false, loss: None },
-            8 | 9 => Operation::Switch { group, to, forced: true, loss: None },
+            8 | 9 => Operation::Switch { group, to, forced: true, loss },
             10..14 => {
                 use DrillKind::{Controllers, DryRun, Outage, Switch};
                 Operation::Drill {
@@ -277,9 +387,9 @@ impl Draft<'_> {
                     stay_ms,
                 }
             }
-            14 => Operation::SiteDrill { plane, stay_ms: stay_ms + 3_000 },
-            15 | 16 => Operation::Freeze { groups: vec![group], on: true },
-            17 | 18 => Operation::Drain { plane, on: true },
+            14 | 23 => Operation::SiteDrill { plane, stay_ms: stay_ms + 3_000 },
+            15 | 16 | 24 | 25 => Operation::Freeze { groups: one_or_all(group, rng), on: true },
+            17 | 18 | 26 => Operation::Drain { plane, on: true },
             19 | 20 => Operation::Evacuate(plane),
             21 => Operation::ProposerAsks { group, to },
             22 => Operation::Propose { group, to },
@@ -300,10 +410,7 @@ impl Draft<'_> {
         let which = self.rng.place(self.scene.params.gateways);
         match self.rng.below(12) {
             0..3 => self.act(Action::Crash { who, down: Some(span) }),
-            3 => {
-                self.act(Action::Crash { who: ProcessSelector::All, down: Some(span.min(SECOND)) })
-            }
-            4 => self.act(Action::Blind { who, plane, on: true, span: Some(span) }),
+            3 | 4 => self.act(Action::Blind { who, plane, on: true, span: Some(span) }),
             5 | 6 => {
                 let from = *self.rng.pick(&Outsider::ALL);
                 self.act(Action::CutApi {
@@ -351,6 +458,8 @@ impl Draft<'_> {
             AgentTrouble::Wiped if params.shape.database.is_some() => AgentTrouble::Down,
             trouble => trouble,
         };
+        // No repair ends a hook that hangs already.
+        let span = if trouble == AgentTrouble::Hang { span.min(12 * SECOND) } else { span };
         match self.rng.below(14) {
             0 | 1 => self.plan.strike_lease(self.rng, AT, &shop, lease),
             2 => self.plan.strike_at_bound(self.rng, AT, &shop, lease),
@@ -375,6 +484,8 @@ impl Draft<'_> {
         let (primary, plane, span, lease) =
             (self.scene.active, self.any_plane(), self.span(), self.lease());
         let trouble = *self.rng.pick(&DatabaseTrouble::ALL);
+        // No repair shortens a start that has begun.
+        let span = if trouble == DatabaseTrouble::SlowStart { span.min(12 * SECOND) } else { span };
         match self.rng.below(12) {
             0 => self.plan.strike_promise(self.rng, AT, primary, lease),
             1 => self.plan.strike_primary_site(self.rng, AT, primary),
@@ -388,16 +499,18 @@ impl Draft<'_> {
 
     fn hook_fault(&mut self) {
         use HookBehaviour::{Fails, Hangs, Lags, Passes};
-        let lags = Lags(self.rng.between(300, 3_000));
+        let lags = Lags(*self.rng.pick(&[400, 900, 2_000, 4_000, 9_000]));
         let faults = [
             (Hook::Before, Hangs),
             (Hook::Before, Fails),
             (Hook::After, Hangs),
             (Hook::After, Fails),
             (Hook::Replication, lags),
+            (Hook::Replication, lags),
             (Hook::Replication, Fails),
         ];
-        let (hook, does) = *self.rng.pick(&faults);
+        let is_measured = self.scene.params.shape.exclusive.is_some() && self.rng.chance(650);
+        let (hook, does) = *self.rng.pick(if is_measured { &faults[4..] } else { &faults[..4] });
         self.during(Action::Program { hook, does }, Action::Program { hook, does: Passes });
     }
 
@@ -421,7 +534,8 @@ impl Draft<'_> {
         let (scope, percent) = (*rng.pick(&Scope::ALL), *rng.pick(&[15, 20, 35, 60, 100]));
         let rate = params.workload.map_or(0, |it| it.rate) * rng.between(60, 260) / 100;
         let late = rng.between(20, 120) * MS;
-        let action = match rng.below(18) {
+        let kind = rng.below(16);
+        let action = match kind {
             0..3 if params.shape.users.when_slow.is_some() => {
                 Action::Plane { plane: 1 - standby, service: None, state: ServiceState::Slow(late) }
             }
@@ -434,10 +548,13 @@ impl Draft<'_> {
                 scope: Scope::Writes,
                 percent: 100,
             }),
-            8 => Action::Users(UserAction::Provoke {
-                planes: [plane == 0, plane == 1],
-                rate: *rng.pick(&[5, 20, 100]),
-            }),
+            // Behind a proxy, one client cannot be told from the others.
+            8 if params.workload.is_some_and(|it| !it.proxied) => {
+                Action::Users(UserAction::Provoke {
+                    planes: [plane == 0, plane == 1],
+                    rate: *rng.pick(&[5, 20, 100]),
+                })
+            }
             9 => {
                 let kind = *rng.pick(&[DrillKind::Errors, DrillKind::Errors, DrillKind::Delay]);
                 let wish =
@@ -451,14 +568,28 @@ impl Draft<'_> {
             _ => Action::Users(UserAction::Fail { plane, scope, percent }),
         };
         self.act(action);
+        // A fault of the standby shows only when users have a reason to go there.
+        if (3..8).contains(&kind) && self.rng.chance(650) {
+            let percent = *self.rng.pick(&[15, 20, 35]);
+            self.act(Action::Users(UserAction::Fail {
+                plane: 1 - standby,
+                scope: Scope::Requests,
+                percent,
+            }));
+        }
     }
 
-    fn replacement(&mut self) {
-        self.plan.strike_replacement(self.rng, AT);
+    fn replacement(&mut self, is_rough: bool) {
+        if is_rough {
+            self.plan.strike_replacement(self.rng, AT);
+        } else {
+            let (who, hold) = (self.any_controller(), self.rng.chance(600));
+            self.act(Action::Member(MemberAction::Replace { who, hold }));
+        }
     }
 
     fn restore(&mut self) {
-        let restored = AT + self.span().min(15 * SECOND);
+        let restored = AT + MS + self.rng.small(10 * SECOND);
         self.act(Action::Lifecycle(LifecycleAction::BackUp));
         self.plan.put(restored, Action::Lifecycle(LifecycleAction::Restore));
         if self.rng.chance(400) {

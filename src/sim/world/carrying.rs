@@ -237,6 +237,7 @@ impl World {
             return self.env.report("settings", what);
         }
         self.env.book.judge(new.clone());
+        self.env.book.note_refusals(new.clone(), &view.ledger);
         adopt(&mut self.env, &mut self.planes, &self.gateways);
         for at in new {
             self.env

@@ -73,9 +73,9 @@ impl Checker {
         self.over
     }
 
-    /// Returns the earliest of the oracles' [`Oracle::next_verdict`].
-    pub(super) fn next_verdict(&self) -> Option<Micros> {
-        self.oracles.iter().flatten().filter_map(|oracle| oracle.next_verdict()).min()
+    /// Returns the earliest of the oracles' [`Oracle::next_duty`].
+    pub(super) fn next_duty(&self) -> Option<Micros> {
+        self.oracles.iter().flatten().filter_map(|oracle| oracle.next_duty()).min()
     }
 
     /// Records a finding that ends the run.

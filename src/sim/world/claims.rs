@@ -6,7 +6,8 @@
 
 use biplane_kernel::controller::{self, ClientRequest, Input, RequestId, Response, View};
 use biplane_kernel::ledger::{AskState, Ledger, Mode, RULESET};
-use biplane_kernel::switchover::{Kind, State};
+use biplane_kernel::policy::Demand;
+use biplane_kernel::switchover::{Hook, Kind, State};
 use biplane_model::{GroupName, whole_ms};
 
 use super::World;
@@ -23,6 +24,7 @@ use crate::troubles::Trouble;
 
 /// Time after any action or fault until the leader's claims are tested.
 const SETTLED_AFTER: Micros = 4 * SECOND;
+const ERRORS_KEPT: Micros = 20 * SECOND;
 /// The time for which the hosts of a destroyed site stay down.
 const DESTROYED_FOR: Micros = 600 * SECOND;
 
@@ -57,16 +59,17 @@ pub(super) struct TestedClaim {
 /// Returns the time that Biplane may need to notice a fault, or `None` if no claim covers it.
 const fn noticed_within(trouble: Trouble) -> Option<Micros> {
     Some(match trouble {
-        Trouble::Receiver => 0,
+        Trouble::Receiver | Trouble::Hook(Hook::After) => 0,
         Trouble::Dead(_)
         | Trouble::Blind(_)
         | Trouble::ControllerDown(_)
         | Trouble::ObserverDown => 8 * SECOND,
-        Trouble::GatewayPath(_, PathState::Blocked) => 12 * SECOND,
+        Trouble::GatewayPath(_, PathState::Blocked | PathState::Crossed) => 12 * SECOND,
         Trouble::NoAgent(_)
+        | Trouble::Hook(Hook::Replication)
         | Trouble::Agent(_, AgentTrouble::Crash | AgentTrouble::CutOff)
         | Trouble::Database(_, DatabaseTrouble::Crash | DatabaseTrouble::ReplicationCut) => {
-            18 * SECOND
+            22 * SECOND
         }
         _ => return None,
     })
@@ -83,6 +86,7 @@ fn may_change_by_itself(ledger: &Ledger, group: &GroupName) -> bool {
         .any(|it| it.home_well.is_some() || it.split.as_ref().is_some_and(|it| it.due.is_some()));
     is_scheduled
         || is_due
+        || ledger.asks().values().any(|it| it.state.live() && it.proposes.is_some())
         || !ledger.drills().live.is_empty()
         || ledger.site_drill().is_some()
         || ledger.shifts().running_for(group).is_some_and(|it| it.until.is_some())
@@ -96,6 +100,10 @@ impl World {
         let lag = troubles
             .in_force()
             .try_fold(SETTLED_AFTER, |lag, it| Some(lag.max(noticed_within(it)?)))?;
+        // The evidence of users' errors outlasts their end.
+        let since = troubles.changed.saturating_sub(ERRORS_KEPT);
+        let has_failed_users = troubles.any_since(since, |it| matches!(it, Trouble::Users(_)));
+        let lag = if has_failed_users { lag.max(ERRORS_KEPT) } else { lag };
         Some((troubles.changed + lag).max(book.acted_at + SETTLED_AFTER))
     }
 
@@ -108,14 +116,14 @@ impl World {
         ))
     }
 
-    /// Returns the next time at which an oracle or the test of a claim may find a violation.
-    pub(crate) fn next_verdict(&self) -> Option<Micros> {
-        self.env
-            .checker
-            .next_verdict()
-            .into_iter()
-            .chain(self.claim.as_ref().map(|it| it.due))
-            .min()
+    /// Returns the earliest time, perhaps a past one, from which Biplane owes a step.
+    pub(crate) fn next_duty(&self) -> Option<Micros> {
+        self.env.checker.next_duty()
+    }
+
+    /// Returns whether the leader makes a claim of this kind that could be tested after a wait.
+    pub(crate) fn makes_claim(&self, forecast: Forecast, group: &GroupName) -> bool {
+        self.claims_hold_from().is_some() && self.claim_of(forecast, group).is_ok()
     }
 
     pub(super) fn test_claim(&mut self, forecast: Forecast, group: GroupName) {
@@ -131,16 +139,17 @@ impl World {
         }
     }
 
-    fn begin_test(&mut self, forecast: Forecast, group: &GroupName) -> Result<(), &'static str> {
+    /// Returns what the leader claims now.
+    fn claim_of(&self, forecast: Forecast, group: &GroupName) -> Result<TestedClaim, &'static str> {
         let now = self.env.now;
-        self.claims_hold_from()
-            .filter(|from| *from <= now)
-            .ok_or("not tried: Biplane may not know of all faults")?;
         let leader = self.leader().ok_or("there was no leader")?;
         let node = &self.processes.nodes[leader];
         let view = node.controller.as_ref().ok_or("there was no leader")?.view();
         let route = view.routes.get(group).ok_or("there was no such group")?;
         let source = self.env.cluster.plane_index(&route.plane).ok_or("there was no such plane")?;
+        // A split must survive the loss of either plane, and `ready-for-site` tries that of its route.
+        let is_reversed = forecast == Forecast::Ready && view.ledger.is_split(group);
+        let source = if is_reversed { 1 - source } else { source };
         let sleeps = self.env.params.shape.wake.is_some() && !self.planes.serves(group, 1 - source);
         if view.ledger.ruleset() < RULESET || sleeps || may_change_by_itself(&view.ledger, group) {
             return Err("the outcome depended on an operation, a timer or a hook");
@@ -148,8 +157,19 @@ impl World {
         if !self.planes.serves(group, source) {
             return Err("the active plane had failed already");
         }
-        if forecast == Forecast::ReadyForSite && self.env.params.shape.keep {
+        let has_lost_host =
+            self.troubles().any(|it| matches!(it, Trouble::Agent(on, _) if on == source))
+                || view.ledger.tenure(group).is_some_and(|it| it.buried().next().is_some());
+        let loses_host =
+            forecast == Forecast::ReadyForSite || (forecast == Forecast::Ready && has_lost_host);
+        if loses_host && self.env.params.shape.keep {
             return Err("with `on_loss keep`, a person must confirm that the lost hosts are off");
+        }
+        let demand = self.env.params.shape.rule.as_ref().map(|it| &it.demand);
+        if forecast == Forecast::ReadyForSite
+            && matches!(demand, Some(Demand::AtMost { yields, .. }) if yields.contains(group))
+        {
+            return Err("the group yields its room to the other groups of a lost site");
         }
         let promise = match forecast {
             Forecast::Ready | Forecast::ReadyForSite => {
@@ -160,29 +180,28 @@ impl World {
                     .ok_or("the group was not ready")?
             }
             Forecast::Explain => explained(&view, group).ok_or("a hold could end by itself")?,
-            Forecast::DryRun => Promise::Answer(RequestId(self.env.next_number())),
+            Forecast::DryRun => Promise::Switchover,
         };
-        if forecast != Forecast::DryRun {
-            self.destroy(group, source, forecast == Forecast::ReadyForSite);
-        }
         let limit = time_to_move(&view.ledger, group, self.env.params.distance.round_trip);
         let (index, target, due) = (view.applied, 1 - source, now + whole_ms(limit) * MS);
-        self.claim = Some(TestedClaim {
-            forecast,
-            group: group.clone(),
-            target,
-            promise,
-            index,
-            began: now,
-            due,
-        });
-        if let Promise::Answer(id) = promise {
-            let action = controller::Action::Switch(dry_run(group, &plane(PLANES[target])));
-            self.feed(
-                leader,
-                Input::Request(ClientRequest::new(id, "operator".to_owned(), action)),
-            );
+        Ok(TestedClaim { forecast, group: group.clone(), target, promise, index, began: now, due })
+    }
+
+    fn begin_test(&mut self, forecast: Forecast, group: &GroupName) -> Result<(), &'static str> {
+        self.claims_hold_from()
+            .filter(|from| *from <= self.env.now)
+            .ok_or("not tried: Biplane may not know of all faults")?;
+        let claim = self.claim_of(forecast, group)?;
+        if forecast != Forecast::DryRun {
+            self.destroy(group, 1 - claim.target, forecast == Forecast::ReadyForSite);
+            self.claim = Some(claim);
+            return Ok(());
         }
+        let leader = self.leader().ok_or("there was no leader")?;
+        let id = RequestId(self.env.next_number());
+        let action = controller::Action::Switch(dry_run(group, &plane(PLANES[claim.target])));
+        self.claim = Some(TestedClaim { promise: Promise::Answer(id), ..claim });
+        self.feed(leader, Input::Request(ClientRequest::new(id, "operator".to_owned(), action)));
         Ok(())
     }
 

@@ -20,6 +20,7 @@ use crate::action::{Action, ProcessSelector};
 use crate::client::ClientOperation;
 use crate::counts::Class;
 use crate::lifecycle::LifecycleAction;
+use crate::oracle::check_restored;
 use crate::queue::{MS, Micros, SECOND};
 
 /// Downtime of a controller while its version changes.
@@ -109,6 +110,9 @@ fn restore(world: &mut World) -> Done {
             return Ok(());
         }
     };
+    if let Err(what) = check_restored(&backup, &ledger) {
+        world.env.report("restores", what);
+    }
     let mut disks = Stores { lineage: lost.lineage(), boots: Vec::new() };
     for place in 0..world.processes.nodes.len() {
         world.processes.crash(&mut world.env, &mut world.dns, place);

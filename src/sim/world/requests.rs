@@ -169,7 +169,11 @@ impl Requests {
             Quality { failing: ALL, failing_safe: ALL, failing_writes: of_writes(ALL), wait: 0 };
         let qualities = [0, 1].map(|plane| match planes.served(group, plane) {
             Served::Failed => unreachable,
-            Served::After(_) if partial.collapses_at(plane, load) => unreachable,
+            Served::After(_)
+                if partial.collapses_at(plane, load + running * partial.provocations) =>
+            {
+                unreachable
+            }
             Served::After(usual) => Quality {
                 failing: partial.failing(plane, workload, workload.writes),
                 failing_safe: partial.failing(plane, workload, 0),

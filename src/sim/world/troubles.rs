@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use biplane_kernel::ledger::ReplacementStep;
+
 use super::World;
 use super::event::Event;
 use crate::action::{AgentTrouble, Outsider};
@@ -11,7 +13,7 @@ use crate::host::Host;
 use crate::oracle::Review;
 use crate::paths::Via;
 use crate::plane::ServiceState;
-use crate::queue::{MS, Micros};
+use crate::queue::{MS, Micros, SECOND};
 use crate::troubles::{Trouble, Troubles};
 
 /// The interval at which the oracles of waits review the world.
@@ -68,6 +70,11 @@ impl World {
             || weather.held > 0
             || weather.delay_min + weather.delay_spread > SLOW_MESSAGE
             || env.network.is_struck();
+        // The controller that is being replaced runs on the spare machine, as does an old disk.
+        let is_spare_used = self.processes.nodes[nodes.len()..].iter().any(|it| it.lives());
+        let step = self.ledger().members().change.as_ref().map(|it| it.step);
+        let is_learning =
+            step == Some(ReplacementStep::Learner) && is_spare_used && down().next().is_none();
         all.extend(down().map(Trouble::ControllerDown));
         all.extend(marked([
             (Trouble::NoQuorum, 2 * down().count() >= nodes.len()),
@@ -78,12 +85,8 @@ impl World {
             (Trouble::LossyNetwork, is_lossy),
             (Trouble::ClockRate, env.book.worst_ppm > DRIFT_PPM.into()),
             (Trouble::WallClock, env.book.wall_began.is_none()),
-            // An old disk that has returned runs on the spare machine.
-            (
-                Trouble::Replacement,
-                !self.replacements.rests()
-                    || self.processes.nodes[nodes.len()..].iter().any(|it| it.lives()),
-            ),
+            (Trouble::Learner, is_learning),
+            (Trouble::Replacement, !is_learning && (step.is_some() || is_spare_used)),
             (Trouble::OldControllers, self.old.any_runs()),
             (Trouble::ObserverDown, self.processes.standalone.iter().any(|it| !it.lives())),
         ]));
@@ -133,7 +136,7 @@ fn troubles_of_host(host: &Host, now: Micros) -> impl Iterator<Item = AgentTroub
         (AgentTrouble::Hang, host.hang_until > now),
         (AgentTrouble::Last, host.last_until > now),
         (AgentTrouble::CutOff, host.misses_controllers(now)),
-        (AgentTrouble::Late, host.late_until > now),
+        (AgentTrouble::Late, host.late_until > now || host.shown > now + SECOND),
         (AgentTrouble::Echo, host.echo.0 > now),
         (AgentTrouble::SlowClock, host.slow_until > now),
     ])

@@ -2,27 +2,26 @@
 
 use std::time::Duration;
 
-use biplane_kernel::ledger::{AskState, Evidence, FAILBACK, Mode, SPLIT, limits};
+use biplane_kernel::ledger::{AlarmKind, AskState, Evidence, FAILBACK, Mode, SPLIT, limits};
 use biplane_kernel::policy::Demand;
-use biplane_kernel::switchover::{Kind, State, Step, Switchover};
-use biplane_model::{PlaneName, Verdict, reasons};
+use biplane_kernel::switchover::{Hook, Kind, State, Step, Switchover};
+use biplane_model::{PlaneName, Verdict};
 
 use super::{Duties, Subject};
 use crate::action::Outsider;
 use crate::cluster::{PLANES, plane};
-use crate::oracle::review::{is_move, time_of};
+use crate::oracle::review::{is_for_errors, is_move, time_of};
 use crate::troubles::Trouble;
 use crate::workload::{ALL, GROUP};
 
 /// The time for gateways to prove that a plane fails a third of its users, and for the decision.
 const ERRORS_PROVEN: Duration = Duration::from_secs(30);
 
+/// The least time after a failed waking until the next one.
+const WAKE_AGAIN: Duration = Duration::from_secs(30);
+
 fn name_of(index: usize) -> PlaneName {
     plane(PLANES[index])
-}
-
-fn is_for_errors(switchover: &Switchover) -> bool {
-    switchover.cause.kind() == reasons::users_fail(&"", &"", &"").kind()
 }
 
 impl Subject<'_> {
@@ -34,6 +33,7 @@ impl Subject<'_> {
             self.failback(duties);
             self.return_of_split(duties);
             self.away_from_errors(duties);
+            self.take_back(duties);
         }
         self.service(duties);
     }
@@ -55,18 +55,8 @@ impl Subject<'_> {
             }
             return;
         }
-        if self.is_barred(target) {
-            return;
-        }
-        if !self.is_healthy(target) {
-            let was_never_woken =
-                self.settings.hooks.wake.is_some() && self.state.wakings.is_none();
-            if was_never_woken && self.is_dead(target) && self.may_fail_over() {
-                duties.add(
-                    self.time_to_decide(),
-                    format!("{from} is dead, and the standby of {name} is not woken"),
-                );
-            }
+        self.waking(target, duties);
+        if self.is_barred(target) || !self.is_healthy(target) {
             return;
         }
         let ask = self.state.ask.and_then(|id| self.ledger.asks().get(&id));
@@ -86,8 +76,26 @@ impl Subject<'_> {
         }
     }
 
+    /// A standby is woken even if a cooldown, the budget or a rule holds the failover.
+    fn waking(&self, target: usize, duties: &mut Duties) {
+        let mode = self.settings.policy.mode;
+        if self.settings.hooks.wake.is_some()
+            && (mode == Mode::Ask || (mode == Mode::Auto && self.state.frozen.is_none()))
+            && self.is_dead(target)
+            && !self.is_excluded(target)
+            && !self.is_switching()
+            && self.ledger.waking(self.name).is_none()
+        {
+            let last = self.state.wakings.as_ref().and_then(|it| it.last.get(PLANES[target]));
+            let has_failed = last.is_some_and(|it| it.for_outage && it.failure.is_some());
+            let wait = if has_failed { WAKE_AGAIN } else { Duration::ZERO };
+            let what = format!("the plane of {} is dead, and its standby is not woken", self.name);
+            duties.add_after(wait, 2 * wait + self.time_to_decide(), what);
+        }
+    }
+
     /// Returns the mode in effect, or `None` while the drill requirement may or may not be met.
-    fn mode(&self) -> Option<Mode> {
+    pub(super) fn mode(&self) -> Option<Mode> {
         let policy = &self.settings.policy;
         let Some(period) = policy.license.filter(|_| policy.mode == Mode::Auto) else {
             return Some(policy.mode);
@@ -120,6 +128,10 @@ impl Subject<'_> {
         let mut since_operator = self.switchovers().take_while(|it| !is_by_operator(it));
         let cools_down = since_operator
             .any(|it| is_failover(it) && it.state.ended() && is_recent(it, policy.dwell));
+        // Before ruleset 8, every move began a cooldown.
+        let is_old = |it: &Switchover| it.guards.as_ref().is_none_or(|it| it.ruleset < 8);
+        let cools_down =
+            cools_down || self.switchovers().any(|it| is_old(it) && is_recent(it, policy.dwell));
         let is_spent = policy.budget.is_some_and(|budget| {
             let counts = |it: &&Switchover| {
                 is_failover(it) && it.drill.is_none() && is_recent(it, budget.window)
@@ -135,7 +147,7 @@ impl Subject<'_> {
     }
 
     /// Returns whether anything but its health may keep the group from `target`, even with approval.
-    fn is_barred(&self, target: usize) -> bool {
+    pub(super) fn is_barred(&self, target: usize) -> bool {
         let (ledger, name) = (self.ledger, self.name);
         let rules = ledger.config().into_iter().flat_map(|it| it.rules.values());
         let yields = rules
@@ -147,18 +159,20 @@ impl Subject<'_> {
         let fails_users = self.troubles.any(|it| {
             it.plane() == Some(target) && matches!(it, Trouble::Users(_) | Trouble::GatewayPath(..))
         });
-        ledger.drained().contains_key(&name_of(target))
+        self.is_excluded(target)
             || yields
             || (!self.settings.shared.is_empty() && is_sick(0) && is_sick(1))
             || self.failures.may_flap(ledger, name, target, self.now)
+            // Controllers that catch up apply several changes of health before they publish one.
+            || (self.troubles.any_since(0, Trouble::hinders_decisions) && self.has_alarm(&[AlarmKind::Unstable]))
             || (fails_users && self.settings.policy.max_errors.is_some())
-            || self.troubles.any(|it| matches!(it, Trouble::Hook(_)))
+            || self.troubles.any(|it| matches!(it, Trouble::Hook(Hook::Replication | Hook::Wake)))
             || ledger.against_fence(name, &name_of(target), None).is_some()
             || self.cannot_start_on(target)
     }
 
     /// Returns whether an exclusive group may have to wait for an agent, for data or for a person.
-    fn cannot_start_on(&self, target: usize) -> bool {
+    pub(super) fn cannot_start_on(&self, target: usize) -> bool {
         let Some(lease) = self.ledger.tenure(self.name) else { return false };
         let lacks_data = self.settings.database.is_some()
             && self
@@ -175,7 +189,7 @@ impl Subject<'_> {
     fn is_occupied(&self) -> bool {
         let (ledger, name) = (self.ledger, self.name);
         let is_harmless = |it| matches!(it, Trouble::ControllerDown(_) | Trouble::Receiver);
-        self.switchovers().next().is_some_and(|it| !it.state.ended() || it.state == State::Stuck)
+        self.is_switching()
             || ledger.drills().live.contains_key(name)
             || ledger.shifts().live.contains_key(name)
             || ledger.site_drill().is_some()
@@ -210,7 +224,7 @@ impl Subject<'_> {
                 "{} is healthy, and {} does not fail back after {}",
                 failover.from, self.name, failover.id
             );
-            duties.add(after.max(limits::FAILBACK_LOOK) + self.time_to_decide(), what);
+            duties.add_after(after, limits::FAILBACK_LOOK + self.time_to_decide(), what);
         }
     }
 
@@ -230,8 +244,9 @@ impl Subject<'_> {
             && self.may_fail_over()
             && !self.is_occupied()
         {
-            duties.add(
-                after.max(limits::FAILBACK_LOOK) + self.time_to_decide(),
+            duties.add_after(
+                after,
+                limits::FAILBACK_LOOK + self.time_to_decide(),
                 format!("both planes are healthy, and the split of {} does not return", self.name),
             );
         }
@@ -263,6 +278,33 @@ impl Subject<'_> {
                     self.route.plane
                 ),
             );
+        }
+    }
+
+    /// Users who are far worse off after a trial are taken back. Writes show it, as no retry saves them.
+    fn take_back(&self, duties: &mut Duties) {
+        let trial = self.state.trial.as_ref().filter(|it| it.setback.is_none());
+        let Some((trial, level)) = trial.zip(self.book.service.last()) else { return };
+        let last = self.switchovers().find(|it| time_of(it, Step::Routed).is_some());
+        let is_watched = last.is_some_and(|it| {
+            Some(it.id) == trial.switchover && it.epoch == Some(self.route.epoch)
+        });
+        let here = level.of(self.active);
+        if is_watched
+            && self.now < trial.began.at + Duration::from_secs(240)
+            && (here.failing, here.failing_writes) == (ALL, ALL)
+            && 4 * trial.plane_before.failed < trial.plane_before.requests
+            && level.of(1 - self.active).failing < ALL / 4
+            && self.settings.split.is_empty()
+            && self.settings.policy.mode != Mode::Observe
+            && self.state.frozen.is_none()
+            && !self.is_excluded(1 - self.active)
+            && self.ledger.config().is_some_and(|it| it.rules.is_empty())
+            && self.ledger.drills().live.is_empty()
+            && !self.troubles.any(|it| !matches!(it, Trouble::Users(_)))
+        {
+            let what = format!("all users fail on {}, and are not taken back", trial.to);
+            duties.add(ERRORS_PROVEN, what);
         }
     }
 
