@@ -203,6 +203,8 @@ impl Leader {
         if switchover.state == State::Undone && !switchover.kind.by_ballots() {
             // The attempt has closed the approval request of an outage, which must not wait for the backoff.
             self.questions.on_new_evidence(cx, &switchover.group);
+            // A round that is still open gets no further votes, so its decision is due now.
+            self.decisions.on_asked(&switchover.group);
         }
         if !switchover.state.ended() || wants_after(&cx.ledger, &switchover) {
             self.steps.wake(id);
