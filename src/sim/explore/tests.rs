@@ -25,7 +25,7 @@ fn every_drawn_disturbance_can_be_written_and_read() {
     let rng = &mut Rng::stream(1, Stream::Search);
     for _ in 0..150 {
         let (params, mut actions) = draw_start(rng);
-        let scene = Scene::of(&crate::world::World::new(params.clone()));
+        let scene = Scene::of(&World::new(params.clone()));
         actions.extend((0..30).flat_map(|_| scene.disturbance(rng, true)));
         actions.extend(scene.healing(rng).0);
         let drawn = Scenario {

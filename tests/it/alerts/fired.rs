@@ -143,7 +143,9 @@ fn trigger_fencing_alerts(world: &World, prometheus: &mut Prometheus) {
     agent.kill();
     prometheus.fires("an agent is killed", &["BiplaneAgent"]);
     let order = ["switch", "vault", "--to", "west", "--reason", "its host is lost", "--no-wait"];
-    let (code, output) = world.biplane(&order);
+    // The group's replication program fails, for the alert about its lag.
+    let (code, output) =
+        world.biplane(&[&order[..], &["--forced", "--accept-loss", "any"]].concat());
     assert!(code == Some(0), "{output}");
     prometheus.fires("a device fails", &["BiplaneDeviceFailed"]);
 }
