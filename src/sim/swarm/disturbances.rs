@@ -35,7 +35,7 @@ const AT: Micros = 10 * SECOND;
 /// Actions, each with its delay after the first.
 pub(crate) type Disturbance = Vec<(Micros, Action)>;
 
-/// What a disturbance depends on.
+/// The part of the world on which a disturbance depends.
 #[derive(Clone, Debug)]
 pub(crate) struct Scene {
     params: Params,

@@ -24,11 +24,12 @@ use crate::troubles::Trouble;
 
 /// Time after any action or fault until the leader's claims are tested.
 const SETTLED_AFTER: Micros = 4 * SECOND;
+/// The time for which a plane may still count as failing after its users' errors have ended.
 const ERRORS_KEPT: Micros = 20 * SECOND;
 /// The time for which the hosts of a destroyed site stay down.
 const DESTROYED_FOR: Micros = 600 * SECOND;
 
-/// What must follow from a claim.
+/// The outcome that a claim predicts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Promise {
     /// Every gateway's users are served on the target.

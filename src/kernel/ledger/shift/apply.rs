@@ -184,7 +184,7 @@ pub(crate) fn shift_compared(
         StepComparisonResult::Unsure if shift.relief.is_some() => {
             turn_shift_back(ledger, entry, id, Verdict::Failed, why);
         }
-        // Nobody watches this shift, and a group with few requests must get its split back too.
+        // No operator watches this shift, and a group with few requests must get its split back too.
         StepComparisonResult::Unsure if is_automatic_return(&shift) => match errors {
             Some(errors) => turn_shift_back(ledger, entry, id, Verdict::Failed, errors),
             None => take_next_rung(ledger, entry, id),
