@@ -1,4 +1,4 @@
-//! Mutants: bugs that are planted on purpose, one at a time, to measure whether the simulator or
+//! Mutants: bugs that are planted on purpose, to measure whether the simulator or
 //! the model check of leases finds them.
 //!
 //! Debug builds include them, so that no second build is needed. In a release build, [`active`] is
@@ -6,7 +6,7 @@
 //! numbers match the table in `docs/mutants.md`.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::enums::listed;
 
@@ -333,19 +333,26 @@ impl ApplyingNode {
     }
 }
 
-/// The number of the planted mutant, or 0 for none.
-static CHOSEN: AtomicU8 = AtomicU8::new(0);
+/// Whether each mutant is planted, by its number.
+static PLANTED: [AtomicBool; 256] = [const { AtomicBool::new(false) }; 256];
 
 /// Plants a mutant for the rest of this process, or until another one is planted. Returns `false`
 /// in a build without mutants.
 pub fn plant(mutant: Mutant) -> bool {
-    CHOSEN.store(mutant as u8, Ordering::Relaxed);
+    plant_together(&[mutant]);
     PLANTABLE
 }
 
-/// Removes the planted mutant.
+/// Plants exactly these mutants, so that one search can look for all of them.
+pub fn plant_together(mutants: &[Mutant]) {
+    for mutant in Mutant::ALL {
+        PLANTED[mutant as usize].store(mutants.contains(&mutant), Ordering::Relaxed);
+    }
+}
+
+/// Removes the planted mutants.
 pub fn uproot() {
-    CHOSEN.store(0, Ordering::Relaxed);
+    plant_together(&[]);
 }
 
 static REWORDED: AtomicBool = AtomicBool::new(false);
@@ -376,5 +383,5 @@ pub fn active(mutant: Mutant) -> bool {
     if PLANTABLE && let Some(reached) = WATCHER.get() {
         reached(mutant);
     }
-    PLANTABLE && CHOSEN.load(Ordering::Relaxed) == mutant as u8
+    PLANTABLE && PLANTED[mutant as usize].load(Ordering::Relaxed)
 }

@@ -11,6 +11,7 @@
 //! unmodified kernel.
 //!
 //! `mutants --explore SECONDS [--only …] [--from SEED]` uses the search by feedback instead of seeds.
+//! With `--together`, one search has all faults, and SECONDS is its whole time.
 //!
 //! `mutants --shrink DIR [SEEDS] [--only …]` shrinks the first failing seed of three mutants
 //! instead: see [`shrunk`].
@@ -96,7 +97,7 @@ const BY_SCENARIO: [(Mutant, &str); 39] = [
 ];
 /// The number of seeds between progress reports for the unmodified kernel.
 const PROGRESS: u64 = 500;
-const USAGE: &str = "usage: mutants [--shrink DIR | --explore SECONDS] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO [--runs N]]";
+const USAGE: &str = "usage: mutants [--shrink DIR | --explore SECONDS [--together]] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO [--runs N]]";
 /// The mutants that `--shrink` uses by default. Each is detected by a different oracle.
 const SHRUNK: &str = "M12,M38,M39";
 
@@ -110,6 +111,8 @@ struct RunOptions {
     shrink: Option<PathBuf>,
     /// The processor seconds that the search by feedback gets for each fault.
     explore: Option<u64>,
+    /// Whether one search has all faults.
+    together: bool,
     file: Option<PathBuf>,
     /// The most runs of `file` to try.
     runs: usize,
@@ -127,6 +130,7 @@ impl RunOptions {
             jobs,
             shrink,
             explore: None,
+            together: false,
             file,
             runs: usize::MAX,
         };
@@ -138,6 +142,7 @@ impl RunOptions {
                 "--shrink" => wanted.shrink = Some(PathBuf::from(value()?)),
                 "--file" => wanted.file = Some(PathBuf::from(value()?)),
                 "--explore" => wanted.explore = Some(number(&value()?)?),
+                "--together" => wanted.together = true,
                 "--runs" => wanted.runs = number(&value()?)?,
                 "--from" => wanted.from = number(&value()?)?,
                 "--jobs" => wanted.jobs = number(&value()?)?,
@@ -158,6 +163,9 @@ impl RunOptions {
         if wanted.from > 1 && !wanted.only.is_empty() && wanted.explore.is_none() {
             return Err("--from needs `--only none` or --explore".to_owned());
         }
+        if wanted.together && wanted.explore.is_none() {
+            return Err("--together needs --explore".to_owned());
+        }
         if wanted.only.is_empty() && wanted.explore.is_some() {
             return Err("without a planted fault, run `biplane simulate --explore`".to_owned());
         }
@@ -167,7 +175,7 @@ impl RunOptions {
         if let Some(dir) = wanted.shrink.as_ref().filter(|dir| !dir.is_dir()) {
             return Err(format!("{} is not a directory: create it first", dir.display()));
         }
-        if wanted.from > wanted.seeds {
+        if wanted.from > wanted.seeds && wanted.explore.is_none() {
             return Err(format!("--from {} is after the last seed, {}", wanted.from, wanted.seeds));
         }
         Ok(wanted)
@@ -340,7 +348,8 @@ fn main() -> ExitCode {
         return if well { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     if let Some(seconds) = wanted.explore {
-        let well = search::run(&wanted.only, seconds, wanted.from);
+        let run = if wanted.together { search::together } else { search::each };
+        let well = run(&wanted.only, seconds, wanted.from);
         return if well { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     if let Some(file) = &wanted.file {

@@ -48,7 +48,7 @@ impl Plan {
     }
 
     /// Partitions all agents and fences their plane, while the device of one host fails or hangs.
-    fn inject_device_failure(&mut self, rng: &mut Rng, at: Micros, group: &GroupName) {
+    pub(super) fn inject_device_failure(&mut self, rng: &mut Rng, at: Micros, group: &GroupName) {
         let span = rng.between(2 * SECOND, 6 * SECOND);
         let unsure = rng.place(AGENTS);
         for which in 0..AGENTS {

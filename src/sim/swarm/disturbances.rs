@@ -12,11 +12,14 @@ use biplane_model::{GroupName, whole_ms};
 
 use super::requests::intervene;
 use super::{END, Fault, HEALED_AT, Plan};
-use crate::action::{Action, AgentTrouble, DeviceTrouble, MemberAction, Outsider, ProcessSelector};
+use crate::action::{
+    Action, AgentTrouble, DeviceTrouble, Frames, MemberAction, Outsider, ProcessSelector,
+};
 use crate::certificates::{CertificateAction, Hosts};
 use crate::client::ClientOperation as Operation;
 use crate::cluster::{OTHERS, PLANES, group, plane};
 use crate::database::DatabaseTrouble;
+use crate::frame::Kind;
 use crate::holders::{AGENTS, gateway_at};
 use crate::lifecycle::{LifecycleAction, Return};
 use crate::paths::{PathState, Via};
@@ -95,7 +98,7 @@ impl Scene {
         let answers = self.answers(rng);
         let has_errors = self.troubles.contains(&Trouble::Users(self.active));
         let faults = self.troubles.len() as u64;
-        let kinds: [(u64, Draw<'_>); 18] = [
+        let kinds: [(u64, Draw<'_>); 19] = [
             (16, &|it| it.plane_fault()),
             (if shape.flap_limit.is_some() { 14 } else { 4 }, &|it| it.outages()),
             (45, &|it| it.request()),
@@ -106,6 +109,7 @@ impl Scene {
             (10, &|it| it.lasting_fault()),
             (when(shape.arranged.shared, 10), &|it| it.shared_fault()),
             (when(shape.exclusive.is_some(), 28), &|it| it.holder_fault()),
+            (when(shape.exclusive.is_some(), 12), &|it| it.fence_of_deaf_holder()),
             (when(shape.database.is_some(), 40), &|it| it.database_fault()),
             (when(shape.hooks, 35), &|it| it.hook_fault()),
             (when(shape.wake.is_some(), 15), &|it| it.scale_down()),
@@ -403,6 +407,15 @@ impl Draft<'_> {
     fn general_fault(&mut self) {
         let kind = *self.rng.pick(&Fault::ALL);
         self.plan.strike(self.rng, kind, AT);
+        // Most faults of consensus show only to clients.
+        if self.rng.chance(600) {
+            let mut at = AT;
+            while at < AT + 3 * SECOND {
+                let rare = self.any_group();
+                self.plan.draw_request(self.rng, at, true, rare);
+                at += self.rng.small(400 * MS);
+            }
+        }
     }
 
     fn lasting_fault(&mut self) {
@@ -458,9 +471,13 @@ impl Draft<'_> {
             AgentTrouble::Wiped if params.shape.database.is_some() => AgentTrouble::Down,
             trouble => trouble,
         };
-        // No repair ends a hook that hangs already.
-        let span = if trouble == AgentTrouble::Hang { span.min(12 * SECOND) } else { span };
-        match self.rng.below(14) {
+        // No repair ends a hook that hangs already, or speeds up a message that is on its way.
+        let span = if matches!(trouble, AgentTrouble::Hang | AgentTrouble::Late) {
+            span.min(12 * SECOND)
+        } else {
+            span
+        };
+        match self.rng.below(15) {
             0 | 1 => self.plan.strike_lease(self.rng, AT, &shop, lease),
             2 => self.plan.strike_at_bound(self.rng, AT, &shop, lease),
             3 => self
@@ -476,8 +493,27 @@ impl Draft<'_> {
             8..11 => (self.any_plane()..AGENTS)
                 .step_by(2)
                 .for_each(|which| self.act(Action::Agent { which, trouble, span })),
+            14 if params.shape.devices => self.plan.inject_device_failure(self.rng, AT, &shop),
             _ => self.act(Action::Agent { which, trouble, span }),
         }
+    }
+
+    /// Fences the active plane while one of its agents does not hear of it in time. Only then does
+    /// safety rest on the lease, and on any other fault of that agent or of the log.
+    fn fence_of_deaf_holder(&mut self) {
+        let (which, lease) = (self.scene.active, self.lease());
+        let link = *self.rng.pick(&[AgentTrouble::CutOff, AgentTrouble::Late]);
+        let other =
+            *self.rng.pick(&[AgentTrouble::Last, AgentTrouble::SlowClock, AgentTrouble::WallBack]);
+        for trouble in [link, other] {
+            self.act(Action::Agent { which, trouble, span: 2 * lease + SECOND });
+        }
+        if self.rng.chance(300) {
+            let (frames, by) = (Frames::all(Kind::Appends), self.rng.between(50 * MS, 250 * MS));
+            self.act(Action::Hold { frames, by });
+            self.plan.put(AT + 2 * lease, Action::Hold { frames, by: 0 });
+        }
+        self.plan.fence(AT + self.rng.below(lease), &group(GROUP));
     }
 
     fn database_fault(&mut self) {

@@ -24,7 +24,7 @@ pub(crate) fn draw_start(rng: &mut Rng) -> (Params, Vec<(Micros, Action)>) {
         shape: draw_shape(rng),
         replay: false,
         first_only: true,
-        log_entries: *rng.pick(&[8, 30, 256, 256, 256, 256, 256, 256]),
+        log_entries: *rng.pick(&[8, 8, 30, 256, 256, 256, 256, 256]),
         gateways: 1 + rng.place(2),
         // Schedules fire at the next full minute, 40 s after the start.
         ahead: rng.between(15, 36) * SECOND,

@@ -24,16 +24,26 @@ impl Plan {
     /// and configuration changes.
     pub(super) fn draw_requests(&mut self, rng: &mut Rng, operator: bool) {
         let every = rng.between(100 * MS, 800 * MS);
-        let cluster = std::sync::Arc::clone(&self.cluster);
-        let groups: Vec<&GroupName> = cluster.groups.keys().collect();
-        let asks = cluster.groups.values().any(|group| group.policy.mode == Mode::Ask);
         let mut at = FROM;
         while at < HEALED_AT {
-            let who = ProcessSelector::Node(rng.place(self.nodes()));
-            let operation = draw_operation(rng, &cluster, &groups, operator, asks);
-            self.put(at, Action::Ask { who, wish: operation });
+            self.draw_request(rng, at, operator, group(EXTRA));
             at += every / 2 + rng.below(every);
         }
+    }
+
+    /// Draws one request to any controller. A few are about the group `rare`, which may not exist.
+    pub(super) fn draw_request(
+        &mut self,
+        rng: &mut Rng,
+        at: Micros,
+        operator: bool,
+        rare: GroupName,
+    ) {
+        let groups: Vec<&GroupName> = self.cluster.groups.keys().collect();
+        let asks = self.cluster.groups.values().any(|group| group.policy.mode == Mode::Ask);
+        let who = ProcessSelector::Node(rng.place(self.nodes()));
+        let wish = draw_operation(rng, &self.cluster, &groups, rare, operator, asks);
+        self.put(at, Action::Ask { who, wish });
     }
 
     /// Returns a group that exists in every configuration.
@@ -97,6 +107,7 @@ fn draw_operation(
     rng: &mut Rng,
     cluster: &Cluster,
     groups: &[&GroupName],
+    rare: GroupName,
     operator: bool,
     asks: bool,
 ) -> ClientOperation {
@@ -105,9 +116,8 @@ fn draw_operation(
     if asks && (50..70).contains(&draw) {
         return ClientOperation::Answer { approve: rng.chance(700), own: rng.chance(300) };
     }
-    // The group `extra` exists only in some configurations.
-    let extra = operator && rng.chance(60);
-    let group = if extra { group(EXTRA) } else { groups[rng.place(groups.len())].clone() };
+    let is_rare = operator && rng.chance(60);
+    let group = if is_rare { rare } else { groups[rng.place(groups.len())].clone() };
     let plane = cluster.planes[rng.place(2)].name.clone();
     let on = rng.chance(400);
     match draw {
