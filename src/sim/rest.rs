@@ -13,7 +13,7 @@ use biplane_model::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
 
 pub(crate) use self::database::is_guaranteed;
 use super::gateway::Gateway;
-use super::queue::{Micros, SECOND};
+use super::queue::{MS, Micros, SECOND};
 use super::world::{Violation, World};
 
 /// Maximum difference between the applied indices of controllers at rest.
@@ -99,9 +99,17 @@ fn switchover_should_progress(world: &World, view: &View, s: &Switchover) -> boo
             let runs = |hooks: &Hooks| hooks.after.is_some();
             s.handover.owes_after && last == Some(s.id) && view.ledger.hooks(s).is_some_and(runs)
         }
-        State::Fencing => !((dead() || database::awaits_acceptance(view, s)) && is_reported()),
+        State::Fencing => !((dead() || awaits_person(view, s)) && is_reported()),
         state => !state.ended(),
     }
+}
+
+/// Returns whether a person must accept a loss, or confirm the stop of an agent that was replaced.
+fn awaits_person(view: &View, switchover: &Switchover) -> bool {
+    let kept = view.ledger.tenure(&switchover.group).filter(|it| it.keeps());
+    database::awaits_acceptance(view, switchover)
+        || (kept.is_some_and(|it| it.buried().next().is_some())
+            && view.ledger.config().is_some_and(|it| it.devices.is_empty()))
 }
 
 /// Returns whether a safety rule, which caps the number of groups on a plane, may keep the group
@@ -113,15 +121,14 @@ fn gives_way(world: &World, group: &GroupName) -> bool {
 
 fn stays(world: &World, view: &View, group: &GroupName, plane: usize) -> bool {
     let other = &world.cluster().planes[1 - plane].name;
-    let lacks_data = view.ledger.against_fence(group, other, None).is_some()
-        || view.ledger.switchovers().values().any(|it| {
-            it.group == *group
-                && it.state == State::Fencing
-                && database::awaits_acceptance(view, it)
-        });
+    let needs_person =
+        view.ledger.against_fence(group, other, None).is_some()
+            || view.ledger.switchovers().values().any(|it| {
+                it.group == *group && it.state == State::Fencing && awaits_person(view, it)
+            });
     held_by_a_person(world, view, group, plane)
         || gives_way(world, group)
-        || lacks_data
+        || needs_person
         || has_unproven_checks(view, group, plane)
 }
 
@@ -188,7 +195,10 @@ fn shifts(world: &World, view: &View, id: ShiftId) -> bool {
     let is_patient =
         shift.until.is_some_and(|until| view.ledger.time() < until + shift::limits::RELIEF_WAIT);
     let awaits_users = shift.relief.is_some() && is_proxied && is_patient;
-    shift.state != shift::State::Paused && !held && !awaits_users
+    // Long steps may outlast the wait for rest. The oracle `overdue` judges each of them.
+    let longest = shift.bake_ms * MS * u64::from(shift::limits::BAKES) * shift.steps.len() as u64;
+    let is_long = shift.relief.is_none() && longest > PATIENCE;
+    shift.state != shift::State::Paused && !held && !awaits_users && !is_long
 }
 
 /// Returns a description of an unfinished replacement of a controller, unless an operator is

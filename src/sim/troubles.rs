@@ -187,7 +187,11 @@ impl Troubles {
 
     /// Returns whether such a fault has been in force at any time from `since` on.
     pub(crate) fn any_since(&self, since: Micros, is: impl Fn(Trouble) -> bool) -> bool {
-        self.any(&is) || self.ended.iter().any(|(it, at)| *at >= since && is(*it))
+        self.any(&is) || self.ended_since(since).any(is)
+    }
+
+    pub(crate) fn ended_since(&self, since: Micros) -> impl Iterator<Item = Trouble> {
+        self.ended.iter().filter(move |(_, at)| **at >= since).map(|(it, _)| *it)
     }
 
     /// Returns whether this fault has been in force all the time from `since` on.

@@ -121,7 +121,7 @@ impl Visit {
         };
         let wait = outcome.wait().unwrap_or(Duration::ZERO);
         let mut request = self.request();
-        request.is_injected = exchange.request.drill.get().is_some();
+        request.is_injected = exchange.request.drill.get().is_some() && !exchange.is_delayed();
         request.add(Attempt { plane: plane_index(exchange.entry, plane), answer, wait });
     }
 

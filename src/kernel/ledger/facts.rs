@@ -67,6 +67,10 @@ impl Ledger {
         }
         let is_trial = self.is_trial_from(&active);
         let needs_approval = self.errors_need_approval(group, &active);
+        // A forced switchover may await a start on the users' own plane, whose failure must still count.
+        let awaits_start = self.is_starting_late(group)
+            && (self.ruleset() < ATTEMPTS_SINCE
+                || self.last_switchover(group).is_some_and(|it| it.to != route.plane));
         let facts = Facts {
             policy: &settings.policy,
             out_when: settings.out_when,
@@ -83,7 +87,7 @@ impl Ledger {
             target_unstable: self.unstable(group, &target.name),
             target_lacks_data: self.against_fence(group, &target.name, None),
             follows: settings.follows.as_ref(),
-            in_flight: self.in_flight(group) || self.is_starting_late(group),
+            in_flight: self.in_flight(group) || awaits_start,
             member_sites: self.member_sites(),
             two_sites_voted: users_confirmed
                 || two_sites_voted(self, group, source, rehearsed, &target.site, evidence),

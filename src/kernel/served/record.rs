@@ -84,7 +84,7 @@ pub struct Request {
     pub is_write: bool,
     /// Whether it is a TCP connection. In some protocols, no server ever responds.
     pub is_connection: bool,
-    /// Whether a drill has failed or delayed it.
+    /// Whether a drill has failed it. The answer to a delayed request is the plane's own.
     pub is_injected: bool,
     pub plan: Plan,
     /// In the order in which they ended.

@@ -87,7 +87,7 @@ named! {
     }
 }
 
-/// Counts of a group's requests, without probes, copies and the faults of drills.
+/// Counts of a group's requests, without probes, copies and the errors of drills.
 ///
 /// `users` and `saved` have every request. The other fields are evidence against the plane that a
 /// user is sent to, so they leave out the client with the most failures, and count a request as

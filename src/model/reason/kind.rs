@@ -26,6 +26,7 @@ labelled! {
         PrecheckFailed = "precheck_failed",
         PrecheckUnreachable = "precheck_unreachable",
         SkippedRule = "skipped_rule",
+        SplitNeedsPaths = "split_needs_paths",
         SwitchoverStuck = "switchover_stuck",
         TargetNotUp = "target_not_up",
     }

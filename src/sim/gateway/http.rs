@@ -195,7 +195,7 @@ impl HttpRoute {
                     failed => failed,
                 },
             };
-            seen.is_injected |= injected.is_some();
+            seen.is_injected |= injected.is_some_and(|fault| fault.delay_ms.is_none());
             let (answer, wait) = (result.answer(), result.wait().unwrap_or_default());
             seen.add(served::Attempt { plane: index(plane), answer, wait });
             seen.served_by = Some(index(plane));

@@ -29,6 +29,8 @@ use crate::workload::GROUP;
 const CHECKS_LAG: Micros = 12 * SECOND;
 /// The time after which they know of a silent agent, or of a database that does not replicate.
 const AGENTS_LAG: Micros = 22 * SECOND;
+/// The time after which a blocked path has the alarm that holds the return of a split.
+const ALARM_LAG: Micros = 45 * SECOND;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Needless {
@@ -99,7 +101,11 @@ impl Needless {
                 matches!(it, Trouble::Dead(_) | Trouble::Sick(_) | Trouble::Room)
             })
         };
-        let is_blocked = is_known(CHECKS_LAG, Trouble::GatewayPath(target, PathState::Blocked));
+        let is_return = ledger.groups().get(group)?.split.as_ref().is_some_and(|it| it.pending);
+        let path_lag = if is_return { ALARM_LAG } else { CHECKS_LAG };
+        let last = switchovers_of(ledger, group).next().and_then(|it| book.committed(it.id.index));
+        let is_blocked = is_known(path_lag, Trouble::GatewayPath(target, PathState::Blocked))
+            && (!is_return || last.is_none_or(|it| it.born + ALARM_LAG < at));
         if failing_since(target)
             .zip(attentive_since(CHECKS_LAG))
             .is_some_and(|(began, it)| began <= it)
@@ -114,9 +120,7 @@ impl Needless {
         } else if is_blocked
             && group.as_str() == GROUP
             && !ledger.is_exclusive(group)
-            // A split returns by trying: the gateway falls back, and the first step is undone.
-            && ledger.groups().get(group)?.split.as_ref().is_none_or(|it| !it.pending)
-            && !was_ever_sick(at - CHECKS_LAG)
+            && !was_ever_sick(at - path_lag)
         {
             Some("is out of a gateway's reach")
         } else {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use biplane_kernel::controller::{View, limits};
 use biplane_kernel::drill;
-use biplane_kernel::ledger::{AlarmKind, Ledger};
+use biplane_kernel::ledger::{AlarmKind, Evidence, Ledger};
 use biplane_kernel::shift::{self, Shift};
 use biplane_kernel::switchover::{State, Switchover};
 use biplane_model::{LedgerTime, Moment};
@@ -72,11 +72,11 @@ fn limit_of(ledger: &Ledger, s: &Switchover) -> Option<Duration> {
 
 /// Returns when the step of a shift must end. The oracle `reliefs` judges a shift away from a slow
 /// plane, whose steps depend on its users.
-fn end_of_step(it: &Shift, frozen: bool) -> Option<LedgerTime> {
+fn end_of_step(it: &Shift, is_held: bool) -> Option<LedgerTime> {
     match it.state {
         shift::State::Returning => it.until,
         // A step is extended while too few users have come.
-        shift::State::Comparing if !frozen && it.relief.is_none() => {
+        shift::State::Comparing if !is_held && it.relief.is_none() => {
             Some(it.until? + Duration::from_millis(it.bake_ms) * (shift::limits::BAKES - 1))
         }
         _ => None,
@@ -108,7 +108,9 @@ fn waits(ledger: &Ledger) -> Vec<Wait> {
         // A switchover takes over from a shift.
         let leads = |it: &&Arc<Shift>| state.switchover.is_none_or(|last| last.index < it.id.index);
         if let Some(it) = ledger.shifts().running_for(group).filter(leads) {
-            let end = end_of_step(it, state.frozen.is_some());
+            // A shift whose target is down waits only if the other plane has failed too.
+            let fails = |plane| ledger.sum(group, plane, Evidence::Reports).fails();
+            let end = end_of_step(it, state.frozen.is_some() || (0..2).all(fails));
             waits.extend(end.map(|at| until(format!("the step of {}", it.id), at)));
         }
     }

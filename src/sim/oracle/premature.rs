@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_kernel::controller::View;
+use biplane_kernel::health;
 use biplane_kernel::ledger::{
     Command, Evidence, FAILBACK, Group, Ledger, Mode, RULESET, SPLIT, SetbackKind, ShiftControl,
     is_take_back,
@@ -27,13 +28,15 @@ const ROUNDING: Duration = Duration::from_millis(5);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Premature {
     before: Arc<Ledger>,
-    /// For each group and plane, a time until which the log did not show it as healthy.
+    /// For each group and plane, a time until which the log showed it as unhealthy.
     unhealthy_until: BTreeMap<(GroupName, usize), LedgerTime>,
     failures: Failures,
     /// The shifts that an operator has aborted before they had turned back.
     aborted: BTreeSet<ShiftId>,
     /// The log index at which an operator last skipped the step of a shift.
     skipped_at: u64,
+    /// The log index at which an operator last excluded or included a plane.
+    drained_at: u64,
 }
 
 /// Two successive states of one group under one configuration. A fact of both also held in between.
@@ -45,6 +48,8 @@ struct Change<'a> {
     settings: &'a Group,
     /// Whether an operator has asked for the next step of a shift, which overrides a freeze.
     is_skipped: bool,
+    /// Whether an operator has excluded or included a plane.
+    has_drain: bool,
 }
 
 impl Change<'_> {
@@ -215,6 +220,8 @@ impl Oracle for Premature {
         for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
             if matches!(command, Command::Steer(it) if it.what == ShiftControl::Skip) {
                 self.skipped_at = entry.index;
+            } else if matches!(command, Command::Drain { .. }) {
+                self.drained_at = entry.index;
             } else if let Command::Steer(steer) = command
                 && steer.what == ShiftControl::Abort
                 && entry.index == self.before.index() + 1
@@ -239,7 +246,9 @@ impl Oracle for Premature {
             before.ruleset() == RULESET && before.config_version() == now.config_version();
         for (group, settings) in config.groups.iter().filter(|_| is_comparable) {
             for plane in (0..2).filter(|_| settings.policy.failback.is_some()) {
-                if !before.sum(group, plane, Evidence::Reports).good() {
+                // Restarted controllers have no data for a moment, which is no failure.
+                let sum = before.sum(group, plane, Evidence::Reports);
+                if sum.fails() || matches!(sum.first_not_up, Some((_, health::Verdict::Degraded))) {
                     self.unhealthy_until.insert((group.clone(), plane), unchanged_until);
                 }
             }
@@ -249,6 +258,7 @@ impl Oracle for Premature {
                 group,
                 settings,
                 is_skipped: self.skipped_at > before.index(),
+                has_drain: self.drained_at > before.index(),
             };
             self.judge(change)?;
             change.broken_condition().or_else(|| repeated_trial(change)).map_or(Ok(()), Err)?;

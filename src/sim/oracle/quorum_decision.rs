@@ -422,7 +422,11 @@ impl Oracle for QuorumDecision {
             let shared = shifts.flat_map(|shift| &shift.rungs);
             let shared = shared.filter(|rung| rung.epoch.counter > began).count();
             let changes = route.epoch.counter - began;
-            if changes != (moved + undone + shared) as u64 {
+            // A database's lease may be given and taken back between two publications.
+            let unseen = of_group.iter().filter(|s| {
+                has(s, "fenced") && s.epoch.is_none() && !self.activated.contains_key(&s.id)
+            });
+            if changes != (moved + unseen.count() + undone + shared) as u64 {
                 return Err(format!(
                     "node {} shows epoch {} of {group}, but the ledger holds {moved} moves, {shared} shares and {undone} \
                      returns since epoch counter {began}",

@@ -112,7 +112,7 @@ impl Failures {
             return;
         }
         let is_excluded = !before.drained().is_empty() || !ledger.drained().is_empty();
-        for (service, _) in config.services.iter().filter(|(_, it)| it.critical) {
+        for service in config.services.keys() {
             for plane in 0..2 {
                 let known = self.0.entry((service.clone(), plane)).or_default();
                 let verdict = ledger.verdict(service, plane, Evidence::Reports);
@@ -163,9 +163,16 @@ impl Failures {
             return false;
         };
         let Some(limit) = settings.policy.flap_limit else { return false };
-        settings.services.iter().filter_map(|it| self.0.get(&(it.clone(), plane))).any(|known| {
-            let recent = times(known).iter().filter(|at| **at + limit.window > now);
-            recent.count() as u64 >= limit.downs.into()
-        })
+        let is_critical =
+            |it: &&ServiceName| ledger.config().is_some_and(|config| config.services[*it].critical);
+        settings
+            .services
+            .iter()
+            .filter(is_critical)
+            .filter_map(|it| self.0.get(&(it.clone(), plane)))
+            .any(|known| {
+                let recent = times(known).iter().filter(|at| **at + limit.window > now);
+                recent.count() as u64 >= limit.downs.into()
+            })
     }
 }

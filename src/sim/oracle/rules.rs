@@ -48,7 +48,8 @@ impl Oracle for Rules {
                 continue;
             }
             // Failing users are an outage too. The oracle `users` checks that they did fail.
-            let users_fail = matches!(Cause::of(view, s), Some(Cause::Errors(_)));
+            let users_fail = matches!(Cause::of(view, s), Some(Cause::Errors(_)))
+                || view.ledger.groups().get(&s.group).is_some_and(|it| it.user_errors.is_some());
             let calm = !users_fail && well.is_some_and(|(since, decided)| since + LONG < decided);
             judge(view, cluster, s, |rule| calm || always_binds(rule, &s.group))?;
         }

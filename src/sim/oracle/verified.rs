@@ -16,6 +16,7 @@ use biplane_model::{Endpoint, Epoch, GatewayName, GroupName, Route, SwitchoverId
 use super::{Book, Committed, Finding, Oracle};
 use crate::gateway::Gateway;
 use crate::queue::{Micros, SECOND};
+use crate::troubles::Trouble;
 
 /// When nodes and gateways first followed each epoch.
 #[derive(Clone, Debug, Default)]
@@ -67,7 +68,10 @@ impl Verified {
                 s.id
             ));
         }
-        if book.heard_since.is_some_and(|since| since + GATEWAY_KNOWN_WITHIN < written)
+        // A fencing device may have ended a gateway, which no action announces.
+        let lately = written.saturating_sub(GATEWAY_KNOWN_WITHIN);
+        if !book.troubles.any_since(lately, |it| it == Trouble::GatewayDown)
+            && book.heard_since.is_some_and(|since| since + GATEWAY_KNOWN_WITHIN < written)
             && !self.is_followed(&s.group, epoch, written)
         {
             return Err(format!("{} is done, and no gateway followed epoch {epoch}", s.id));

@@ -26,6 +26,8 @@ use crate::troubles::Trouble;
 const SETTLED_AFTER: Micros = 4 * SECOND;
 /// The time for which a plane may still count as failing after its users' errors have ended.
 const ERRORS_KEPT: Micros = 20 * SECOND;
+/// The time until the checks of paths have seen the end of a fault.
+const REPAIR_NOTICED: Micros = 12 * SECOND;
 /// The time for which the hosts of a destroyed site stay down.
 const DESTROYED_FOR: Micros = 600 * SECOND;
 
@@ -235,7 +237,14 @@ impl World {
         let Some(claim) = self.claim.take_if(|it| it.promise == Promise::Answer(id)) else {
             return false;
         };
+        let since = self.env.now.saturating_sub(REPAIR_NOTICED);
+        let is_repaired = self.troubles().ended_since(since).next().is_some();
         let promise = match response {
+            Response::Plan(plan) if !plan.obstacles.is_empty() && is_repaired => {
+                self.claim = Some(claim);
+                self.abandon_claim("not tried: the obstacle may be a fault that has just ended");
+                return true;
+            }
             Response::Plan(plan) if !plan.obstacles.is_empty() => Promise::NoSwitchover,
             Response::Plan(plan) if plan.warnings.is_empty() => Promise::Switchover,
             _ => {

@@ -4,6 +4,7 @@ use std::time::SystemTime;
 
 use biplane_model::{DrillId, InjectedFault, WallTime};
 
+use super::served::{response_of_controller, served};
 use super::*;
 
 const MINUTE_MS: u64 = 60_000;
@@ -100,4 +101,13 @@ async fn delay_counts_as_response_time_and_ends_with_its_drill() {
         site.world.inject(None).await;
     };
     assert_eq!(tokio::join!(client.post(), withdraw).0, "200 east");
+}
+
+#[tokio::test]
+async fn delayed_request_counts_for_what_users_get() {
+    let site = Site::start().await;
+    site.world.gateway().learn(&response_of_controller());
+    site.world.inject(Some(&InjectedFault { delay_ms: Some(10), ..errors(7, 0) })).await;
+    assert_eq!(site.world.client().await.post().await, "200 east");
+    until(|| served(&site).totals.users.requests == 1).await;
 }

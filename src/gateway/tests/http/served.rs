@@ -6,7 +6,7 @@ use biplane_model::MemberName;
 
 use super::*;
 
-fn response_of_controller() -> CarrierChecks {
+pub(super) fn response_of_controller() -> CarrierChecks {
     CarrierChecks {
         controller: name(MemberName::new("a")),
         config: 1,
@@ -25,7 +25,7 @@ async fn watched() -> Site {
     site
 }
 
-fn served(site: &Site) -> ServedReport {
+pub(super) fn served(site: &Site) -> ServedReport {
     site.world.gateway().report().served.remove("shop").unwrap_or_default()
 }
 

@@ -243,7 +243,9 @@ impl AlarmSources<'_> {
             let voter = config.members.contains_key(id);
 
             let state = self.cx.ledger.observers().get(id);
-            if self.soft.peers.apart().contains(id) {
+            if self.soft.peers.apart().contains(id)
+                && !self.soft.peers.has_fallen_silent(self.cx, *id)
+            {
                 let text = reasons::controller_apart(&name);
                 all.add(AlarmKind::MemberApart, name, text);
             } else if state.is_some_and(|state| state.lost)

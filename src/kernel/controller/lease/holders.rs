@@ -83,10 +83,10 @@ impl Holders {
     /// controller, so this counts as contact.
     pub(crate) fn note_new_holders(&mut self, cx: &Context, group: &GroupName) {
         let Some(lease) = cx.ledger.last_tenure(group) else { return };
-        let unmet = |holder: &&RegisteredHolder| !self.contacts.0.contains_key(&holder.holder);
-        let new: Vec<Holder> =
-            lease.seats().keys().filter(unmet).map(|holder| holder.holder.clone()).collect();
-        self.on_holders(cx, new);
+        let new = lease.seats().iter().filter(|(it, known)| {
+            known.at == cx.ledger.index() && !self.contacts.0.contains_key(&it.holder)
+        });
+        self.on_holders(cx, new.map(|(it, _)| it.holder.clone()).collect());
     }
 
     pub(crate) fn on_holders(&mut self, cx: &Context, holders: Vec<Holder>) {
@@ -204,6 +204,16 @@ mod tests {
         let answers = answer_renewals(&f.cx.ledger, &[own.clone(), unknown, own]);
         let granted = answers.iter().map(|it| matches!(it, RenewalReply::Granted(_)));
         assert!(granted.eq([true, false, true]), "{answers:?}");
+    }
+
+    #[test]
+    fn registration_is_no_sign_of_life_of_other_holders() {
+        let mut f = Fixture::new(exclusive());
+        f.register_agent("silent", "west");
+        f.register_agent("new", "east");
+        let mut restarted = Holders::default();
+        restarted.note_new_holders(&f.cx, &shop());
+        assert!(restarted.contacts.0.keys().map(|it| it.name.as_str()).eq(["new"]));
     }
 
     #[test]

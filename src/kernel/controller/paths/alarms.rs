@@ -44,9 +44,16 @@ impl PathAlarms {
             let Some(active) = ledger.routes().get(group).map(|route| &route.plane) else {
                 continue;
             };
-            let why = inspector.faults(group);
+            let standby = inspector.survey.config.other_plane(active);
+            let mut why = inspector.faults(group);
+            // The ledger knows nothing of paths, so this reason holds the return of a split.
+            if ledger.has_split(group)
+                && !ledger.is_split(group)
+                && standby.is_some_and(|it| !inspector.survey.broken_paths(group, it).is_empty())
+            {
+                why.insert(why.len().min(1), reasons::split_needs_paths());
+            }
             if !why.is_empty() {
-                let standby = inspector.survey.config.other_plane(active);
                 self.not_ready
                     .insert(group.clone(), reasons::group_not_ready(group, &standby, &why));
             }

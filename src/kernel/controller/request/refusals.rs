@@ -1,6 +1,6 @@
 //! Turns the ledger's refusals into messages for operators, with advice on what to do next.
 
-use biplane_model::{Field, GroupName, RuleName, SwitchoverId, nearest};
+use biplane_model::{Field, GroupName, ReasonKind, RuleName, SwitchoverId, nearest};
 
 use crate::controller::{Refusal, RefusalKind};
 use crate::ledger::{Ledger, RefusalReason};
@@ -100,6 +100,7 @@ fn classify(reason: &RefusalReason) -> (RefusalKind, &'static str) {
 }
 
 fn advice_on_holds(holds: &[Hold]) -> &'static str {
+    let is_unmeasured = |hold: &Hold| matches!(hold, Hold::TargetLacksData(why) if why.is_kind(ReasonKind::LagUnmeasured));
     if holds.iter().any(|hold| matches!(hold, Hold::Follows(_))) {
         "switch the group that it follows: both then move"
     } else if holds.iter().any(|hold| matches!(hold, Hold::FollowerNotUp(_))) {
@@ -110,6 +111,9 @@ fn advice_on_holds(holds: &[Hold]) -> &'static str {
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetDrained(_))) {
         "allow the plane as a target again with `biplane include PLANE`; `biplane status` shows who excluded it. To \
              switch anyway: --forced --to PLANE"
+    } else if holds.iter().any(is_unmeasured) {
+        "repair the group's `replication` program. To switch without knowing how many writes are lost: \
+         --forced --to PLANE --accept-loss any"
     } else if holds.iter().any(|hold| matches!(hold, Hold::TargetLacksData(_))) {
         "wait until the standby has caught up; `biplane status` shows it. To switch anyway and lose the missing \
          writes: --forced --to PLANE --accept-loss any"

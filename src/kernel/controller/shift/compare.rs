@@ -231,7 +231,9 @@ impl Shifting {
             || mutants::active(Mutant::M86TooFewAreFit);
         let poor = too_many_failures(shift, &to);
         let worse = if shift.to_split { much_worse } else { worse };
-        let (found, why) = if until > now {
+        // Two dead planes compare as equal, which is no reason to move more users.
+        let is_down = cx.ledger.reported(&shift.group, &shift.to).down > 0;
+        let (found, why) = if until > now || is_down {
             (StepComparisonResult::Worse, worse(&home, &to, windows, ComparisonStage::Early)?)
         } else if enough && let Some(why) = worse(&home, &to, windows, ComparisonStage::Last) {
             (StepComparisonResult::Worse, why)

@@ -98,6 +98,7 @@ impl HolderLiveness<'_> {
             }
         }
         warnings.extend(missing_standby_agent(lease, group, to));
+        warnings.extend(missing_active_agent(ledger, lease, group));
         let cannot_confirm = lease.seats().iter().find(|(it, known)| {
             let is_gone = known.standing != (RegistrationState::Live {})
                 || (known.gateway && self.silence(lease, it).is_some());
@@ -165,6 +166,9 @@ impl HolderLiveness<'_> {
             {
                 all.insert(format!("{group} on {to}"), (group.clone(), text));
             }
+            if let Some(text) = missing_active_agent(ledger, lease, group) {
+                all.insert(format!("service of {group}"), (group.clone(), text));
+            }
         }
         for (host, here) in ledger.unreturned() {
             for (name, left) in here {
@@ -195,6 +199,14 @@ fn describe(
         }
         _ => trouble.words(group, &holder.plane, (name, host)),
     }
+}
+
+/// Returns a warning if only the plane without users has agents. A fence ends the registrations of its
+/// plane, so an agent that is lost during a rollback leaves no silent registration behind.
+fn missing_active_agent(ledger: &Ledger, lease: &GroupLease, group: &GroupName) -> Option<Reason> {
+    let (plane, _) = lease.active().filter(|(plane, _)| ledger.is_active(group, plane))?;
+    missing_standby_agent(lease, group, plane)?;
+    Some(reasons::active_plane_without_agent(group, plane))
 }
 
 fn is_agent(known: &Registration) -> bool {

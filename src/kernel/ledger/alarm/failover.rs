@@ -17,6 +17,7 @@ use biplane_model::{
 use super::apply::{clear_alarm, needs_each_alarm, raise_alarm};
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
+use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::errors::left_for_user_errors;
 use crate::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
@@ -144,10 +145,14 @@ fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<Reason> {
             }
         }
     }
+    let observers = config.all_observers().count();
+    if ledger.ruleset() >= ATTEMPTS_SINCE {
+        // A service that only a minority has voted on did not decide the failover.
+        down.retain(|_, votes| 2 * *votes > observers);
+    }
     let least = down.values().min()?;
     let services: Vec<&ServiceName> = down.keys().copied().collect();
     let count = services.len();
-    let observers = config.all_observers().count();
     let services = first_few(&services);
     let from = &switchover.from;
     let checks = FailedCheck::brief(&switchover.impact.failed_checks);

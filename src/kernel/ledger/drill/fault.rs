@@ -167,6 +167,11 @@ fn real_trouble(ledger: &Ledger, drill: &Drill) -> Option<Reason> {
         let sum = reported(ledger, drill, plane).filter(PlaneSum::fails)?;
         Some(reasons::drill_home_down(plane, &sum.reason()))
     });
+    // Once a shift has begun, the failures may be those of its target, which the shift judges.
+    let only_delays =
+        drill.fault.as_ref().is_some_and(|it| it.delay_ms.is_some() && it.shift.is_none());
+    let failing = ledger.failing(&drill.group).filter(|_| only_delays);
+    let down = down.or_else(|| Some(reasons::drill_home_down(&drill.home, &failing?.1.reason())));
     let excluded = ledger.drained().contains_key(&drill.to);
     down.or_else(|| excluded.then(|| reasons::fault_target_excluded(&drill.to)))
 }

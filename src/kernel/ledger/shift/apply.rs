@@ -165,6 +165,13 @@ pub(crate) fn shift_compared(
     if found == StepComparisonResult::Fit && shift.until.is_some_and(|until| until > ledger.time) {
         return;
     }
+    // A step changes the route, which would void a switchover in its precheck.
+    if found != StepComparisonResult::Worse
+        && ledger.in_flight(&shift.group)
+        && ledger.ruleset() >= ATTEMPTS_SINCE
+    {
+        return;
+    }
     let errors = ledger.too_many_errors(&shift, &compared);
     ledger.shifts.change(id, |shift| {
         if let Some(rung) = shift.rungs.last_mut() {

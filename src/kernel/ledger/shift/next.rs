@@ -35,9 +35,12 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<NextShiftS
     };
     let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
     let last = last.filter(|last| last.id.index >= shift.id.index);
-    // A paused switchover holds the shift where it is, unless the target fails.
-    let is_held = last
-        .is_some_and(|it| it.state.is_waiting() && ledger.ruleset() >= ATTEMPTS_SINCE)
+    // A switchover that is paused or awaits a waking holds the shift, unless the target fails.
+    let waits = |it: &Switchover| {
+        it.state.is_waiting()
+            || (it.state == switchover::State::Prechecking && ledger.is_waking(&it.group, &it.to))
+    };
+    let is_held = last.is_some_and(|it| waits(it) && ledger.ruleset() >= ATTEMPTS_SINCE)
         && !mutants::active(Mutant::M149PauseHoldsShift);
     if let Some(last) = last.filter(|_| !is_held) {
         return next_of_switched(ledger, shift, last);

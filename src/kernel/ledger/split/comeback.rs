@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_model::{
-    Field, GroupName, Incarnation, LedgerTime, MemberId, PlaneName, Reason, SwitchoverId, Verdict,
-    whole_ms,
+    Field, GroupName, Incarnation, LedgerTime, MemberId, PlaneName, Reason, ReasonKind,
+    SwitchoverId, Verdict, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::shift::apply::begin_shift;
+use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Evidence, RequestKey, ShiftCommand, limits};
+use crate::ledger::{AlarmKind, Evidence, RequestKey, ShiftCommand, limits};
 use crate::policy::{Hold, Mode, holds_in_outage};
 use crate::shift::{self, Shift};
 
@@ -190,7 +191,7 @@ fn begin_return(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) -> Op
 }
 
 impl Ledger {
-    fn has_split(&self, group: &GroupName) -> bool {
+    pub(crate) fn has_split(&self, group: &GroupName) -> bool {
         self.settings.group(group).is_some_and(|settings| !settings.split.is_empty())
     }
 
@@ -223,7 +224,18 @@ impl Ledger {
         let held = holds_in_outage(facts).into_iter().find(lasts);
         let held = held.or_else(|| (mode == Mode::Observe).then_some(Hold::Observed));
         let obstacles = self.against_shift(group, &shift::limits::STEPS);
-        obstacles.into_iter().next().or_else(|| Some(held?.reason()))
+        obstacles
+            .into_iter()
+            .next()
+            .or_else(|| Some(held?.reason()))
+            .or_else(|| self.broken_path(group))
+    }
+
+    /// Returns the alarm which says that users cannot reach the plane without users.
+    fn broken_path(&self, group: &GroupName) -> Option<Reason> {
+        let text = &self.alarms_kept().about(AlarmKind::NotReady, group.as_str())?.condition.text;
+        (self.ruleset() >= ATTEMPTS_SINCE && text.mentions(ReasonKind::SplitNeedsPaths))
+            .then(|| text.clone())
     }
 
     /// Returns what the group's split waits for, if it returns by itself.

@@ -200,7 +200,7 @@ fn holds_against(
         holds.push(Hold::InFlight);
     }
     holds.extend(ledger.against_fence(group, to, accepted).map(Hold::TargetLacksData));
-    if kind == Kind::Planned && accepted != Some(AcceptedLoss::Any) {
+    if kind == Kind::Planned {
         holds.extend(unmeasured_lag(ledger, group).map(Hold::TargetLacksData));
     }
     let excluded = ledger.drained().get(to);

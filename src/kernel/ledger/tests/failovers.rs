@@ -57,6 +57,18 @@ fn notices(book: &TestLedger) -> Vec<(&'static str, String)> {
 }
 
 #[test]
+fn failover_notice_leaves_out_service_with_minority_of_votes() {
+    let mut book = book_with_groups(crate::ledger::RULESET, 0);
+    let round = book.ask("shop");
+    let votes = [(1, "web=du stats=du"), (2, "web=du")];
+    let votes = votes.map(|(observer, output)| book.ballot(round, observer, output));
+    book.log(votes.to_vec());
+    book.decide(round, "shop", "west");
+    let begun = "shop fails over from east to west: web is down on east (2 of 3 observers)";
+    assert_eq!(notices(&book), [("raised", begun.to_owned())]);
+}
+
+#[test]
 fn failover_is_notified_at_start_and_end() {
     let mut book = book_with_groups(WATCHED_SINCE, 0);
     let round = book.ask("shop");

@@ -3,6 +3,9 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
+    active_plane_without_agent(group, plane) =
+        "no agent of {group} is registered on {plane}, which has its users and its lease, so the service is \
+         probably down. Start the agent; if it is running, its log says why it cannot register";
     agent_check_failing(name, host, group) =
         "the check of agent {name} on {host} fails, but {group} keeps running: see what is wrong with {group} there";
     agent_silent(name, host, group, plane) =
@@ -12,8 +15,8 @@ catalogue! {
         "agent {name} on {host} never confirmed that it had stopped {group}[ and {more} more], and another plane is \
          active now: make sure that nothing of it runs there, or start that agent, which stops it; if the host is gone \
          for good, `biplane holder remove {name}`"
-        => "agent {name} on {host} never confirmed that it had stopped {group}[ and {more} more], and another plane is \
-            active now: make sure that nothing of it runs there, or start that agent, which stops it; if the host is gone \
+        => "agent {name} on {host} never confirmed that it had stopped {group}[ and {more} more], and has lost \
+            its lease: make sure that nothing of it runs there, or start that agent, which stops it; if the host is gone \
             for good, `biplane agent remove {name}`";
     agent_stopped_service(name, host, group) =
         "agent {name} on {host} has stopped {group}, because its check failed. Repair the service and restart the agent, \

@@ -38,7 +38,7 @@ impl Change<'_> {
     }
 
     fn is_excluded(self, plane: &PlaneName) -> bool {
-        self.always(|it| it.drained().contains_key(plane))
+        !self.has_drain && self.always(|it| it.drained().contains_key(plane))
     }
 
     fn is_healthy(self, plane: &PlaneName) -> bool {
@@ -116,10 +116,10 @@ impl Change<'_> {
         let takes = |step| time_of(was, step).is_none() && time_of(last, step).is_some();
         let awaits_agent = |ledger: &Ledger| {
             let seats = ledger.tenure(group).into_iter().flat_map(|it| it.seats());
-            let mut agents = seats.filter(|(holder, it)| {
-                holder.plane == *to && !it.gateway && it.standing == RegistrationState::Live {}
-            });
-            agents.clone().next().is_some() && agents.all(|(_, it)| it.acts != last.epoch)
+            // An agent may start the service, and then lose its registration to a twin.
+            let mut agents = seats.filter(|(holder, it)| holder.plane == *to && !it.gateway);
+            agents.clone().any(|(_, it)| it.standing == RegistrationState::Live {})
+                && agents.all(|(_, it)| it.acts != last.epoch)
         };
         let is_too_far_behind = |ledger: &Ledger| {
             let lag = ledger.groups().get(group).and_then(|it| it.lag.as_ref());
@@ -160,7 +160,7 @@ impl Change<'_> {
         let is_return = was.is_none() && shift.by == SPLIT;
         let is_spent = |ledger: &Ledger| {
             let facts = ledger.facts(group, Evidence::Reports);
-            facts.is_some_and(|it| it.budget_left_ms() > 0)
+            facts.is_some_and(|it| it.mode() == Mode::Auto && it.budget_left_ms() > 0)
         };
         let is_in_drill = |it: &Ledger| it.drills().live.contains_key(group);
         let what = first_broken([
@@ -233,7 +233,10 @@ impl Change<'_> {
         let is_there = self.has_users(before, &new.plane) && self.has_users(now, &new.plane);
         let what = first_broken([
             (is_there && !is_listed, "leaves out the group, which has users there"),
-            (new.drill.is_none() && !now.drained().contains_key(&new.plane), "excludes nothing"),
+            (
+                new.drill.is_none() && !self.has_drain && !now.drained().contains_key(&new.plane),
+                "excludes nothing",
+            ),
         ])?;
         Some(format!("{} of {} for {group} {what}", new.id, new.plane))
     }

@@ -46,7 +46,7 @@ pub(super) fn of_cluster(review: &Review<'_>, troubles: &Troubles, duties: &mut 
     };
     let has = |kind| open(ledger).any(|it| it.kind == kind || it.kind == SiteLost);
     let is_asking = ledger.asks().values().any(|it| it.state == AskState::Open {});
-    if is_controller_down(troubles) && !has(MemberLost) && !has(AlarmKind::MemberApart) {
+    if is_controller_down(troubles) && !has(MemberLost) {
         owe(5, "a controller is down without an alarm".to_owned());
     }
     if troubles.has(Trouble::GatewayDown)
@@ -218,7 +218,7 @@ impl Subject<'_> {
             && may_run
             && (0..2).any(|plane| troubles.has(Trouble::NoAgent(plane)))
         {
-            owe(&[Agent, Database], seconds(25), "one plane has no agent");
+            owe(&[Agent], seconds(25), "one plane has no agent");
         }
         if name.as_str() != GROUP || !self.is_healthy(active) || !may_run {
             return;

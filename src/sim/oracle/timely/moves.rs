@@ -11,11 +11,15 @@ use super::{Duties, Subject};
 use crate::action::Outsider;
 use crate::cluster::{PLANES, plane};
 use crate::oracle::review::{is_for_errors, is_move, time_of};
+use crate::queue::{Micros, SECOND};
 use crate::troubles::Trouble;
 use crate::workload::{ALL, GROUP};
 
 /// The time for gateways to prove that a plane fails a third of its users, and for the decision.
 const ERRORS_PROVEN: Duration = Duration::from_secs(30);
+
+/// The time for which an experiment remembers that the other plane has failed its samples.
+const SAMPLES_KEPT: Micros = 40 * SECOND;
 
 /// The least time after a failed waking until the next one.
 const WAKE_AGAIN: Duration = Duration::from_secs(30);
@@ -132,6 +136,9 @@ impl Subject<'_> {
         let is_old = |it: &Switchover| it.guards.as_ref().is_none_or(|it| it.ruleset < 8);
         let cools_down =
             cools_down || self.switchovers().any(|it| is_old(it) && is_recent(it, policy.dwell));
+        // A restore begins one too.
+        let restored = self.state.changed_at.filter(|_| self.ledger.generation() > 1);
+        let cools_down = cools_down || restored.is_some_and(|at| self.now < at + policy.dwell);
         let is_spent = policy.budget.is_some_and(|budget| {
             let counts = |it: &&Switchover| {
                 is_failover(it) && it.drill.is_none() && is_recent(it, budget.window)
@@ -262,7 +269,10 @@ impl Subject<'_> {
             && self.state.ask.is_none()
             && self.route.share == 0
             && !self.ledger.drills().live.contains_key(self.name)
-            && !self.troubles.any(|it| it != Trouble::Users(self.active));
+            && !self.troubles.any(|it| it != Trouble::Users(self.active))
+            && !self.troubles.any_since(self.review.at.saturating_sub(SAMPLES_KEPT), |it| {
+                it.plane() == Some(1 - self.active)
+            });
         if self.settings.policy.max_errors.is_some_and(|it| it <= 10)
             && here.failing_safe >= ALL / 3
             && there.failing == 0

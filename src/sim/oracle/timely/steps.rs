@@ -69,7 +69,7 @@ impl Subject<'_> {
         } else if is_away
             && drill.missed == 0
             && self.is_open(home)
-            && (!is_frozen || self.settings.two_persons)
+            && (!is_frozen || (self.settings.two_persons && self.is_healthy(to)))
         {
             let is_blocked = self.troubles.has(Trouble::GatewayPath(to, PathState::Blocked));
             if self.is_dead(to) {

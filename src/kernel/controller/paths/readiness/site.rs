@@ -9,6 +9,8 @@ use super::super::finding::{Finding, ReadinessTopic};
 use super::super::sites::{Job, Placement};
 use super::super::survey::Target;
 use super::{Inspector, Subject};
+use crate::health::Verdict;
+use crate::ledger::Evidence;
 use crate::policy::Demand;
 use crate::zone::NameServer;
 
@@ -32,6 +34,7 @@ impl Inspector<'_> {
             findings.extend(self.receivers_at_site(group));
             findings.extend(self.leases_kept_at_site(group));
             findings.extend(self.room_after_site(group));
+            findings.extend(self.shared_only_at_site(group));
         }
         let Some(target) = survey.target(group.name, group.standby) else { return };
         for route in &target.wiring.routes {
@@ -49,6 +52,25 @@ impl Inspector<'_> {
             group.active_site
         );
         Some(Finding::note(ReadinessTopic::Agents, text))
+    }
+
+    /// Names a shared dependency that is down on the standby plane only. Without the active site it
+    /// would be down on both, which holds the failover.
+    fn shared_only_at_site(&self, group: Subject<'_>) -> Option<Finding> {
+        let is_down = |service, plane| {
+            self.survey.ledger.verdict(service, plane, Evidence::Reports) == Verdict::Down
+        };
+        let (mut shared, standby) = (group.settings.shared.iter(), group.standby_index);
+        let service = shared.find(|it| is_down(it, standby) && !is_down(it, 1 - standby))?;
+        let text = format!(
+            "the shared dependency `{service}` is down on {}, so no failover would follow the loss of site {}",
+            group.standby, group.active_site
+        );
+        let advice = "repair it on PLANE; `biplane status` shows its checks";
+        // A standby that is down or asleep as a whole has a finding of its own.
+        self.survey
+            .is_healthy(group.name, group.standby)
+            .then(|| Finding::no(ReadinessTopic::Standby, text.into(), advice))
     }
 
     /// Names a rule that has room for the group alone, but not for all groups of its plane.
