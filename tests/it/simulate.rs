@@ -47,7 +47,9 @@ fn search_by_feedback_writes_a_scenario_that_fails_only_with_the_planted_fault()
     assert_eq!(found.status.code(), Some(1), "{found:?}");
     let output: serde_json::Value = serde_json::from_slice(&found.stdout).unwrap();
     let file = output["violations"][0]["file"].as_str().unwrap();
-    assert_eq!(run(&[file, "--mutant", "M35"]).status.code(), Some(1));
+    let replay = run(&[file, "--mutant", "M35"]);
+    assert_eq!(replay.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&replay.stdout).contains("--mutant M35"), "{replay:?}");
     assert_eq!(run(&[file]).status.code(), Some(0));
 }
 

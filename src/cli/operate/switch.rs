@@ -6,7 +6,7 @@ use std::time::Duration;
 use biplane_api::client::{ApiError, ApiResponse};
 use biplane_api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
 use biplane_kernel::controller::{GroupStatus, OnLoss, Plan, SwitchKind, SwitchoverRecord};
-use biplane_kernel::switchover::{AcceptedLoss, State, Step};
+use biplane_kernel::switchover::{AcceptedLoss, Hook, State, Step};
 use biplane_model::bits::hex;
 use biplane_model::{
     Epoch, GroupName, PlaneName, ReasonKind, RuleName, TeamName, VerificationResult,
@@ -488,8 +488,12 @@ fn advice_after_failure(record: &SwitchoverRecord) -> String {
     // A stuck switchover that waits for data has advice of its own in its outcome.
     let lacks_data = [HoldTargetLacksData, CatchUpTimedOut, DatabaseCatchUpTimedOut];
     if lacks_data.into_iter().any(|it| outcome.is_kind(it) || (!is_stuck && outcome.mentions(it))) {
+        let when = match record.handover.hooks.iter().find(|it| it.hook == Hook::Replication) {
+            Some(note) if note.lag_ms.is_none() => "the hook `replication` works".to_owned(),
+            _ => format!("{to} has caught up"),
+        };
         advice.push(format!(
-            "switch again when {to} has caught up, or accept the data loss: {forced} --accept-loss TIME (or any)"
+            "switch again when {when}, or accept the data loss: {forced} --accept-loss TIME (or any)"
         ));
     }
     if is_stuck {

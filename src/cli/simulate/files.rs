@@ -113,7 +113,7 @@ pub(super) fn run(args: &SimulateArgs, traced: &TraceOptions, json: bool) -> Res
         }
         // An unmet expectation is easier to understand next to the actual events.
         let story = if args.story || !report.passed() { report.story.clone() } else { Vec::new() };
-        results.push(scenario_json((name, path), &report, story));
+        results.push(scenario_json((name, path), &report, story, &args.repeat_options()));
     }
     let passed = results.iter().all(|result| result.passed);
     if json {
@@ -166,6 +166,7 @@ fn scenario_json(
     (name, path): (String, &Path),
     report: &Report,
     story: Vec<String>,
+    options: &str,
 ) -> ScenarioJson {
     let violation = report.violation.as_ref();
     let shown = |v: &Violation| {
@@ -175,7 +176,7 @@ fn scenario_json(
     };
     let file = shell_word(&path.display().to_string());
     let found = || {
-        let again = format!("repeat it: biplane simulate {file} --trace");
+        let again = format!("repeat it: biplane simulate {file}{options} --trace");
         vec![format!("found by: {}", build()), again]
     };
     ScenarioJson {

@@ -217,6 +217,15 @@ mod tests {
     }
 
     #[test]
+    fn silent_standby_agent_is_not_said_to_run_the_service() {
+        let mut f = Fixture::new(exclusive());
+        f.register_agent("standby", "west");
+        f.pass(10 * limits::AGENT_SILENT);
+        let alarms = Holders::default().listener(&f.cx).agents_in_trouble(&f.cx.ledger);
+        assert_eq!(alarms["standby"].1.kind(), Some("standby_agent_silent"));
+    }
+
+    #[test]
     fn only_contacts_of_registered_holders_are_kept() {
         let mut f = Fixture::new(exclusive());
         f.register();

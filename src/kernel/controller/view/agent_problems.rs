@@ -193,7 +193,12 @@ fn describe(
 ) -> Reason {
     let (name, host) = (&holder.holder.name, &known.host);
     let expires = ledger.tenure(group).is_some_and(|lease| !lease.keeps());
+    let active = ledger.tenure(group).and_then(|lease| lease.active());
+    let stands_by = known.acts.is_none() && active.is_some_and(|(plane, _)| *plane != holder.plane);
     match ledger.database(group) {
+        None if stands_by && matches!(trouble, AgentProblem::Silent(_)) => {
+            reasons::standby_agent_silent(name, host, group, &holder.plane)
+        }
         Some((database, _)) if expires && matches!(trouble, AgentProblem::Silent(_)) => {
             reasons::data_agent_unreachable(name, host, &database.name)
         }

@@ -54,7 +54,9 @@ catalogue! {
          until it is at most {max_lag_ms:lag} behind";
     lag_unmeasured(group, why) =
         "the replication lag of {group} is unknown: {why}: a switchover would wait; check the program of its \
-         `replication`";
+         `replication`"
+        => "the replication lag of {group} is unknown: {why}: a failover would wait; check the program of its \
+            `replication`";
     lease_dissolved(group) = "nobody acts for {group} by a lease any more" => "{group} no longer runs under a lease";
     leases_expired() = "the end of every lease was waited for" => "every lease has expired";
     lost_holder_removed(name, by, reason) =
@@ -68,6 +70,9 @@ catalogue! {
     plane_activated(plane, group, epoch, proof, unconfirmed) =
         "{plane} may act for {group} at epoch {epoch}: {proof}[; {unconfirmed}]"
         => "{plane} is active for {group} at epoch {epoch}: {proof}[; {unconfirmed}]";
+    standby_agent_silent(name, host, group, plane) =
+        "agent {name} on {host} has stopped reporting, so it would not start {group} on {plane} after a failover. \
+         Restart the agent; if it is running, its log says why its reports are rejected";
     standby_agents_silent(group, to) =
         "all agents of {group} on {to} have stopped reporting, so the service would not start there. Restart `biplane agent` \
          on its hosts; if it is running, read its log";

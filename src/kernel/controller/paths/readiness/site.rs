@@ -66,7 +66,7 @@ impl Inspector<'_> {
             "the shared dependency `{service}` is down on {}, so no failover would follow the loss of site {}",
             group.standby, group.active_site
         );
-        let advice = "repair it on PLANE; `biplane status` shows its checks";
+        let advice = "repair it on PLANE, or correct its checks in the cluster file";
         // A standby that is down or asleep as a whole has a finding of its own.
         self.survey
             .is_healthy(group.name, group.standby)
