@@ -58,7 +58,7 @@ fn notices(book: &TestLedger) -> Vec<(&'static str, String)> {
 
 #[test]
 fn failover_notice_leaves_out_service_with_minority_of_votes() {
-    let mut book = book_with_groups(crate::ledger::RULESET, 0);
+    let mut book = book_with_groups(RULESET, 0);
     let round = book.ask("shop");
     let votes = [(1, "web=du stats=du"), (2, "web=du")];
     let votes = votes.map(|(observer, output)| book.ballot(round, observer, output));
