@@ -86,7 +86,7 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<NextShiftS
     })
 }
 
-/// Returns the next step of a shift that has moved nobody yet, because its target had to be woken.
+/// Returns the next step of a shift that has moved no users yet, because its target had to be woken.
 fn next_of_waking(ledger: &Ledger, shift: &Shift, target: &PlaneSum) -> Option<NextShiftStep> {
     let Shift { group, to, .. } = shift;
     if ledger.drained().contains_key(to) {

@@ -45,7 +45,7 @@ pub struct SplitReturn {
 /// A key type that grants write access to the field of `GroupState` that this module owns.
 pub(crate) struct SplitKey(());
 
-/// What a pending split waits for.
+/// The condition that a pending split waits for.
 pub(crate) enum SplitWait {
     /// Both planes must be healthy for this long.
     Health(Duration),
