@@ -3,7 +3,9 @@
 //! digit).
 
 use std::borrow::Borrow;
+use std::cmp::Ordering;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -28,20 +30,71 @@ fn is_name(text: &str) -> bool {
         && bytes.last() != Some(&b'-')
 }
 
+/// The text of a name, in the order of `str`. The state is ordered maps of names, so a large failover
+/// compares millions of them. Most comparisons end at `key`.
+#[derive(Clone, PartialEq, Eq)]
+struct Text {
+    /// The first [`KEY_CHARS`] characters, as the digits of a number.
+    key: u64,
+    text: SmolStr,
+}
+
+/// The base of a key: the 37 characters of names, and zero for the end of the name.
+const KEY_BASE: u64 = 38;
+/// Number of digits in that base that fit into a key.
+const KEY_CHARS: usize = 12;
+
+impl Text {
+    fn new(name: &str) -> Self {
+        let digit = |at| match name.as_bytes().get(at) {
+            None => 0,
+            Some(digit @ b'0'..=b'9') => digit - b'0' + 2,
+            Some(letter @ b'a'..=b'z') => letter - b'a' + 12,
+            Some(_) => 1,
+        };
+        let key = (0..KEY_CHARS).fold(0, |key, at| key * KEY_BASE + u64::from(digit(at)));
+        Self { key, text: SmolStr::new(name) }
+    }
+}
+
+impl Ord for Text {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        match self.key.cmp(&other.key) {
+            Ordering::Equal if !self.key.is_multiple_of(KEY_BASE) => self.text.cmp(&other.text),
+            decided => decided,
+        }
+    }
+}
+
+impl PartialOrd for Text {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+/// `Borrow<str>` requires the hash of the text.
+impl Hash for Text {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
+    }
+}
+
 macro_rules! names {
     ($($(#[$doc:meta])* $name:ident)*) => {$(
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub struct $name(SmolStr);
+        pub struct $name(Text);
 
         impl $name {
             /// Validates `text` as a name.
             pub fn new(text: &str) -> Result<Self, NameError> {
-                if is_name(text) { Ok(Self(SmolStr::new(text))) } else { Err(NameError(text.to_owned())) }
+                if is_name(text) { Ok(Self(Text::new(text))) } else { Err(NameError(text.to_owned())) }
             }
 
             pub fn as_str(&self) -> &str {
-                &self.0
+                &self.0.text
             }
         }
 
@@ -55,7 +108,7 @@ macro_rules! names {
 
         impl From<$name> for String {
             fn from(name: $name) -> Self {
-                name.0.as_str().to_owned()
+                name.as_str().to_owned()
             }
         }
 
@@ -72,7 +125,7 @@ macro_rules! names {
 
         impl Serialize for $name {
             fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-                to.serialize_str(&self.0)
+                to.serialize_str(&self.0.text)
             }
         }
 
@@ -84,19 +137,19 @@ macro_rules! names {
 
         impl Borrow<str> for $name {
             fn borrow(&self) -> &str {
-                &self.0
+                &self.0.text
             }
         }
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.pad(&self.0)
+                f.pad(&self.0.text)
             }
         }
 
         impl fmt::Debug for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&self.0)
+                f.write_str(&self.0.text)
             }
         }
     )*};
@@ -152,6 +205,19 @@ mod tests {
         }
         for bad in ["", "-a", "a-", "A", "a_b", "a.b", "ä", &"a".repeat(64)] {
             assert!(GroupName::new(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn names_have_the_order_of_their_texts() {
+        let starts = [0, KEY_CHARS - 3, KEY_CHARS - 2, KEY_CHARS - 1, KEY_CHARS, 30];
+        let ends = ["0", "9", "a", "z", "a-0", "a0", "a00", "a9", "aa", "az", "z-z", "zz", "zzz"];
+        let texts = starts.iter().flat_map(|length| ends.map(|end| "z".repeat(*length) + end));
+        let names: Vec<GroupName> = texts.map(|text| GroupName::new(&text).unwrap()).collect();
+        for one in &names {
+            for other in &names {
+                assert_eq!(one.cmp(other), one.as_str().cmp(other.as_str()), "{one} {other}");
+            }
         }
     }
 }
