@@ -107,12 +107,12 @@ pub fn answer(
 ) -> Verdict {
     out.clear();
     match super::direct::answer(published, now, query, asker, out) {
-        Some(()) => Verdict::Answered(OptRcode::NOERROR),
+        Some(rcode) => Verdict::Answered(rcode.into()),
         None => answer_any(published, now, query, asker, out),
     }
 }
 
-/// Like `answer`, without the fast path for address queries.
+/// Like `answer`, without the fast path.
 pub(super) fn answer_any(
     published: &Published,
     now: Instant,
