@@ -75,7 +75,8 @@ pub use nearest::nearest;
 pub use network::Network;
 pub use person::PersonId;
 pub use probe::{
-    Endpoint, MetricSample, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
+    Endpoint, MetricSample, ProbeConnection, ProbeFault, ProbeId, ProbeOrder, ProbeResult,
+    ProbeTarget, ProbeTimings,
 };
 pub use probe_kind::{
     DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,

@@ -94,6 +94,28 @@ pub struct ProbeOrder {
     /// An id that the result echoes.
     pub id: ProbeId,
     pub target: std::sync::Arc<ProbeTarget>,
+    #[serde(default)]
+    pub connection: ProbeConnection,
+}
+
+impl ProbeOrder {
+    /// Returns the order for a probe with a connection of its own.
+    pub const fn new(id: ProbeId, target: std::sync::Arc<ProbeTarget>) -> Self {
+        Self { id, target, connection: ProbeConnection::Own }
+    }
+}
+
+/// The connection that an HTTP probe uses.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ProbeConnection {
+    /// A new one, which closes with the probe.
+    #[default]
+    Own,
+    /// A new one, which replaces the one that is kept for this target.
+    Renewed,
+    /// The one that is kept for this target, or else a new one.
+    Kept,
 }
 
 /// The reason a probe failed.

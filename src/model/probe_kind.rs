@@ -183,7 +183,7 @@ pub struct ExecProbe {
 pub enum ProbeKind {
     /// A TCP connection that is opened and closed.
     Tcp,
-    /// One HTTP GET on a fresh connection.
+    /// One HTTP GET.
     Http(HttpProbe),
     /// One TLS handshake and a check of the certificate.
     Tls(TlsProbe),

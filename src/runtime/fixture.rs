@@ -118,6 +118,7 @@ pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
         fall: 2,
         rise: 2,
         slow: None,
+        keep_alive: false,
     };
     let checks = [(name(CheckName::new("tcp")), check)].into();
     let group = shop(east.clone());

@@ -323,6 +323,7 @@ fn check(shape: &Shape, place: usize, port: u16, kind: ProbeKind) -> Check {
         fall: shape.fall_rise.0,
         rise: shape.fall_rise.1,
         slow: None,
+        keep_alive: false,
     }
 }
 

@@ -445,7 +445,7 @@ mod tests {
             let check =
                 cluster.services.values().nth(service).and_then(|s| s.checks.values().next());
             let target = check.and_then(|check| check.targets.values().next()).expect("it has one");
-            let order = ProbeOrder { id: ProbeId(1), target: Arc::clone(target) };
+            let order = ProbeOrder::new(ProbeId(1), Arc::clone(target));
             let met = planes.target(target).expect("it is known");
             assert_eq!(met, Target::Service { plane: 0, service });
             match planes.meet(0, 0, service, &order, MS) {

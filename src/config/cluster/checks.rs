@@ -155,6 +155,24 @@ fn read_http(section: &Section<'_>) -> Option<HttpProbe> {
     })
 }
 
+/// Reads `keep_alive`, which only an HTTP check has. Only connections in HTTP/1.1 are kept, so such a
+/// check does not offer HTTP/2.
+pub(super) fn read_keep_alive(section: &Section<'_>, probe: Option<&mut ProbeKind>) -> bool {
+    let http = match probe {
+        Some(ProbeKind::Http(http)) => Some(http),
+        Some(_) => return false,
+        None => None,
+    };
+    let keep_alive = section.boolean("keep_alive", false);
+    if let Some(http) = http.filter(|_| keep_alive)
+        && http.http2.replace(false) == Some(true)
+    {
+        let (place, what) = (section.place_of("keep_alive"), "works only with HTTP/1.1".to_owned());
+        section.fault(&place, "keep_alive", what, "remove this key, or `http2`");
+    }
+    keep_alive
+}
+
 fn read_tls(section: &Section<'_>) -> Option<TlsProbe> {
     let host = section.parsed_or_none("host", "the name in the certificate", |text| {
         if text.parse::<IpAddr>().is_ok() { Ok(text.to_owned()) } else { full_name(text) }

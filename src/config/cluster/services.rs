@@ -117,7 +117,8 @@ fn read_check(
     planes: Option<&[PlaneName; 2]>,
     service: Option<&BTreeMap<PlaneName, Endpoint>>,
 ) -> Option<Check> {
-    let probe = checks::read(section);
+    let mut probe = checks::read(section);
+    let keep_alive = checks::read_keep_alive(section, probe.as_mut());
     let own = section.section("endpoints").map(|s| endpoints(s, planes));
     let interval = section.time("interval", &limits::INTERVAL);
     let timeout = section.time("timeout", &limits::TIMEOUT);
@@ -150,7 +151,7 @@ fn read_check(
     let rise = number(rise)?;
     let probe = probe?;
     let targets = targets(at, &probe, timeout);
-    Some(Check { targets, interval, fast_interval, fall, rise, slow })
+    Some(Check { targets, interval, fast_interval, fall, rise, slow, keep_alive })
 }
 
 fn targets(

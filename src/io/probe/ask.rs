@@ -8,17 +8,18 @@ use std::net::SocketAddr;
 use std::pin::pin;
 
 use biplane_model::{
-    HttpProbe, MetricSample, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTarget,
-    ProbeTimings,
+    HttpProbe, MetricSample, Moment, ProbeConnection, ProbeFault, ProbeId, ProbeKind, ProbeOrder,
+    ProbeResult, ProbeTarget, ProbeTimings,
 };
 use biplane_net::names::{self, Names};
 use biplane_net::secret_hosts::SecretHosts;
-use biplane_net::stream::Stream;
+use biplane_net::stream::{Duplex, Stream};
 use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
 
 use super::exec::Programs;
 use super::files::Files;
+use super::kept::{KeptConnection, KeptConnections};
 use super::meters::Meters;
 use super::progress::{Collected, Progress, Stage};
 use super::tls::{Protocol, Tls, Trust};
@@ -33,6 +34,7 @@ pub(super) struct ProbeEnv {
     pub(super) files: Files,
     pub(super) secret_hosts: SecretHosts,
     pub(super) meters: Meters,
+    pub(super) kept: KeptConnections,
 }
 
 /// The condition under which a TCP probe passes.
@@ -61,6 +63,21 @@ pub(super) const fn immediate_result(
 }
 
 impl ProbeEnv {
+    /// Runs a probe of a health check, on the connection that its order names.
+    pub(super) async fn carry_out(&self, order: &ProbeOrder) -> ProbeResult {
+        let mut progress = Progress::new((self.now)());
+        if order.connection != ProbeConnection::Own {
+            let kept = self.kept.take(&order.target);
+            progress.connection = kept.filter(|_| order.connection == ProbeConnection::Kept);
+            progress.keep_alive = true;
+        }
+        let result = self.run(order.id, &order.target, TcpCriterion::Accepted, &mut progress).await;
+        if let Some(connection) = progress.connection.filter(|_| result.outcome.is_ok()) {
+            self.kept.keep(&order.target, connection);
+        }
+        result
+    }
+
     pub(super) async fn probe(
         &self,
         id: ProbeId,
@@ -121,6 +138,16 @@ impl ProbeEnv {
             return Box::pin(self.programs.run(endpoint, probe, target.timeout)).await;
         }
         progress.sent = sent::headers(&self.files, &self.secret_hosts, target).await?;
+        if let Some(connection) = progress.connection.take() {
+            progress.stage = Stage::Target;
+            progress.began = (self.now)();
+            progress.travel.connected(connection.round_trip, 1);
+            match ask_and_keep(connection, target, progress).await {
+                // The request may have crossed the server's close of an idle connection.
+                Err(ProbeFault::Broken(_)) if progress.timings.first_byte.is_zero() => {}
+                outcome => return outcome,
+            }
+        }
         let trust = match over_tls(&target.kind) {
             Some(tls) => Some(self.tls.trust(&self.files, tls.verify, target.kind.ca()).await?),
             None => None,
@@ -168,7 +195,11 @@ impl ProbeEnv {
         let Call { target, trust, addresses, deadline } = *call;
         (progress.stage, progress.in_http2) = (Stage::Target, false);
         let connecting = Instant::now();
-        let stream = names::connect(addresses, deadline + progress.travel.allowance()).await;
+        let deadline = deadline + progress.travel.allowance();
+        let stream = match target.kind {
+            ProbeKind::Tcp => Box::pin(names::connect(addresses, deadline)).await,
+            _ => names::connect_to_send(addresses, deadline).await,
+        };
         let stream = stream.map_err(|error| fault::of_socket(&error))?;
         progress.timings.connect = connecting.elapsed();
         progress.travel.connected(progress.timings.connect, target.kind.round_trips());
@@ -220,6 +251,11 @@ async fn run_protocol(
     http2: bool,
     progress: &mut Progress,
 ) -> Result<(), ProbeFault> {
+    if progress.keep_alive && !http2 {
+        let round_trip = progress.timings.connect;
+        let connection = KeptConnection { stream, round_trip, opened: Instant::now() };
+        return Box::pin(ask_and_keep(connection, target, progress)).await;
+    }
     let endpoint = &target.endpoint;
     let headers = progress.sent.to_map();
     let how = (http2, &headers);
@@ -234,6 +270,22 @@ async fn run_protocol(
         // These kinds exchange nothing over the connection.
         ProbeKind::Tcp | ProbeKind::Tls(_) | ProbeKind::Dns(_) | ProbeKind::Exec(_) => Ok(()),
     }
+}
+
+/// Sends the request of an HTTP check, and leaves the connection in `progress` if it can take another.
+async fn ask_and_keep(
+    mut connection: KeptConnection,
+    target: &ProbeTarget,
+    progress: &mut Progress,
+) -> Result<(), ProbeFault> {
+    let ProbeKind::Http(probe) = &target.kind else {
+        return Err(ProbeFault::NotProbed("only an HTTP check can keep its connection".to_owned()));
+    };
+    let headers = progress.sent.to_map();
+    let stream: Box<dyn Duplex + '_> = Box::new(&mut connection.stream);
+    http::ask(stream, &target.endpoint, probe, (false, &headers), progress).await?;
+    progress.connection = progress.keep_alive.then_some(connection);
+    Ok(())
 }
 
 /// Passes if the port accepts connections. The server's program sees none: MySQL would block this

@@ -1,4 +1,4 @@
-//! The HTTP probe: builds one GET request for a dedicated connection and checks the response.
+//! The HTTP probe: builds one GET request and checks the response.
 //! `http1` and `http2` implement the transport.
 
 use biplane_model::{Endpoint, HttpProbe, ProbeFault};
@@ -30,6 +30,8 @@ pub(super) struct GetRequest<'a> {
     pub(super) tls: bool,
     /// Whether the request is sent over HTTP/2.
     pub(super) http2: bool,
+    /// Whether an HTTP/1 server may leave the connection open.
+    pub(super) keep_alive: bool,
     /// The headers that the check configures. They override the defaults.
     pub(super) headers: &'a HeaderMap,
 }
@@ -71,7 +73,7 @@ impl Body {
 impl GetRequest<'_> {
     /// Builds the GET request. `body` is the transport's empty body.
     pub(super) fn request<B>(&self, body: B) -> Result<Request<B>, ProbeFault> {
-        let Self { target, authority, tls, http2, headers } = *self;
+        let Self { target, authority, tls, http2, keep_alive, headers } = *self;
         let cannot = |why: &dyn std::fmt::Display| {
             ProbeFault::NotProbed(short(format_args!("cannot ask: {why}")))
         };
@@ -82,7 +84,9 @@ impl GetRequest<'_> {
         if !http2 {
             let host = HeaderValue::from_str(authority).map_err(|error| cannot(&error))?;
             usual.insert(HOST, host);
-            usual.insert(CONNECTION, HeaderValue::from_static("close"));
+            if !keep_alive {
+                usual.insert(CONNECTION, HeaderValue::from_static("close"));
+            }
         }
         usual.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         usual.insert(ACCEPT, HeaderValue::from_static("*/*"));
@@ -107,8 +111,14 @@ where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let authority = authority(endpoint, &probe.host, probe.tls);
-    let question =
-        GetRequest { target: &probe.path, authority: &authority, tls: probe.tls, http2, headers };
+    let question = GetRequest {
+        target: &probe.path,
+        authority: &authority,
+        tls: probe.tls,
+        http2,
+        keep_alive: progress.keep_alive,
+        headers,
+    };
     let wanted = probe.body_contains.as_bytes();
     let mut coding = None;
     let judge = |head: &Head| {

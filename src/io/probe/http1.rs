@@ -7,7 +7,9 @@
 
 use biplane_model::ProbeFault;
 use bytes::{Buf as _, BytesMut};
-use hyper::header::{CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue, TRANSFER_ENCODING};
+use hyper::header::{
+    CONNECTION, CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue, TRANSFER_ENCODING,
+};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::Instant;
 
@@ -65,7 +67,19 @@ where
             }
         }
     }
+    // The next response must begin at the next byte.
+    progress.keep_alive &= !body.is_cut()
+        && !answer.ended
+        && answer.buffer.is_empty()
+        && !lists(&head, CONNECTION, b"close");
     Ok(body)
+}
+
+/// Returns whether a header with a comma-separated list has this item.
+fn lists(head: &Head, name: HeaderName, item: &[u8]) -> bool {
+    let lines = head.headers.get_all(name).iter();
+    let mut items = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
+    items.any(|listed| listed.trim_ascii().eq_ignore_ascii_case(item))
 }
 
 /// Serialises the request.
@@ -110,9 +124,7 @@ impl BodyFraming {
         if matches!(head.status, 204 | 304) {
             return Ok(Self::Bytes(0));
         }
-        let codings = head.headers.get_all(TRANSFER_ENCODING).iter();
-        let mut codings = codings.flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
-        if codings.any(|coding| coding.trim_ascii().eq_ignore_ascii_case(b"chunked")) {
+        if lists(head, TRANSFER_ENCODING, b"chunked") {
             return Ok(Self::Chunks);
         }
         // Use the last of several headers, and the first number of a list such as `2, 2`.

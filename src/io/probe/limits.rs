@@ -8,6 +8,9 @@ pub const IN_FLIGHT: usize = 1_024;
 /// value is a quarter above the rate that `biplane config check` accepts, because check intervals
 /// have jitter.
 pub const A_SECOND: u32 = 25_000;
+/// Maximum number of connections that health checks with `keep_alive` keep, or half of the limit of
+/// open files if that is less. Further checks connect for each probe.
+pub(crate) const KEPT_CONNECTIONS: usize = 8_192;
 /// Number of health checks that start before those in flight get their turn.
 pub(crate) const STARTED_AT_ONCE: usize = 16;
 /// Maximum size of the result of a query for the plane comparison, in bytes. A larger result is an

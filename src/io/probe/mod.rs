@@ -16,6 +16,7 @@ mod history;
 mod http;
 mod http1;
 mod http2;
+mod kept;
 pub mod limits;
 mod meters;
 mod odd;

@@ -8,6 +8,7 @@ use biplane_model::{MetricSample, Moment, ProbeFault, ProbeTarget, ProbeTimings}
 use biplane_net::headers::RequestHeaders;
 
 use super::fault::short;
+use super::kept::KeptConnection;
 use super::limits;
 use super::travel::Travel;
 
@@ -38,7 +39,6 @@ pub(super) struct Collected {
 }
 
 /// The mutable state of a running probe.
-#[derive(Debug)]
 pub(super) struct Progress {
     pub(super) began: Moment,
     pub(super) timings: ProbeTimings,
@@ -51,6 +51,10 @@ pub(super) struct Progress {
     /// Set for a query of the plane comparison, whose samples are collected here instead of
     /// checked.
     pub(super) collected: Option<Collected>,
+    /// Whether the connection should stay open. Cleared if the response does not allow that.
+    pub(super) keep_alive: bool,
+    /// The connection that the probe reuses, and afterwards the one that it leaves for the next.
+    pub(super) connection: Option<KeptConnection>,
 }
 
 impl Progress {
@@ -59,7 +63,17 @@ impl Progress {
         let stage = Stage::default();
         let travel = Travel::default();
         let sent = RequestHeaders::default();
-        Self { began, timings, stage, travel, sent, in_http2: false, collected: None }
+        Self {
+            began,
+            timings,
+            stage,
+            travel,
+            sent,
+            in_http2: false,
+            collected: None,
+            keep_alive: false,
+            connection: None,
+        }
     }
 
     /// Returns the maximum number of body bytes to read.

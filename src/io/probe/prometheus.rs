@@ -79,8 +79,14 @@ where
     let separator = if probe.path.contains('?') { '&' } else { '?' };
     let target = format!("{}{separator}query={}", probe.path, escaped(&probe.query));
     let authority = http::authority(endpoint, &probe.host, probe.tls);
-    let question =
-        GetRequest { target: &target, authority: &authority, tls: probe.tls, http2, headers };
+    let question = GetRequest {
+        target: &target,
+        authority: &authority,
+        tls: probe.tls,
+        http2,
+        keep_alive: false,
+        headers,
+    };
     let mut status = 0;
     let head = |head: &Head| {
         status = head.status;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use biplane_kernel::health::limits::CONNECTION_KEPT;
 use biplane_model::{
     MetricSample, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget,
 };
@@ -18,6 +19,7 @@ use super::ask::{ProbeEnv, TcpCriterion, immediate_result};
 use super::backlog::ProbeBacklog;
 use super::exec::Programs;
 use super::files::Files;
+use super::kept::KeptConnections;
 use super::limits;
 use super::meters::Meters;
 use super::rate::Rate;
@@ -53,7 +55,7 @@ pub struct ProbeRunner {
     world: Arc<RunnerState>,
     /// The probes that wait for their start. Each holds a permit, which bounds the queue.
     queue: mpsc::UnboundedSender<Queued>,
-    _dispatcher: AbortOnDropHandle<()>,
+    _tasks: [AbortOnDropHandle<()>; 2],
 }
 
 /// A probe that waits for its start.
@@ -121,12 +123,15 @@ impl ProbeRunner {
         let programs = Programs::new(settings.exec);
         let files = Files::new(settings.secrets);
         let (secret_hosts, meters) = (settings.secret_hosts, Meters::default());
-        let senses = Arc::new(ProbeEnv { now, names, tls, programs, files, secret_hosts, meters });
+        let kept = KeptConnections::new();
+        let senses =
+            Arc::new(ProbeEnv { now, names, tls, programs, files, secret_hosts, meters, kept });
         let backlog = ProbeBacklog::default();
         let world = Arc::new(RunnerState { senses, results, room, rate, backlog });
         let (queue, queued) = mpsc::unbounded_channel();
         let dispatcher = tokio::spawn(dispatch(Arc::clone(&world), queued));
-        Self { world, queue, _dispatcher: AbortOnDropHandle::new(dispatcher) }
+        let sweeper = tokio::spawn(close_old_connections(Arc::clone(&world.senses)));
+        Self { world, queue, _tasks: [dispatcher, sweeper].map(AbortOnDropHandle::new) }
     }
 
     /// Starts a probe and returns immediately. May be called from any thread. The result arrives
@@ -178,10 +183,17 @@ async fn dispatch(world: Arc<RunnerState>, mut queue: mpsc::UnboundedReceiver<Qu
     }
 }
 
+async fn close_old_connections(env: Arc<ProbeEnv>) {
+    loop {
+        tokio::time::sleep(CONNECTION_KEPT).await;
+        env.kept.close_old(Instant::now());
+    }
+}
+
 async fn run_queued(world: Arc<RunnerState>, queued: Queued) {
     let Queued { order, ordered, .. } = &queued;
     world.backlog.on_started((world.senses.now)().since(*ordered));
-    let result = world.senses.probe(order.id, &order.target, TcpCriterion::Accepted).await;
+    let result = world.senses.carry_out(order).await;
     world.senses.meters.record(&order.target, &result);
     // Fails only if the receiver was dropped.
     let _ = world.results.send(result).await;

@@ -7,6 +7,7 @@ mod curl;
 mod dns;
 mod exec;
 mod grpc;
+mod keep_alive;
 mod prometheus;
 mod results;
 mod users;
@@ -65,7 +66,7 @@ fn probing() -> Probing {
 impl Probing {
     fn start(&self, endpoint: Endpoint, kind: ProbeKind) {
         let target = Arc::new(ProbeTarget { endpoint, kind, timeout: TIMEOUT });
-        self.runner.start(ProbeOrder { id: ProbeId(7), target });
+        self.runner.start(ProbeOrder::new(ProbeId(7), target));
     }
 
     async fn result(&mut self) -> ProbeResult {

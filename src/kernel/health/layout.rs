@@ -21,6 +21,8 @@ pub(super) struct ProbeSpec {
     /// Whether a timeout counts as [`limits::TIMEOUT_WEIGHT`] failures.
     #[serde(default)]
     pub(super) weighs_timeouts: bool,
+    #[serde(default)]
+    pub(super) keep_alive: bool,
 }
 
 /// The part of a `ProbeSpec` that gives past results their meaning. Results survive a
@@ -155,6 +157,7 @@ pub fn probe_rate(
 fn spec_of(check: &super::Check, target: &Arc<ProbeTarget>, weighs_timeouts: bool) -> ProbeSpec {
     ProbeSpec {
         weighs_timeouts,
+        keep_alive: check.keep_alive,
         judged: ProbeCriteria {
             target: Arc::clone(target),
             fall: check.fall,
@@ -186,5 +189,6 @@ fn reference(endpoint: &Endpoint, interval: Duration) -> ProbeSpec {
         interval,
         fast_interval: interval.min(limits::REFERENCE_FAST_INTERVAL),
         weighs_timeouts: false,
+        keep_alive: false,
     }
 }

@@ -42,6 +42,10 @@ pub(crate) const POSTPONE_FACTOR: u32 = 40;
 /// A routine probe is postponed by at most this many intervals.
 pub(crate) const POSTPONE_INTERVALS: u32 = 3;
 
+/// Time for which a check with `keep_alive` reuses a connection. Only a new connection shows that
+/// the listener still accepts.
+pub const CONNECTION_KEPT: Duration = Duration::from_secs(10);
+
 /// Number of recent probes of each target that are retained for display.
 pub const SAMPLES: usize = 5;
 

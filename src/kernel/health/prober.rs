@@ -185,12 +185,13 @@ impl Prober {
             }
             self.last_id += 1;
             let id = ProbeId(self.last_id);
+            let connection = target.choose_connection(now, spec);
             let give_up = target.start(now, id, spec);
             let target = match self.layout.users[number].first() {
                 Some((_, plane)) => self.distances.adjusted(&spec.judged.target, *plane),
                 None => Arc::clone(&spec.judged.target),
             };
-            let order = ProbeOrder { id, target };
+            let order = ProbeOrder { id, target, connection };
             self.in_flight.insert(id, number);
             self.schedule(number, give_up);
             return Some(order);
@@ -357,6 +358,8 @@ impl Prober {
         let target = &mut self.targets[number];
         let flies = target.in_flight.is_some();
         target.hastened |= flies;
+        // Others may have found that the listener refuses, which an old connection would not show.
+        target.reconnect_at = now;
         let soonest = target.earliest_start(now, &self.layout.specs[number]);
         if soonest < target.due && (!flies || (beside && target.needs_parallel_probe(now))) {
             self.schedule(number, soonest);

@@ -37,6 +37,9 @@ pub struct Check {
     /// exceeded it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow: Option<Duration>,
+    /// Whether routine probes reuse a connection. Only HTTP checks can. Since ruleset 13.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_alive: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use biplane_model::{
-    HealthState, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTimings, whole_ms,
+    HealthState, Moment, ProbeConnection, ProbeFault, ProbeId, ProbeKind, ProbeResult,
+    ProbeTimings, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -62,6 +63,9 @@ pub(super) struct Target {
     /// Whether a probe that starts after the one in flight has been requested.
     pub(super) hastened: bool,
     pub(super) due: Moment,
+    /// The time from which a check with `keep_alive` needs a new connection.
+    #[serde(default)]
+    pub(super) reconnect_at: Moment,
 }
 
 impl Target {
@@ -87,7 +91,24 @@ impl Target {
             started: None,
             hastened: false,
             due: now + spread::first_after(hash, spec.interval),
+            reconnect_at: now,
         }
+    }
+
+    /// Chooses the connection of a probe that starts now. Only a target that is known to be up is
+    /// probed on an old one.
+    pub(super) fn choose_connection(&mut self, now: Moment, spec: &ProbeSpec) -> ProbeConnection {
+        if !spec.keep_alive {
+            return ProbeConnection::Own;
+        }
+        let is_up = self.passed == Some(true) && self.results.state() == HealthState::Up;
+        if is_up && now < self.reconnect_at {
+            return ProbeConnection::Kept;
+        }
+        // The jitter keeps the targets from reconnecting together for ever.
+        let kept = super::limits::CONNECTION_KEPT;
+        self.reconnect_at = now + spread::jittered(self.hash, self.count, kept).min(kept);
+        ProbeConnection::Renewed
     }
 
     /// Returns the debounced state.

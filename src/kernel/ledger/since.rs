@@ -151,3 +151,10 @@ pub const TEAMS_SINCE: u32 = 13;
 /// First ruleset in which a waiting switchover hides no failed plane, and an attempt that moved no users
 /// does not replace a group's last move.
 pub(super) const ATTEMPTS_SINCE: u32 = 13;
+
+/// First ruleset in which a health check can keep its connection.
+pub(super) const KEEP_ALIVE_SINCE: u32 = 13;
+
+/// First ruleset in which a decision about many groups also changes their routes, and an entry adds
+/// failed checks to an outage only once.
+pub(super) const ONE_DECISION_SINCE: u32 = 13;

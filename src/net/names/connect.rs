@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use rustix::io::Errno;
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::limits;
@@ -20,6 +20,26 @@ pub async fn connect(addresses: &[SocketAddr], deadline: Instant) -> io::Result<
         TcpStream::connect(address).await.map_err(|error| own_if_no_ipv6(error, address))
     };
     race(addresses, deadline, attempt).await
+}
+
+/// Like [`connect`], for a client that sends first. The last packet of the handshake then travels
+/// with the request, which saves both hosts a packet and the server a wake-up.
+///
+/// # Errors
+/// As [`race`].
+pub async fn connect_to_send(addresses: &[SocketAddr], deadline: Instant) -> io::Result<TcpStream> {
+    let attempt = |address: SocketAddr| async move {
+        let socket = with_delayed_ack(address)?;
+        socket.connect(address).await.map_err(|error| own_if_no_ipv6(error, address))
+    };
+    race(addresses, deadline, attempt).await
+}
+
+/// Returns a socket for `address` that holds back the last packet of its handshake.
+pub(super) fn with_delayed_ack(address: SocketAddr) -> io::Result<TcpSocket> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    socket2::SockRef::from(&socket).set_tcp_quickack(false)?;
+    Ok(socket)
 }
 
 /// Turns "network unreachable" into an [`own_fault`] if this host cannot use IPv6 at all.

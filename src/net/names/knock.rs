@@ -5,10 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use biplane_model::Endpoint;
-use tokio::net::TcpSocket;
 use tokio::time::Instant;
 
-use super::connect::{own_if_no_ipv6, race};
+use super::connect::{own_if_no_ipv6, race, with_delayed_ack};
 use super::limits;
 use super::resolver::{Names, Unconnected};
 
@@ -32,10 +31,8 @@ pub async fn knock(
 /// Like [`knock`], for addresses that are resolved already.
 pub async fn knock_at(addresses: &[SocketAddr], deadline: Instant) -> io::Result<IpAddr> {
     let attempt = |address: SocketAddr| async move {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-        let options = socket2::SockRef::from(&socket);
-        options.set_tcp_quickack(false)?;
-        options.set_linger(Some(Duration::ZERO))?;
+        let socket = with_delayed_ack(address)?;
+        socket2::SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
         socket.connect(address).await.map_err(|error| own_if_no_ipv6(error, address))?;
         Ok(address.ip())
     };

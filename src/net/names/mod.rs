@@ -24,7 +24,7 @@ mod resolver;
 mod servers;
 mod sources;
 
-pub use connect::{connect, own_fault, race, refused_everywhere};
+pub use connect::{connect, connect_to_send, own_fault, race, refused_everywhere};
 pub use exchange::{Octets, exchange};
 pub use knock::knock;
 pub use knock::knock_at;

@@ -51,5 +51,6 @@ fn usual_check(addresses: &BTreeMap<PlaneName, Address>, kind: &ProbeKind) -> Ch
         fall: count(limits::FALL),
         rise: count(limits::RISE),
         slow: None,
+        keep_alive: false,
     }
 }

@@ -21,7 +21,7 @@ impl Probing {
     ) -> Result<(), ProbeFault> {
         let timeout = Duration::from_secs(8);
         let target = Arc::new(ProbeTarget { endpoint, kind, timeout });
-        self.runner.start(ProbeOrder { id: ProbeId(7), target });
+        self.runner.start(ProbeOrder::new(ProbeId(7), target));
         self.result().await.outcome
     }
 }
@@ -51,7 +51,7 @@ async fn probes_over_rate_limit_are_skipped_until_next_second() {
             let endpoint = at(address);
             let kind = ProbeKind::Tcp;
             let target = Arc::new(ProbeTarget { endpoint, kind, timeout: TIMEOUT });
-            runner.start(ProbeOrder { id: ProbeId(id), target });
+            runner.start(ProbeOrder::new(ProbeId(id), target));
         }
         let mut passed = 0;
         for _ in 0..count {

@@ -29,7 +29,7 @@ impl Probing {
     async fn run_for(&mut self, timeout: Duration, kind: ProbeKind) -> Result<(), ProbeFault> {
         let endpoint = Endpoint { host: "plane.test".to_owned(), port: 8443 };
         let target = Arc::new(ProbeTarget { endpoint, kind, timeout });
-        self.runner.start(ProbeOrder { id: ProbeId(7), target });
+        self.runner.start(ProbeOrder::new(ProbeId(7), target));
         self.result().await.outcome
     }
 
@@ -172,7 +172,7 @@ async fn dropping_runner_kills_process_group() {
     let endpoint = Endpoint { host: "plane.test".to_owned(), port: 8443 };
     let kind = shell(&family(&file));
     let target = Arc::new(ProbeTarget { endpoint, kind, timeout: Duration::from_secs(600) });
-    probing.runner.start(ProbeOrder { id: ProbeId(7), target });
+    probing.runner.start(ProbeOrder::new(ProbeId(7), target));
     let pids = pids_in(&file, 3).await;
     assert!(pids.iter().all(|pid| is_running(pid)), "{pids:?}");
     drop(probing);
@@ -236,7 +236,7 @@ async fn program_over_concurrency_limit_is_not_started() {
         let kind = kind.clone();
         let timeout = Duration::from_secs(60);
         let target = Arc::new(ProbeTarget { endpoint, kind, timeout });
-        probing.runner.start(ProbeOrder { id: ProbeId(7), target });
+        probing.runner.start(ProbeOrder::new(ProbeId(7), target));
     };
     for _ in 0..limits::PROGRAMS {
         start(&probing);

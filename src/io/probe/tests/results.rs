@@ -17,7 +17,7 @@ async fn full_channel_delays_real_results_and_drops_skipped_ones() {
     for id in 0..5 {
         let target =
             Arc::new(ProbeTarget { endpoint: at(address), kind: ProbeKind::Tcp, timeout: TIMEOUT });
-        runner.start(ProbeOrder { id: ProbeId(id), target });
+        runner.start(ProbeOrder::new(ProbeId(id), target));
     }
     let mut came = Vec::new();
     for _ in 0..4 {

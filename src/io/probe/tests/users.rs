@@ -13,7 +13,7 @@ const AMPLE: Duration = Duration::from_secs(8);
 impl Probing {
     async fn amply(&mut self, address: SocketAddr, kind: ProbeKind) -> Result<(), ProbeFault> {
         let target = Arc::new(ProbeTarget { endpoint: at(address), kind, timeout: AMPLE });
-        self.runner.start(ProbeOrder { id: ProbeId(7), target });
+        self.runner.start(ProbeOrder::new(ProbeId(7), target));
         self.result().await.outcome
     }
 }

@@ -51,6 +51,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
         fall: 2,
         rise: 2,
         slow: None,
+        keep_alive: false,
     };
     let service = Service {
         calls: Vec::new(),

@@ -4,6 +4,7 @@
 //! if its latest probe failed, or it is reported as down or degraded.
 
 mod beside;
+mod keep_alive;
 mod rate;
 mod unrunnable;
 mod votes;
@@ -51,6 +52,7 @@ fn check(host: &str) -> Check {
         fall: 3,
         rise: 2,
         slow: None,
+        keep_alive: false,
     }
 }
 

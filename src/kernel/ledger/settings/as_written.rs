@@ -187,7 +187,7 @@ fn service(service: &Service) -> Value {
 }
 
 fn check(check: &Check, own: &Endpoints<'_>) -> Value {
-    let Check { targets, interval, fast_interval, fall, rise, slow } = check;
+    let Check { targets, interval, fast_interval, fall, rise, slow, keep_alive } = check;
     let target = targets.values().next();
     let mut words = kind_for_both_planes(check).map_or_else(|| json!({}), |kind| probe(&kind));
     let timeout = |target: &std::sync::Arc<ProbeTarget>| span(target.timeout);
@@ -199,6 +199,7 @@ fn check(check: &Check, own: &Endpoints<'_>) -> Value {
     put(&mut words, "fall", Some(json!(fall)));
     put(&mut words, "rise", Some(json!(rise)));
     put(&mut words, "slow", slow.map(span));
+    put(&mut words, "keep_alive", keep_alive.then_some(Value::Bool(true)));
     words
 }
 

@@ -22,8 +22,8 @@ use crate::lease::{Database, Enforcement, Exclusive, Rejoin, Terms};
 use crate::ledger::alarm::format::Format;
 use crate::ledger::since::{
     ALARMS_SINCE, CHATS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE,
-    KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, SERVERS_SINCE, SITES_SINCE,
-    SPLITS_SINCE, STANDBY_SINCE, TEAMS_SINCE, USERS_SINCE, WAKE_SINCE, WATCHED_SINCE,
+    KEEP_ALIVE_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, SAFE_CHANGES_SINCE, SERVERS_SINCE,
+    SITES_SINCE, SPLITS_SINCE, STANDBY_SINCE, TEAMS_SINCE, USERS_SINCE, WAKE_SINCE, WATCHED_SINCE,
     WITNESS_SINCE,
 };
 use crate::policy::{
@@ -152,6 +152,7 @@ fields! {
         fall: ORIGINAL,
         rise: ORIGINAL,
         slow: ORIGINAL,
+        keep_alive: since(KEEP_ALIVE_SINCE, *keep_alive),
     }
     ProbeTarget {
         endpoint: ORIGINAL,

@@ -40,6 +40,7 @@ fn check(port: u16) -> Check {
         fall: 3,
         rise: 2,
         slow: None,
+        keep_alive: false,
     }
 }
 

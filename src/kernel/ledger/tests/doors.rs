@@ -27,6 +27,7 @@ fn check(port: u16, kind: &ProbeKind) -> Check {
         fall: 3,
         rise: 2,
         slow: None,
+        keep_alive: false,
     }
 }
 

@@ -472,6 +472,7 @@ pub(super) fn checking(port: u16) -> Cluster {
         fall: 3,
         rise: 2,
         slow: None,
+        keep_alive: false,
     };
     let mut cluster = cluster();
     cluster.services.get_mut("web").unwrap().checks.insert(CheckName::new("port").unwrap(), check);
