@@ -122,9 +122,8 @@ impl ControllerChecks {
             let checks = &view.address_checks();
             self.report.send_if_modified(|report| forget_addresses(report, checks));
             let round = async {
-                let each = checks
-                    .iter()
-                    .map(|check| self.address(&prober, check, epoch(&view, &check.group)));
+                let alike = by_request(checks);
+                let each = alike.iter().map(|checks| self.address(&prober, checks, &view));
                 let all_pass = join_all(each).await.into_iter().all(|passed| passed);
                 self.pause(&view, if all_pass { PATH_CHECK_EVERY } else { PATH_RECHECK }).await;
             };
@@ -142,32 +141,22 @@ impl ControllerChecks {
         }
     }
 
-    /// Checks one address and reports the result. Returns whether it passed.
-    async fn address(&self, prober: &PathProber, check: &AddressCheck, epoch: Epoch) -> bool {
+    /// Runs one check for several that are `alike`, and reports its result for each. Returns whether
+    /// it passed.
+    async fn address(&self, prober: &PathProber, alike: &[&AddressCheck], view: &View) -> bool {
         let attempt = || async {
-            let result = check_address(prober, &self.tools.names, check).await;
+            let result = check_address(prober, &self.tools.names, alike[0]).await;
             if result.passed() { Ok(result) } else { Err(result) }
         };
         let result = confirmed(attempt).await.unwrap_or_else(|failure| failure);
-        let passed = result.passed();
         self.report.send_if_modified(|report| {
-            let all = report.addresses.entry(check.group.clone()).or_default();
-            let place = all.iter().position(|it| it.plane == check.plane && it.host == check.host);
-            let before = place.map(|place| all.remove(place));
-            let has_passed = passed
-                || result == PathResult::OtherPlane
-                || before.as_ref().is_some_and(|it| it.has_passed);
-            let checked = AddressChecked {
-                plane: check.plane.clone(),
-                host: check.host.clone(),
-                epoch,
-                result,
-                has_passed,
-            };
-            all.insert(place.unwrap_or(all.len()), checked.clone());
-            before != Some(checked)
+            let mut changed = false;
+            for check in alike {
+                changed |= record_address(report, check, epoch(view, &check.group), &result);
+            }
+            changed
         });
-        passed
+        result.passed()
     }
 
     async fn host_names(&self) {
@@ -316,6 +305,40 @@ pub(super) async fn confirmed<T, E, F: Future<Output = Result<T, E>>>(
     attempt().await
 }
 
+/// Sorts the checks by what they send. Many groups have the address of one load balancer.
+fn by_request(checks: &[AddressCheck]) -> Vec<Vec<&AddressCheck>> {
+    let mut all: Vec<Vec<&AddressCheck>> = Vec::new();
+    for check in checks {
+        let is_alike = |it: &AddressCheck| {
+            (&it.host, &it.ports, &it.check) == (&check.host, &check.ports, &check.check)
+        };
+        match all.iter_mut().find(|alike| is_alike(alike[0])) {
+            Some(alike) => alike.push(check),
+            None => all.push(vec![check]),
+        }
+    }
+    all
+}
+
+/// Puts the result of a check into the report. Returns whether that has changed.
+fn record_address(
+    report: &mut ControllerReport,
+    check: &AddressCheck,
+    epoch: Epoch,
+    result: &PathResult,
+) -> bool {
+    let all = report.addresses.entry(check.group.clone()).or_default();
+    let place = all.iter().position(|it| it.plane == check.plane && it.host == check.host);
+    let before = place.map(|place| all.remove(place));
+    let has_passed = result.passed()
+        || *result == PathResult::OtherPlane
+        || before.as_ref().is_some_and(|it| it.has_passed);
+    let (plane, host, result) = (check.plane.clone(), check.host.clone(), result.clone());
+    let checked = AddressChecked { plane, host, epoch, result, has_passed };
+    all.insert(place.unwrap_or(all.len()), checked.clone());
+    before != Some(checked)
+}
+
 /// Drops the results of addresses that are not published. Returns whether there were any.
 fn forget_addresses(report: &mut ControllerReport, checks: &[AddressCheck]) -> bool {
     let before = report.addresses.clone();
@@ -402,4 +425,40 @@ fn name_servers(config: &Cluster) -> BTreeMap<Address, String> {
         }
     }
     servers
+}
+
+#[cfg(test)]
+mod tests {
+    use biplane_model::PlaneName;
+
+    use super::*;
+
+    #[test]
+    fn groups_share_an_address_check_only_if_it_sends_the_same() {
+        let check = |group: &str, host: &str, port: u16, path: Option<&str>| AddressCheck {
+            group: GroupName::new(group).unwrap(),
+            plane: PlaneName::new("east").unwrap(),
+            host: host.to_owned(),
+            ports: vec![port],
+            check: PathCheck {
+                http: path.map(|it| HttpCheck { path: it.to_owned(), ..HttpCheck::default() }),
+                other_plane: None,
+            },
+        };
+        let checks = [
+            check("shop", "192.0.2.1", 443, None),
+            check("other-host", "192.0.2.2", 443, None),
+            check("other-port", "192.0.2.1", 80, None),
+            check("other-page", "192.0.2.1", 443, Some("/healthz")),
+            check("mail", "192.0.2.1", 443, None),
+        ];
+        let groups: Vec<Vec<&str>> = by_request(&checks)
+            .iter()
+            .map(|alike| alike.iter().map(|it| it.group.as_str()).collect())
+            .collect();
+        assert_eq!(
+            groups,
+            [&["shop", "mail"][..], &["other-host"], &["other-port"], &["other-page"]]
+        );
+    }
 }
