@@ -502,7 +502,8 @@ fn start_background_tasks(
     let names = known_names::keep_resolved(tools.names.clone(), shell.backend().view());
     let sleeping = sleeping_names::follow(tools.names.clone(), shell.view());
     let rosters = shell.transport().rosters();
-    let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
+    let links =
+        roster::follow(shell.view(), Arc::new(parts.cluster.without_groups()), joins, rosters);
     let paths =
         ControllerChecks::new(shell.view(), tools, parts.transfers.clone(), parts.pull.is_some());
     let expiries = ReloadableCredentials::of(parts).report_expiries(

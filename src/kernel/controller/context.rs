@@ -17,7 +17,7 @@ use crate::ledger::{Cluster, Ledger, Roster, Timing};
 pub(crate) struct Context {
     pub(crate) me: MemberId,
     pub(crate) incarnation: Incarnation,
-    /// The cluster file that this process started with.
+    /// The cluster file that this process started with. It loses its groups once the file has changed.
     pub(crate) file: Arc<Cluster>,
     pub(crate) started: Moment,
     pub(crate) now: Moment,

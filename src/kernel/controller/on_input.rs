@@ -66,6 +66,12 @@ impl Controller {
                 self.on_gateway(report);
             }
             Input::ClusterFile(cluster) => {
+                // Otherwise the configuration would be in memory three times: from the log, from the
+                // changed file, and from the file at the start.
+                self.cx.ledger.share_config(&cluster);
+                if self.cx.ledger.config().is_some() {
+                    self.cx.file = Arc::new(self.cx.file.without_groups());
+                }
                 self.soft.file.on_changed(&mut self.out, cluster);
                 self.soft.file.compare(&self.cx, &mut self.out, self.publishing.in_quorum());
             }

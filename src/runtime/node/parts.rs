@@ -105,6 +105,7 @@ impl NodeParts {
         metrics: Option<Metrics>,
     ) -> Result<Self, NodeError> {
         let name = &settings.member;
+        let controllers = Arc::new(cluster.without_groups());
         let member = cluster.members.values().find(|member| member.name == *name).cloned();
         let member = member.ok_or_else(|| NodeError::NoMember(name.clone()))?;
         let files = TlsFiles {
@@ -141,9 +142,9 @@ impl NodeParts {
             certificates: certificates(files, &member, &cluster)?,
             console: (settings.console.clone().map(ConsoleCertificate::read).transpose())
                 .map_err(NodeError::Console)?,
-            identify: identify(Arc::clone(&cluster)),
+            identify: identify(Arc::clone(&controllers)),
             secrets: Secrets::read(settings, member.api_address.is_some())?,
-            check_certificate: check_certificate(&cluster),
+            check_certificate: check_certificate(&controllers),
             devices: Devices::new(settings.devices.clone()),
             api_limits: api::Limits::default(),
             dns_threads: settings.dns_threads,

@@ -145,3 +145,17 @@ fn removed_group_is_forgotten() {
     assert_eq!(trio.view(1).ledger.index(), index, "nothing is logged any more");
     assert!(trio.views().all(|view| view.routes.is_empty() && view.zones.is_empty()));
 }
+
+#[test]
+fn changed_configuration_is_in_memory_once_when_the_file_has_followed() {
+    let mut trio = Trio::steady(Mode::Ask);
+    trio.ask_action(1, configure_action(slower(), "# slower", false));
+    trio.run_until("the change", |trio| trio.view(1).ledger.config_version() == 2);
+    let file = Arc::new(slower());
+    trio.feed(MemberId(1), Input::ClusterFile(Arc::clone(&file)));
+    let controller = &trio.nodes[&MemberId(1)].controller;
+    assert!(Arc::ptr_eq(controller.ledger().config().expect("configured"), &file));
+    assert!(controller.cx.file.groups.is_empty());
+    assert_eq!(controller.cx.file.members, file.members);
+    assert!(!controller.soft.file.differs());
+}

@@ -349,6 +349,14 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Returns the settings without those that grow with the groups, for code that keeps a cluster
+    /// file only to know its controllers.
+    #[must_use]
+    pub fn without_groups(&self) -> Self {
+        let (services, groups, zones, routes) = Default::default();
+        Self { services, groups, zones, routes, ..self.clone() }
+    }
+
     /// Returns the Raft ids of the voting controllers, in order.
     pub fn voters(&self) -> Vec<u64> {
         self.members.keys().map(|id| id.0).collect()
