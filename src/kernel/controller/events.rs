@@ -15,7 +15,7 @@ pub(crate) fn log_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId) 
     let drill = s.drill.map_or_else(String::new, |drill| format!(" for {drill}"));
     let mut text = format!("{id} {}{drill}: {} → {}, {}", s.kind, s.from, s.to, s.state);
     // The first line of a failover names the checks that caused it.
-    if s.state == State::Prechecking {
+    if s.state == State::Prechecking || (s.state == State::Routing && id.index == ledger.index()) {
         s.impact.failed_checks.iter().for_each(|check| text.extend(["; ", &check.to_string()]));
     }
     if !s.outcome.is_empty() {

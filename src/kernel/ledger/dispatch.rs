@@ -75,7 +75,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::LoginsFailed { member, incarnation, seq, count, from } => logins_failed(l, e, member, (incarnation, seq), count, &from),
 
         Command::Report { observer, incarnation, seq, isolated, states } => report(l, e, observer, (incarnation, seq), isolated, states),
-        Command::Faults { observer, faults } => note_faults(l, observer, faults),
+        Command::Faults { observer, faults } => note_faults(l, e, observer, faults),
         Command::ObserverLost { observer, incarnation } => observer_lost(l, e, observer, incarnation),
         Command::UsersFail { group, plane, gateways, context } => users_fail(l, e, &group, plane, &gateways, context.as_ref()),
         Command::Impact { group, outage, impact } => note_impact(l, e, &group, outage, impact),

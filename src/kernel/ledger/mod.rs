@@ -170,6 +170,9 @@ pub mod limits {
     pub const AUTOMATIC_TIMES_KEPT: usize = 1_000;
     /// Number of groups in open confirmation rounds up to which the rounds are not extended.
     pub const ASKED_EASILY: usize = 100;
+    /// A decision that moves at least this many groups also changes the routes of the shared ones.
+    /// Otherwise that takes another log entry, for which many groups would queue.
+    pub(crate) const ROUTED_TOGETHER: usize = 10;
     /// Before ruleset 12, the time by which each group beyond [`ASKED_EASILY`] extends all
     /// confirmation rounds.
     pub const ASKED_GROUP: Duration = Duration::from_millis(1);

@@ -89,6 +89,8 @@ pub(crate) struct Entry {
     pub(super) shifts_started: u32,
     /// Groups whose route changed.
     pub(super) routed: BTreeSet<GroupName>,
+    /// Groups for whose checks an observer has logged errors.
+    pub(super) with_new_faults: BTreeSet<GroupName>,
     pub(super) applied: Vec<Applied>,
 }
 

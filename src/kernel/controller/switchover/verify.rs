@@ -252,6 +252,12 @@ impl Verifying {
         }
         let survey = witnesses.survey(cx);
         for id in ids {
+            // Thousands may wait for their first query. Until then, they have nothing to conclude from.
+            let is_full = self.effects.len() >= limits::EFFECTS;
+            if is_full && self.running.get(&id).is_some_and(|it| it.started.is_none()) {
+                self.starved.insert(id);
+                continue;
+            }
             let Some(switchover) = cx.ledger.switchovers().get(&id).cloned() else {
                 self.forget(id);
                 continue;

@@ -6,6 +6,7 @@ use biplane_model::{ServiceName, StatePair};
 
 use super::*;
 use crate::ledger::{Command, Envelope};
+use crate::switchover::{Event, State};
 
 /// Returns a cluster with this many groups on east, each with one service and one DNS name.
 pub(crate) fn many(groups: usize, mode: Mode) -> Cluster {
@@ -65,6 +66,27 @@ fn decisions_beyond_batch_limit_go_into_second_command() {
         trio.run_until("decided", |trio| decisions(trio).iter().sum::<usize>() == groups);
         assert_eq!(decisions(&trio), expected);
     }
+}
+
+#[test]
+fn many_groups_leave_a_lost_plane_without_a_step_for_each_route_and_are_verified() {
+    // More than get their first query at once.
+    let groups = limits::EFFECTS;
+    let mut trio = steady(groups, Mode::Auto);
+    trio.set_plane("east", false);
+    trio.run_until("all are done", |trio| {
+        let ledger = &trio.view(1).ledger;
+        ledger.switchovers().values().filter(|it| it.state == State::Done).count() == groups
+    });
+    let steps = logged(&trio).into_iter().flatten().filter_map(|command| match command {
+        Command::Advance { event, .. } => Some(event),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(BTreeSet::from_iter(steps)), [Event::Verify, Event::Verified]);
+    let ledger = trio.view(1).ledger;
+    assert!(ledger.routes().values().all(|route| route.plane == plane("west")));
+    assert!(ledger.switchovers().values().all(|it| !it.impact.failed_checks.is_empty()));
+    assert!(ledger.outages().all(|it| it.end.is_some() && !it.failed_checks.is_empty()));
 }
 
 #[test]

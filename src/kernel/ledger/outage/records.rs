@@ -7,10 +7,17 @@ use biplane_model::{GroupName, MemberId, OutageId, Reasons, Stamp};
 
 use super::faults::store_faults;
 use super::state::{Outage, OutageEnd, OutageResult, Outages, SharedFault};
+use crate::ledger::since::ONE_DECISION_SINCE;
+use crate::ledger::state::Entry;
 use crate::ledger::{EVIDENCE_SINCE, Evidence, GroupState, Ledger, limits};
 use crate::switchover::{Delay, FailedCheck, Switchover};
 
 impl Outage {
+    fn has_check(&self, new: &FailedCheck) -> bool {
+        let known = self.failed_checks.iter().find(|it| it.is_same_result(new));
+        known.is_some_and(|known| known.observers.is_superset(&new.observers))
+    }
+
     /// Adds failed checks up to the limit for each plane, and merges new observers into the known
     /// results.
     fn add_checks(&mut self, found: Vec<FailedCheck>) {
@@ -135,20 +142,26 @@ pub(super) fn open_record(ledger: &mut Ledger, group: &GroupName, detected: Stam
 
 /// Stores an observer's faults (the errors of its failed checks), and adds them to open outages
 /// too, because the cause can change while the verdict stays the same.
-pub(crate) fn note_faults(ledger: &mut Ledger, observer: MemberId, faults: Vec<SharedFault>) {
-    store_faults(ledger, observer, faults)
-        .iter()
-        .for_each(|group| add_failed_checks(ledger, group));
+pub(crate) fn note_faults(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    observer: MemberId,
+    faults: Vec<SharedFault>,
+) {
+    let groups = store_faults(ledger, observer, faults);
+    if ledger.ruleset() >= ONE_DECISION_SINCE {
+        entry.with_new_faults.extend(groups);
+    } else {
+        groups.iter().for_each(|group| add_failed_checks(ledger, group));
+    }
 }
 
 /// Copies the current errors of the checks into the group's open outage.
 pub(super) fn add_failed_checks(ledger: &mut Ledger, group: &GroupName) {
-    if !ledger.outages.records.open.contains_key(group) {
-        return;
-    }
     for plane in [0, 1] {
+        let Some(outage) = ledger.open_outage(group) else { return };
         let checks = ledger.failed_checks(group, plane, Evidence::Reports);
-        if !checks.is_empty() {
+        if !checks.iter().all(|check| outage.has_check(check)) {
             change(ledger, group, |_, outage| outage.add_checks(checks));
         }
     }

@@ -9,6 +9,7 @@ use super::downtime::look_at_failed_plane;
 use super::month::OutageKey;
 use super::months::{begin_outage, end_outage, first_seen};
 use super::records::{add_failed_checks, close_removed};
+use crate::ledger::since::ONE_DECISION_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::begin_delays;
 use crate::ledger::switchover::failback::update_failback_wait;
@@ -21,17 +22,21 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
         return;
     }
     let mut groups = BTreeSet::new();
+    let mut moved = BTreeSet::new();
     let mut all = false;
     for applied in &entry.applied {
         match applied {
             Applied::Reported(_, services) => {
                 groups.extend(services.iter().filter_map(|s| ledger.group_of(s).cloned()));
             }
-            Applied::Routed(group) | Applied::Users(group) | Applied::Waking(group) => {
+            Applied::Routed(group) => {
+                moved.insert(group.clone());
+            }
+            Applied::Users(group) | Applied::Waking(group) => {
                 groups.insert(group.clone());
             }
             Applied::Switchover(id) => {
-                groups.extend(ledger.switchovers().get(id).map(|last| last.group.clone()));
+                moved.extend(ledger.switchovers().get(id).map(|last| last.group.clone()));
             }
             Applied::Shift(id) if ledger.ruleset() >= SERVED_SINCE => {
                 groups.extend(ledger.shifts().kept.get(id).map(|shift| shift.group.clone()));
@@ -45,12 +50,19 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
         groups = ledger.groups().keys().cloned().collect();
     }
     let mut timers = false;
-    for group in groups {
-        look_at_source(ledger, &group, entry.routed.contains(&group));
-        add_failed_checks(ledger, &group);
-        let moving = is_moving(ledger, &group);
-        look_at_failed_plane(ledger, &group, moving);
-        timers |= *ledger.settings.sends_home() && update_failback_wait(ledger, &group);
+    entry.with_new_faults.difference(&groups).for_each(|group| add_failed_checks(ledger, group));
+    for group in groups.union(&moved) {
+        look_at_source(ledger, group, entry.routed.contains(group));
+        // The steps of a switchover change no errors, so only an outage that is new needs them.
+        if ledger.ruleset() < ONE_DECISION_SINCE
+            || groups.contains(group)
+            || ledger.open_outage(group).is_some_and(|it| it.id.index == entry.index)
+        {
+            add_failed_checks(ledger, group);
+        }
+        let moving = is_moving(ledger, group);
+        look_at_failed_plane(ledger, group, moving);
+        timers |= *ledger.settings.sends_home() && update_failback_wait(ledger, group);
     }
     if timers {
         ledger.set_timers();

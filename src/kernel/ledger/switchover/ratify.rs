@@ -2,21 +2,25 @@
 //! replicated state.
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{GroupName, QuestionId};
+use biplane_model::{GroupName, QuestionId, SwitchoverId};
 
-use super::apply::{begin_switchover, new_switchover};
+use super::apply::{begin_switchover, new_switchover, take_step};
 use super::budget::note_automatic;
 use super::checks::{check_base, check_round};
 use super::command::Move;
+use super::step::Transition;
 use crate::ledger::round::verdicts::{Evidence, votes_about};
+use crate::ledger::since::ONE_DECISION_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::trial::begin_trial;
-use crate::ledger::{AskState, RefusalReason, Refused};
+use crate::ledger::{AskState, RefusalReason, Refused, limits};
 use crate::policy::{Hold, Mode, holds};
-use crate::switchover::{Kind, Switchover};
+use crate::switchover::{Event, Kind, Switchover};
 
 pub(crate) fn decide(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, moves: Vec<Move>) {
     let moves = ledger.applying_node.reorder(moves);
+    let routes_too =
+        ledger.ruleset() >= ONE_DECISION_SINCE && moves.len() >= limits::ROUTED_TOGETHER;
     for moved in moves {
         let group = moved.group.clone();
         match ratify(ledger, round, &moved) {
@@ -24,14 +28,24 @@ pub(crate) fn decide(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, 
             Ok((switchover, false)) => {
                 // A drill does not use the budget, which a real outage may need.
                 let automatic = switchover.kind == Kind::Automatic && switchover.drill.is_none();
-                begin_switchover(ledger, entry, switchover);
+                let id = begin_switchover(ledger, entry, switchover);
                 if automatic {
                     note_automatic(ledger, &group);
+                }
+                if automatic && routes_too && ledger.tenure(&group).is_none() {
+                    route_at_once(ledger, entry, id, round);
                 }
             }
             Err(reason) => entry.refuse(Refused::Move(group), reason),
         }
     }
+}
+
+/// Takes the step that the leader would propose next, with the same checks and the same votes. If
+/// the step is refused, the switchover stays in its precheck, and the leader goes on from there.
+fn route_at_once(ledger: &mut Ledger, entry: &mut Entry, id: SwitchoverId, round: QuestionId) {
+    let step = Transition { question: Some(round), ..Transition::without_proof(Event::Route) };
+    let _ = take_step(ledger, entry, id, step);
 }
 
 /// Checks the mandatory conditions from replicated state alone, and returns the new switchover and

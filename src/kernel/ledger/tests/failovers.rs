@@ -232,3 +232,49 @@ fn stored_delay_reasons_are_bounded() {
         assert_eq!(kept, number.min(limits::DELAYS_KEPT));
     }
 }
+
+#[test]
+fn decision_about_many_groups_changes_their_routes_in_the_same_entry() {
+    let many = limits::ROUTED_TOGETHER;
+    for (ruleset, count, state, on) in [
+        (13, many, State::Routing, "west"),
+        (13, many - 1, State::Prechecking, "east"),
+        (12, many, State::Prechecking, "east"),
+    ] {
+        let mut book = book_with_groups(ruleset, count);
+        let ids = fail_over_groups(&mut book, &names(count));
+        for (id, name) in ids.into_iter().zip(names(count)) {
+            assert_eq!((book.state(id), book.on(&name).as_str()), (state, on), "{ruleset} {count}");
+        }
+    }
+}
+
+#[test]
+fn groups_of_one_decision_get_the_records_that_they_would_get_alone() {
+    let record = |count| {
+        let mut book = book_with_groups(13, count);
+        let id = fail_over_groups(&mut book, &names(count))[0];
+        if book.state(id) == State::Prechecking {
+            book.advance(id, Event::Route);
+        }
+        let state = &book.ledger.groups()[&group("g0")];
+        let budget_and_cooldown = (state.automatic.len(), state.changed_at.is_some(), state.cut);
+        (book.ledger.switchovers()[&id].clone(), book.epoch("g0"), budget_and_cooldown)
+    };
+    assert_eq!(record(limits::ROUTED_TOGETHER), record(1));
+}
+
+#[test]
+fn group_that_its_policy_holds_stays_while_the_others_of_the_decision_move() {
+    let names = names(limits::ROUTED_TOGETHER);
+    let mut book = book_with_groups(13, names.len());
+    let asked = QuestionId { term: 1, index: book.ledger.index() + 1 };
+    book.log(vec![question(&names.iter().map(String::as_str).collect::<Vec<_>>())]);
+    let vote = |name: &String| format!("{name}={}", if name == "g3" { "dd" } else { "du" });
+    book.all_vote(asked, &names.iter().map(vote).collect::<Vec<_>>().join(" "));
+    let moves = names.iter().map(|name| book.to(name, "west")).collect();
+    let applied = book.log(vec![Command::Decide { question: asked, moves }]);
+    assert!(matches!(refused(&applied)[..], [RefusalReason::Held(_)]), "{applied:?}");
+    let stayed: Vec<&String> = names.iter().filter(|name| book.on(name) == "east").collect();
+    assert_eq!(stayed, ["g3"]);
+}
