@@ -37,6 +37,7 @@ pub(crate) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
     }
     // This must run before any other thread starts, because it removes environment variables.
     let given = systemd_sockets();
+    super::use_small_pages();
     let file = args.file.as_deref().unwrap_or_else(|| Path::new("gateway.toml"));
     let text = super::read_file(file)?;
     let settings = parse_gateway(file, &text)?;

@@ -31,3 +31,9 @@ fn file_or_command(process: &str) -> Failure {
     let what = format!("`biplane {process}` takes either a file or a command");
     Failure::usage(what, format!("see `biplane {process} --help`"))
 }
+
+/// With huge pages, each thread's first allocation occupies 2 MiB, and so does every part of a buffer
+/// that a connection never uses. A failure only costs memory.
+fn use_small_pages() {
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
+}

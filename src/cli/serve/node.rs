@@ -38,8 +38,7 @@ pub(crate) fn run(args: NodeArgs, context: &Context) -> Result<Exit, Failure> {
 }
 
 fn serve(file: &Path) -> Result<Exit, Failure> {
-    // With huge pages, each thread's first allocation occupies 2 MiB. A failure only costs memory.
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
+    super::use_small_pages();
     let text = super::read_file(file)?;
     let settings = parse_node(file, &text)?;
     start_log(&settings.log)?;

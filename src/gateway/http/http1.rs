@@ -2,7 +2,7 @@
 //!
 //! hyper keeps 16 kB of buffers for each connection. So it gets the connection only while there is a
 //! request, and an idle connection is little more than its socket. A *hot* connection, whose requests
-//! follow each other quickly, stays with hyper for [`limits::HOT_CONNECTION`] at a time.
+//! follow each other quickly, stays with hyper for as long as they keep coming.
 
 use std::io;
 use std::pin::Pin;
@@ -37,6 +37,8 @@ pub(super) struct Http1Connection {
     idle_since: Option<Instant>,
     /// Expires when a hot connection is no longer known to be hot.
     cools: Option<Pin<Box<Sleep>>>,
+    /// The session's number of requests when that timer was started.
+    begun_before: u32,
 }
 
 impl Http1Connection {
@@ -48,6 +50,7 @@ impl Http1Connection {
             shutting_down: false,
             idle_since: None,
             cools: None,
+            begun_before: 0,
         }
     }
 
@@ -80,6 +83,7 @@ impl Http1Connection {
         {
             self.cools.get_or_insert_with(|| Box::pin(sleep(limits::HOT_CONNECTION)));
             self.session.flags.hot.set(true);
+            self.begun_before = self.session.requests_begun();
         }
         let connection = Builder::new()
             // `idle_timeout` covers slow headers, without a timer for each request.
@@ -90,6 +94,23 @@ impl Http1Connection {
             .max_buf_size(limits::HTTP_BUFFER)
             .serve_connection(TokioIo::new(io), Requests(Arc::clone(&self.session)));
         State::Serving(Box::new(connection.with_upgrades()))
+    }
+
+    /// Completes when a hot connection has got too few requests to stay hot.
+    fn poll_cooled(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        while let Some(timer) = &mut self.cools {
+            ready!(timer.as_mut().poll(context));
+            let begun = self.session.requests_begun();
+            // The first request of a period may be the one that made the connection hot.
+            if !self.session.flags.hot.get() || begun.wrapping_sub(self.begun_before) < 2 {
+                self.cools = None;
+                self.session.flags.hot.set(false);
+                return Poll::Ready(());
+            }
+            self.begun_before = begun;
+            timer.as_mut().reset(Instant::now() + limits::STAYS_HOT);
+        }
+        Poll::Pending
     }
 
     /// Returns whether hyper holds no more than the start of a request. While a head arrives piece
@@ -153,11 +174,7 @@ impl Future for Http1Connection {
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.get_mut();
         loop {
-            let cooled =
-                this.cools.take_if(|timer| timer.as_mut().poll(context).is_ready()).is_some();
-            if cooled {
-                this.session.flags.hot.set(false);
-            }
+            let cooled = this.poll_cooled(context).is_ready();
             this.state = match &mut this.state {
                 State::Idle(io) => {
                     if this.shutting_down || ready!(io.poll_readable(context)).is_err() {

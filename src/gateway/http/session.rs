@@ -1,7 +1,7 @@
 //! The state shared by the requests of one client connection.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 
 use hyper::header::HeaderValue;
 
@@ -63,6 +63,8 @@ pub(super) struct Session {
     place: ConnectionSlot,
     /// The number of requests, uploads and tunnels in flight.
     busy: AtomicUsize,
+    /// The number of those that have begun. It wraps around.
+    begun: AtomicU32,
 }
 
 impl Session {
@@ -70,8 +72,8 @@ impl Session {
         let address = HeaderValue::try_from(client.address().to_string());
         let address = address.expect("an IP address is a valid header value");
         let is_trusted = front.mode.trusts(client.address());
-        let (logins, flags, busy) = Default::default();
-        Self { front, client, address, is_trusted, logins, flags, place, busy }
+        let (logins, flags, busy, begun) = Default::default();
+        Self { front, client, address, is_trusted, logins, flags, place, busy, begun }
     }
 
     pub(super) const fn shared(&self) -> &Arc<GatewayState> {
@@ -81,8 +83,13 @@ impl Session {
     /// Counts a request as in flight until the guard is dropped.
     pub(super) fn begin(self: &Arc<Self>) -> RequestGuard {
         self.busy.fetch_add(1, Ordering::AcqRel);
+        self.begun.fetch_add(1, Ordering::Relaxed);
         self.flags.has_served.set(true);
         RequestGuard(Arc::clone(self))
+    }
+
+    pub(super) fn requests_begun(&self) -> u32 {
+        self.begun.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_busy(&self) -> bool {
