@@ -178,7 +178,7 @@ pub(crate) const PAGE_BYTES: u64 = 1 << 20;
 pub(crate) const REQUEST_ID_BYTES: usize = 200;
 /// An HTTP/1 client that sends its next request within this time keeps its buffers for this long.
 pub(crate) const HOT_CONNECTION: Duration = Duration::from_millis(100);
-/// If it has sent further requests by then, it keeps them for this long at a time.
+/// An HTTP/1 client whose requests keep coming keeps its buffers for this long at a time.
 pub(crate) const STAYS_HOT: Duration = Duration::from_millis(500);
 /// With `reuse = "auto"`, this many requests a second that cannot be repeated get a new connection,
 /// for each listener and route. Each blocks a port for a minute, so further ones reuse connections.

@@ -41,7 +41,7 @@ struct Text {
 
 /// The base of a key: the 37 characters of names, and zero for the end of the name.
 const KEY_BASE: u64 = 38;
-/// Number of digits in that base that fit into a key.
+/// Number of a name's characters that fit into the number by which names are compared.
 const KEY_CHARS: usize = 12;
 
 impl Text {

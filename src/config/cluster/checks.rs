@@ -39,6 +39,22 @@ const KINDS: &[(&str, Kind)] = &[
 ];
 
 pub(super) fn read(section: &Section<'_>) -> Option<ProbeKind> {
+    read_keys_of(read_kind(section), section)
+}
+
+/// Like `read`, for the check of a service. Also returns `keep_alive`, which only an HTTP check has.
+pub(super) fn read_with_keep_alive(section: &Section<'_>) -> (Option<ProbeKind>, bool) {
+    let kind = read_kind(section);
+    let probe = read_keys_of(kind, section);
+    let keep_alive = matches!(kind, Kind::Http) && section.boolean("keep_alive", false);
+    if keep_alive && matches!(&probe, Some(ProbeKind::Http(http)) if http.http2 == Some(true)) {
+        let (place, what) = (section.place_of("keep_alive"), "works only with HTTP/1.1".to_owned());
+        section.fault(&place, "keep_alive", what, "remove this key, or `http2`");
+    }
+    (probe, keep_alive)
+}
+
+fn read_kind(section: &Section<'_>) -> Kind {
     let kind = section.choice("kind", KINDS);
     if !section.has("kind") {
         let what = "is missing".to_owned();
@@ -49,6 +65,10 @@ pub(super) fn read(section: &Section<'_>) -> Option<ProbeKind> {
             "write the kind of the check, for example kind = \"http\" or kind = \"tcp\"",
         );
     }
+    kind
+}
+
+fn read_keys_of(kind: Kind, section: &Section<'_>) -> Option<ProbeKind> {
     match kind {
         Kind::Tcp => Some(ProbeKind::Tcp),
         Kind::Http => read_http(section).map(ProbeKind::Http),
@@ -153,24 +173,6 @@ fn read_http(section: &Section<'_>) -> Option<HttpProbe> {
         ca,
         fields,
     })
-}
-
-/// Reads `keep_alive`, which only an HTTP check has. Only connections in HTTP/1.1 are kept, so such a
-/// check does not offer HTTP/2.
-pub(super) fn read_keep_alive(section: &Section<'_>, probe: Option<&mut ProbeKind>) -> bool {
-    let http = match probe {
-        Some(ProbeKind::Http(http)) => Some(http),
-        Some(_) => return false,
-        None => None,
-    };
-    let keep_alive = section.boolean("keep_alive", false);
-    if let Some(http) = http.filter(|_| keep_alive)
-        && http.http2.replace(false) == Some(true)
-    {
-        let (place, what) = (section.place_of("keep_alive"), "works only with HTTP/1.1".to_owned());
-        section.fault(&place, "keep_alive", what, "remove this key, or `http2`");
-    }
-    keep_alive
 }
 
 fn read_tls(section: &Section<'_>) -> Option<TlsProbe> {

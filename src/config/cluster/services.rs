@@ -117,8 +117,7 @@ fn read_check(
     planes: Option<&[PlaneName; 2]>,
     service: Option<&BTreeMap<PlaneName, Endpoint>>,
 ) -> Option<Check> {
-    let mut probe = checks::read(section);
-    let keep_alive = checks::read_keep_alive(section, probe.as_mut());
+    let (probe, keep_alive) = checks::read_with_keep_alive(section);
     let own = section.section("endpoints").map(|s| endpoints(s, planes));
     let interval = section.time("interval", &limits::INTERVAL);
     let timeout = section.time("timeout", &limits::TIMEOUT);

@@ -161,8 +161,8 @@ fn statuses_accept_lists_ranges_and_classes() {
 
 #[test]
 fn keep_alive_needs_http_1() {
-    assert_eq!(http("tls = true\nkeep_alive = true").http2, Some(false));
-    assert_eq!(http("tls = true\nkeep_alive = false").http2, None);
+    assert_eq!(http("keep_alive = true\nhttp2 = false").http2, Some(false));
+    assert_eq!(http("keep_alive = true").http2, None);
     let shown = read("kind = \"http\"\nkeep_alive = true\nhttp2 = true").unwrap_err();
     assert!(shown.contains("works only with HTTP/1.1"), "{shown}");
     assert!(read("kind = \"tcp\"\nkeep_alive = true").unwrap_err().contains("keep_alive"));

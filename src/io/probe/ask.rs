@@ -217,7 +217,9 @@ impl ProbeEnv {
             return run_protocol(Box::new(stream), target, http2, progress).await;
         };
         let shaking = Instant::now();
-        let handshake = self.tls.handshake(stream, &target.endpoint, tls.host, trust, tls.protocol);
+        // Only a connection in HTTP/1.1 is kept.
+        let protocol = if progress.keep_alive && !http2 { Protocol::Http1 } else { tls.protocol };
+        let handshake = self.tls.handshake(stream, &target.endpoint, tls.host, trust, protocol);
         let stream = Box::new(Box::pin(handshake).await?);
         progress.timings.tls = shaking.elapsed();
         if let ProbeKind::Tls(probe) = &target.kind {
