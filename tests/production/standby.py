@@ -38,6 +38,18 @@ def drill(deployment, words):
     return deployment.get("/v1/site-drills/last")
 
 
+def site_drill_when_admitted(deployment):
+    """Users can count as failing for three minutes after the last outage, and a drill is refused until then."""
+
+    def admitted():
+        record = drill(deployment, "site --stay 10s --step 2s --cut")
+        if record["verdict"] == "refused":
+            print("RETRY: the site drill was refused")
+        return record["verdict"] != "refused" and record
+
+    return until("the site drill to be admitted", admitted, seconds=200, every=20)
+
+
 def cut_ends_without_biplane(deployment):
     """Stops every Biplane process of every host under a cut, and leaves the cut to Linux."""
     active = deployment.planes()["app"]
@@ -69,7 +81,7 @@ def quick(deployment, browsers):
     set_up(deployment)
     until("users to be served", lambda: browsers.are_served(3))
     before = deployment.planes()
-    require(drill(deployment, "site --stay 10s --step 2s --cut")["verdict"] == "succeeded", "the site drill has not passed")
+    require(site_drill_when_admitted(deployment)["verdict"] == "succeeded", "the site drill has not passed")
     require(deployment.planes() == before, "the groups have not returned")
     deployment.settle()
     report = json.loads(deployment.biplane("report --audit --json"))
