@@ -39,7 +39,7 @@ def drill(deployment, words):
 
 
 def site_drill_when_admitted(deployment):
-    """Users can count as failing for three minutes after the last outage, and a drill is refused until then."""
+    """A drill is refused while users count as failing, which they can still do after the previous outage has ended."""
 
     def admitted():
         record = drill(deployment, "site --stay 10s --step 2s --cut")
