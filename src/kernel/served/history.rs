@@ -119,6 +119,7 @@ impl History {
         stretches.into_iter().flatten().find(|it| {
             it.failing >= lasting
                 && it.share.exceeds(percent)
+                && !self.have_reconnected(it.until, now)
                 && !self.is_over(it.scope, it.share, percent, it.until, now)
         })
     }
@@ -141,14 +142,18 @@ impl History {
                 continue;
             }
             let before = std::mem::replace(&mut previous, second.at);
+            let begin = WallTime(second.at.0.saturating_sub(SECOND_MS));
+            if peak.take_if(|it| self.have_reconnected(it.until, begin)).is_some() {
+                (tail, tail_failing) = (Share::default(), Duration::ZERO);
+            }
             tail = tail.zip(share, u64::saturating_add);
             if excess(share, percent) > 0 {
                 let covers = if peak.is_some() { second.at.0 - before.0 } else { SECOND_MS };
                 tail_failing += Duration::from_millis(covers.min(COVERS_MS_MAX));
             }
             if excess(tail, percent) > 0 {
-                let after = WallTime(second.at.0.saturating_sub(SECOND_MS));
-                let (until, share, failing) = (after, Share::default(), Duration::ZERO);
+                let (after, until, share, failing) =
+                    (begin, begin, Share::default(), Duration::ZERO);
                 let peak = peak.get_or_insert(Stretch { scope, after, until, share, failing });
                 peak.until = second.at;
                 peak.share = peak.share.zip(tail, u64::saturating_add);
@@ -197,6 +202,27 @@ impl History {
         let time = passed(until, now);
         time >= limits::HISTORY
             || (time >= limits::SERVED_AFTER && shows_end(failures, since, percent))
+    }
+
+    /// Returns whether the clients whose TCP connections failed `until` then have connections again.
+    ///
+    /// A pool tries again while it fails, and then keeps its connections, so the requests that
+    /// [`Self::is_over`] waits for may never come. That the attempts have ceased after a success shows
+    /// the end instead.
+    pub fn have_reconnected(&self, until: WallTime, now: WallTime) -> bool {
+        let before = |span| WallTime(until.0.saturating_sub(whole_ms(span)));
+        let quiet_until = WallTime(until.0.saturating_add(whole_ms(limits::SAME_OUTAGE)));
+        if now < quiet_until {
+            return false;
+        }
+        let attempts = self.sum(before(limits::SAME_OUTAGE), until);
+        let since = self.sum(until, quiet_until).users;
+        // An attempt on the old plane may time out after the last success.
+        let last = self.sum(before(limits::SERVED_AFTER), quiet_until).users;
+        attempts.has_only_connections()
+            && since.failed == 0
+            && since.requests < attempts.users.failed
+            && last.requests > last.failed
     }
 
     /// Returns the sum of the last `span`, including the second that has not ended.

@@ -254,6 +254,38 @@ fn failures_are_over_soon_after_users_are_served() {
     );
 }
 
+/// Returns a history with the attempts and the failures of these seconds.
+fn history_of(seconds: impl IntoIterator<Item = (u64, [u64; 2])>, waited_us: u64) -> History {
+    let mut history = History::default();
+    for (second, [requests, failed]) in seconds {
+        let share = Share { requests, failed };
+        let totals = UserTotals { users: share, plane: share, waited_us, ..UserTotals::default() };
+        history.add(WallTime(second * 1_000 - 1), &totals);
+    }
+    history
+}
+
+#[test]
+fn failures_of_a_pool_are_over_when_it_keeps_its_connections() {
+    let failing = |history: &History, second: u64| {
+        history.failing(5, Duration::ZERO, WallTime(0), WallTime(second * 1_000))
+    };
+    let refused = |from: u64| (from..from + 5).map(|second| (second, [4, 4]));
+    let recovered = || refused(20).chain([(25, [3, 0])]);
+
+    let pool = history_of(recovered(), 0);
+    assert!(failing(&pool, 38).is_some());
+    assert_eq!(failing(&pool, 39), None);
+
+    let twice = history_of(recovered().chain(refused(100)), 0);
+    let second = failing(&twice, 105).unwrap();
+    assert_eq!((second.after, second.share.failed), (WallTime(99_000), 20));
+
+    // These clients may have given up.
+    assert!(failing(&history_of(refused(20), 0), 60).is_some(), "none has connected");
+    assert!(failing(&history_of(recovered(), 1), 60).is_some(), "users of HTTP");
+}
+
 #[test]
 fn one_client_is_counted_but_pages_no_one() {
     for is_known_page in [false, true] {

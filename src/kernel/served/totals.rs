@@ -131,6 +131,11 @@ impl UserTotals {
         *self = self.zip(more, u64::saturating_add);
     }
 
+    /// Returns whether none of the requests was one of HTTP. Only those have a response time.
+    pub(super) const fn has_only_connections(&self) -> bool {
+        self.waited_us == 0
+    }
+
     pub const fn of(&self, scope: FailureScope) -> Share {
         match scope {
             FailureScope::All => self.plane,

@@ -205,7 +205,8 @@ impl Subject<'_> {
         };
         // The cluster's time may have been set back.
         let is_over = after.0 > self.now.0 + whole_ms(served::limits::HISTORY)
-            || history.is_over(failing.scope, failing.share, percent, until, self.now);
+            || history.is_over(failing.scope, failing.share, percent, until, self.now)
+            || (self.record.is_reported(self.cx.now) && history.have_reconnected(until, self.now));
         let failing = Some(Failing { is_over, ..failing });
         let impact = self.add(UserImpact { failing, ..known.clone() }, until);
         (impact != *known).then_some((Some(self.outage?.id), impact))

@@ -273,6 +273,11 @@ impl GroupRecord {
         self.feeds.iter().filter(move |feed| now.since(feed.at) <= limits::GATEWAY_SILENCE)
     }
 
+    /// Returns whether a gateway reports on the group. Otherwise a lack of failures means nothing.
+    pub(super) fn is_reported(&self, now: Moment) -> bool {
+        self.current(now).next().is_some()
+    }
+
     fn rates(&self, now: WallTime) -> UserRates {
         let after = WallTime(now.0.saturating_sub(whole_ms(limits::RATES_OVER)));
         let UserTotals { users, saved, .. } = self.history.sum(after, now);
