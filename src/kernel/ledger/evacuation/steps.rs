@@ -56,6 +56,12 @@ pub(super) fn follow_steps(
     evacuation: &Evacuation,
 ) -> Vec<(GroupName, EvacuationProgress)> {
     let mut ended = Vec::new();
+    // While a database moves, the services that use it fail their checks on both planes, and a precheck
+    // would undo their switchover.
+    let is_held = evacuation.moving.iter().any(|(group, id)| {
+        ledger.is_exclusive(group)
+            && ledger.switchovers().get(id).is_some_and(|it| !it.state.ended())
+    });
     for (group, id) in &evacuation.shifting {
         let shift = ledger.shifts().kept.get(id).cloned();
         let Some(shift) = shift.filter(|it| it.state != State::Ended) else {
@@ -67,7 +73,9 @@ pub(super) fn follow_steps(
         let is_overtaken = ledger.last_switchover(group).is_some_and(|it| it.id.index >= id.index);
         match shift.state {
             _ if is_overtaken => continue,
-            State::Comparing if is_due && !is_frozen => take_next_rung(ledger, entry, *id),
+            State::Comparing if is_due && !is_frozen && !is_held => {
+                take_next_rung(ledger, entry, *id)
+            }
             State::Paused => {
                 let why = shift.paused.clone().unwrap_or_default();
                 end_shift(ledger, entry, *id, Verdict::Interrupted, why);

@@ -93,7 +93,7 @@ impl TestLedger {
         Command::Started { request, holder: holder.clone(), acts, unwell: BTreeMap::new() }
     }
 
-    fn started(&mut self, holder: &Holder, at: &str, counter: u64) -> Outcome {
+    pub(super) fn started(&mut self, holder: &Holder, at: &str, counter: u64) -> Outcome {
         let command = self.started_command(holder, at, counter);
         self.settle(command)
     }
@@ -160,7 +160,7 @@ impl TestLedger {
     }
 }
 
-fn give_back(book: &mut TestLedger, holder: &Holder, fence: u64) -> Outcome {
+pub(super) fn give_back(book: &mut TestLedger, holder: &Holder, fence: u64) -> Outcome {
     let command = book.return_command(holder, fence);
     book.settle(command)
 }

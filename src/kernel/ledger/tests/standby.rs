@@ -4,11 +4,13 @@ use biplane_model::{DrillId, EvacuationId, HolderName, Verdict};
 
 use super::evacuations::{complete_switchover, evacuate_command, names};
 use super::golden::golden;
+use super::leases::{give_back, holder};
 use super::*;
 use crate::drill::{
     CarriedLoad, Crossing, CutScope, NamedCrossing, PageResult, SiteDrill, SiteDrillKind,
     SiteDrillState, SiteDrillWish, Transport,
 };
+use crate::lease::Proof;
 
 const FAILS: PageResult = PageResult::Fails { status: Some(500) };
 const WORKS: PageResult = PageResult::Works;
@@ -287,6 +289,36 @@ fn failure_during_the_steps_counts_against_the_plane_that_has_failed() {
             (Some(result), findings)
         );
     }
+}
+
+#[test]
+fn next_step_waits_until_the_exclusive_group_has_moved() {
+    let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
+    let mut book = TestLedger::exclusive();
+    book.log(vec![Command::Raise { ruleset: STANDBY_SINCE }]);
+    book.started(&east, "east", 1);
+    book.pass(secs(60));
+    book.all_report("web=uu imap=uu");
+    let Command::SiteDrill(mut command) = start_command(&mut book, SiteDrillKind::Site) else {
+        panic!("a drill")
+    };
+    command.wish.step_ms = 2_000;
+    book.settle(Command::SiteDrill(command));
+    let id = book.last("shop").unwrap_or_else(|| panic!("{:?}", newest(&book)));
+    let round = book.ask("shop");
+    book.all_vote(round, "web=uu");
+    book.step(id, Event::Fence, None);
+    let fence = book.ledger.index();
+    book.pass(secs(3));
+    assert_eq!((book.state(id), book.ledger.routes()[&group("mail")].share), (State::Fencing, 10));
+
+    give_back(&mut book, &east, fence);
+    book.step(id, Event::Activate, Some(FenceProof { fence, proof: Proof::Accounted }));
+    book.started(&west, "west", 2);
+    for event in [Event::Route, Event::Verify, Event::Verified] {
+        book.step(id, event, None);
+    }
+    assert_eq!((book.state(id), book.ledger.routes()[&group("mail")].share), (State::Done, 50));
 }
 
 #[test]
