@@ -39,7 +39,7 @@ def drill(deployment, words):
 
 
 def site_drill_when_admitted(deployment):
-    """A drill is refused while users count as failing, which they can still do after the previous outage has ended."""
+    """A drill is refused while users count as failing, which a pool of connections does for 15 s after its last failure."""
 
     def admitted():
         record = drill(deployment, "site --stay 10s --step 2s --cut")

@@ -2,6 +2,7 @@
 //! first. A group that was shared may be running on both planes, so its standby plane is fenced
 //! before its active plane gets a lease.
 
+use biplane_model::mutants::PLANTABLE;
 use biplane_model::{GroupName, Reason, reasons};
 
 use super::fence::fence_group;
@@ -54,7 +55,8 @@ pub(crate) fn open_anew(
         let Some(route) = ledger.routes().get(group).cloned() else { continue };
         let Some(other) = new.other_plane(&route.plane).cloned() else { continue };
         let fenced = fence_group(ledger, entry, group);
-        debug_assert!(fenced.is_ok(), "its lease was made for this: {fenced:?}");
+        // Only builds for tests check this, because a panic here would stop every controller.
+        assert!(fenced.is_ok() || !PLANTABLE, "its lease was made for this: {fenced:?}");
         let moved = Move { group: group.clone(), to: route.plane.clone(), base: route.epoch };
         let cause = reasons::made_exclusive(&ledger.config_version());
         let mut opening = new_switchover(ledger, &moved, &route, Kind::Forced, by, cause);

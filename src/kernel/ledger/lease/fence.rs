@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::mutants::{self, Mutant};
+use biplane_model::mutants::{self, Mutant, PLANTABLE};
 use biplane_model::{Epoch, GroupName, HolderName, HostName, PlaneName, reasons};
 
 use super::proof::FenceProof;
@@ -389,6 +389,7 @@ pub(crate) fn configure_leases(
     for name in gone {
         // If the group is already fenced, `fence_group` reuses that fence.
         let fenced = fence_group(ledger, entry, &name);
-        debug_assert!(fenced.is_ok(), "a lease is open or fenced: {fenced:?}");
+        // Only builds for tests check this, because a panic here would stop every controller.
+        assert!(fenced.is_ok() || !PLANTABLE, "a lease is open or fenced: {fenced:?}");
     }
 }
