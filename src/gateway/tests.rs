@@ -20,7 +20,7 @@ use biplane_model::{
     ServiceName,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
 
 use super::{Gateway, GatewayError, GatewaySettings, Listen, upstream};
@@ -57,10 +57,12 @@ async fn plane(greeting: &'static str) -> SocketAddr {
     address
 }
 
-/// Returns a port with no listener.
-async fn closed_port() -> SocketAddr {
-    let listener = TcpListener::bind(local()).await.expect("a port");
-    listener.local_addr().expect("an address")
+/// Returns a port with no listener. It stays bound until the process ends: a gateway that got it for a
+/// listener would connect to itself, and use up the file descriptors of all tests.
+fn closed_port() -> SocketAddr {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.bind(local()).expect("a port");
+    Box::leak(Box::new(socket)).local_addr().expect("an address")
 }
 
 /// A port with a full accept queue. Connection attempts hang while this value lives.
@@ -297,7 +299,7 @@ async fn draining_leaves_old_connections_alone_until_a_later_cut() {
 
 #[tokio::test]
 async fn refused_connect_falls_back_to_other_plane_and_sends_hint() {
-    let mut world = World::start([closed_port().await, plane("west").await]).await;
+    let mut world = World::start([closed_port(), plane("west").await]).await;
     let (mut stream, greeting) = world.arrive().await;
     assert_eq!(greeting, "west");
     assert!(echoes(&mut stream).await);
@@ -307,7 +309,7 @@ async fn refused_connect_falls_back_to_other_plane_and_sends_hint() {
 
 #[tokio::test]
 async fn fallback_connection_survives_switchover_to_its_plane() {
-    let world = World::start([closed_port().await, plane("west").await]).await;
+    let world = World::start([closed_port(), plane("west").await]).await;
     let (mut ahead, _) = world.arrive().await;
     // A table with the same epoch and another `on_switch` is not a switchover, so nothing is cut.
     world.publish(1, "east", OnSwitch::Cut).await;
@@ -341,7 +343,7 @@ async fn switchover_while_connecting_leads_to_new_plane() {
 
 #[tokio::test]
 async fn client_is_reset_and_counted_when_both_planes_refuse() {
-    let mut world = World::start([closed_port().await, closed_port().await]).await;
+    let mut world = World::start([closed_port(), closed_port()]).await;
     let mut stream = world.connect().await;
     assert!(was_reset(&mut stream).await);
     assert_eq!(world.gateway().report().connections_failed, 1);
@@ -351,7 +353,7 @@ async fn client_is_reset_and_counted_when_both_planes_refuse() {
 
 #[tokio::test]
 async fn hints_are_rate_limited_and_do_not_block() {
-    let mut world = World::start([closed_port().await, plane("west").await]).await;
+    let mut world = World::start([closed_port(), plane("west").await]).await;
     let began = Instant::now();
     for _ in 0..40 {
         assert_eq!(world.arrive().await.1, "west");

@@ -14,7 +14,7 @@ async fn send_and_read(mut stream: TcpStream, bytes: &str) -> String {
 }
 
 async fn started() -> (World, SocketAddr) {
-    let world = World::start([closed_port().await, closed_port().await]).await;
+    let world = World::start([closed_port(), closed_port()]).await;
     let admin = world.gateway().admin_address().expect("an admin port");
     (world, admin)
 }

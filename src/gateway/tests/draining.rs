@@ -23,7 +23,7 @@ async fn down_plane_loses_its_connections_only_if_they_have_a_better_one() {
 
 #[tokio::test]
 async fn fallback_connection_is_cut_when_its_plane_goes_down() {
-    let world = World::start([closed_port().await, plane("west").await]).await;
+    let world = World::start([closed_port(), plane("west").await]).await;
     world.publish_down(1, "east", &["west"]).await;
     let (mut stream, _) = world.arrive().await;
     world.publish_down(1, "east", &[]).await;

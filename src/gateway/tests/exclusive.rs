@@ -63,7 +63,7 @@ async fn shut_completes_after_all_connections_are_cut() {
 
 #[tokio::test]
 async fn exclusive_group_never_falls_back_to_other_plane() {
-    let mut world = exclusive([closed_port().await, plane("west").await]).await;
+    let mut world = exclusive([closed_port(), plane("west").await]).await;
     for plane in ["east", "west"] {
         world.gateway().open(&shop(), &at(plane), Moment::from_micros(100));
     }

@@ -70,7 +70,7 @@ async fn gateway_is_ready_while_any_listener_has_a_route() {
 async fn plane_receives_proxy_header_before_client_data() {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let east = listener.local_addr().expect("an address");
-    let world = World::start_with([east, closed_port().await], |_| {});
+    let world = World::start_with([east, closed_port()], |_| {});
     let version = |version| move |entry: &mut RouteEntry| entry.proxy_protocol = version;
     let received = async |client: &mut TcpStream| {
         client.write_all(b"hello\n").await.expect("writes");
@@ -98,7 +98,7 @@ async fn plane_receives_proxy_header_before_client_data() {
 async fn listener_accepts_proxy_headers_only_from_listed_proxies() {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let east = listener.local_addr().expect("an address");
-    let world = World::start_with([east, closed_port().await], |settings| {
+    let world = World::start_with([east, closed_port()], |settings| {
         for listen in &mut settings.listeners {
             listen.proxies = vec!["127.0.0.1".parse::<Network>().expect("an address")];
             listen.proxy_protocol = Some(ProxyProtocol::V1);
@@ -116,7 +116,7 @@ async fn listener_accepts_proxy_headers_only_from_listed_proxies() {
     bare.write_all(b"GET / HTTP/1.1\r\n\r\n").await.expect("writes");
     assert!(was_reset(&mut bare).await);
     let (to, _) = world.gateway().listening()[0].clone();
-    let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+    let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, 9], 0).into()).expect("all of 127/8 is here");
     let mut stranger = socket.connect(to).await.expect("connects");
     let _ = stranger.write_all(b"PROXY TCP4 203.0.113.7 192.0.2.1 5 443\r\nhi").await;

@@ -2,8 +2,6 @@
 
 use std::net::Ipv4Addr;
 
-use tokio::net::TcpSocket;
-
 use super::*;
 
 /// Starts a plane that waits for a request and responds with `with`.
@@ -86,7 +84,7 @@ async fn shifted_clients_match_share_and_stay_as_it_grows() {
 async fn server_errors_silence_and_refusals_count_against_plane() {
     let error = "HTTP/1.1 503 Service Unavailable";
     for (west, received) in
-        [(answers(error).await, error), (answers("").await, ""), (closed_port().await, EAST)]
+        [(answers(error).await, error), (answers("").await, ""), (closed_port(), EAST)]
     {
         let world = World::start([answers(EAST).await, west]).await;
         world.share(2, 99).await;

@@ -141,7 +141,7 @@ async fn error_page_is_shown_for_outages_only() {
         mode.error_page = Some(page);
         mode.trusted_proxies = vec![name("127.0.0.1".parse())];
     });
-    let world = http_world([closed_port().await; 2], mode).await;
+    let world = http_world([closed_port(); 2], mode).await;
     let answer = world.fetch("GET /", "x-request-id: 7\r\n").await;
     assert_contains(&answer, &[" 502 ", "text/html", "no-store", "\r\n\r\n<p>Sorry: 502 7"]);
     assert!(!world.fetch("GET /", "x-request-id: <script>\r\n").await.contains("script"));

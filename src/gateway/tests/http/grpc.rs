@@ -63,7 +63,7 @@ async fn cut_stream_ends_as_unavailable_after_a_whole_message() {
 
 #[tokio::test]
 async fn call_that_reaches_no_plane_is_unavailable() {
-    let world = http_world([closed_port().await; 2], mode(|_, _| {})).await;
+    let world = http_world([closed_port(); 2], mode(|_, _| {})).await;
     let response = call(&world).await;
     assert!(response.status() == 200 && response.body().is_end_stream());
     assert_eq!(response.headers()["grpc-status"], "14");

@@ -326,7 +326,7 @@ async fn refusing_plane() -> SocketAddr {
 #[tokio::test]
 async fn refused_http2_request_is_replayed_unless_body_is_large() {
     for bytes in [0, REPLAY_BYTES, REPLAY_BYTES + 1] {
-        let planes = [refusing_plane().await, closed_port().await];
+        let planes = [refusing_plane().await, closed_port()];
         let world = http_world(planes, mode(|_, it| it.http2 = true)).await;
         let mut client = world.client().await;
         let body = "x".repeat(bytes);

@@ -28,13 +28,13 @@ async fn only_safe_requests_are_retried_on_other_plane() {
 async fn any_request_falls_back_if_connect_fails() {
     let hole = hole().await;
     let west = Server::start("west", None).await;
-    for east in [closed_port().await, hole.address] {
+    for east in [closed_port(), hole.address] {
         let world = http_world([east, west.address], mode(|_, it| it.retry = false)).await;
         let response = world.client().await.send("POST /", "an order").await;
         let seen = response.collect().await.expect("a body").to_bytes();
         assert!(seen.ends_with(b"\n\nan order"), "{seen:?}");
     }
-    let world = http_world([closed_port().await, closed_port().await], mode(|_, _| {})).await;
+    let world = http_world([closed_port(), closed_port()], mode(|_, _| {})).await;
     assert_eq!(world.client().await.post().await, "502 gateway");
     assert_eq!(world.gateway().report().connections_failed, 1);
 }

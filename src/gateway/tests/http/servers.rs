@@ -15,7 +15,7 @@ impl World {
 async fn requests_alternate_between_the_servers_that_accept_connections() {
     let site = Site::start().await;
     let (second, hole) = (Server::start("second", None).await, hole().await);
-    site.world.add_to_east(&[closed_port().await, hole.address, second.address]).await;
+    site.world.add_to_east(&[closed_port(), hole.address, second.address]).await;
     let mut client = site.world.client().await;
     for _ in 0..20 {
         assert!(client.post().await.starts_with("200 "));
@@ -44,7 +44,7 @@ async fn failing_server_is_avoided_until_it_recovers() {
 
 #[tokio::test]
 async fn tcp_connections_use_all_servers_before_the_other_plane() {
-    let world = World::start([closed_port().await, plane("west").await]).await;
+    let world = World::start([closed_port(), plane("west").await]).await;
     world.add_to_east(&[plane("e--2").await, plane("e--3").await]).await;
     let mut reached = std::collections::BTreeSet::new();
     for _ in 0..6 {
@@ -67,7 +67,7 @@ async fn server_that_keeps_losing_hedges_is_avoided() {
 
 #[tokio::test]
 async fn server_that_answers_no_probe_is_avoided_but_keeps_its_live_connections() {
-    let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+    let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(local()).expect("a port");
     let busy = socket.listen(0).expect("listens");
     let address = busy.local_addr().expect("an address");
