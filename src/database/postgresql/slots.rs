@@ -53,6 +53,9 @@ impl Server {
         let names = [own.as_str(), primary.former_slot.as_str(), STANDBY_NAME];
         let mut wanted = names.into_iter().find(|it| !it.is_empty()).unwrap_or_default();
         if let Err(error) = provide(&primary.session, wanted).await {
+            // A primary that is shutting down has not refused the slot. A new setting would restart the
+            // WAL receiver, which would then miss the primary's last WAL.
+            primary.session.run("SELECT").await?;
             tracing::warn!(%error, "the standby streams without a slot");
             wanted = "";
         }

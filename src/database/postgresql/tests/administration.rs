@@ -141,6 +141,18 @@ async fn report_that_holds_up_replay_is_found_and_does_not_hold_up_a_promotion()
 
 #[tokio::test]
 #[ignore = "needs PostgreSQL"]
+async fn standby_keeps_its_slot_when_the_primary_shuts_down_while_it_follows() {
+    let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
+    let server = west.server();
+    let primary = server.primary_at(&west.topology.other).await.unwrap();
+    east.engine.deactivate().await.unwrap();
+    let session = server.connect_local().await.unwrap();
+    assert!(server.arrange_slots(&session, &primary).await.is_err());
+    assert_eq!(server.configured("primary_slot_name").unwrap().as_deref(), Some("west"));
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn slot_and_connection_settings_move_with_the_primary_and_outlive_a_rebuild() {
     let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
     let own = west.server().configured("primary_conninfo").unwrap().unwrap();
