@@ -204,7 +204,7 @@ impl History {
             || (time >= limits::SERVED_AFTER && shows_end(failures, since, percent))
     }
 
-    /// Returns whether the clients whose TCP connections failed `until` then have connections again.
+    /// Returns whether TCP clients have connections again, after their last failure at `until`.
     ///
     /// A pool tries again while it fails, and then keeps its connections, so the requests that
     /// [`Self::is_over`] waits for may never come. That the attempts have ceased after a success shows
