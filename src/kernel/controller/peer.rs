@@ -373,8 +373,7 @@ mod tests {
             let hex: String = frame.iter().map(|byte| format!("{byte:02x}")).collect();
             now.push_str(&format!("{name} {hex}\n"));
         }
-        let path =
-            concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/golden/member/frames.txt");
+        let path = "../../tests/data/golden/member/frames.txt";
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(path, &now).expect("tests/data/golden can be written");
         }

@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn drill_diagram_in_docs_matches_the_table() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/drill.dot");
+        let path = "../../docs/reference/drill.dot";
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(path, picture()).expect("docs/reference can be written");
         }

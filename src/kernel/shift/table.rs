@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn shift_diagram_in_docs_matches_table() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/shift.dot");
+        let path = "../../docs/reference/shift.dot";
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(path, picture()).expect("docs/reference can be written");
         }

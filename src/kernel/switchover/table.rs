@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn switchover_diagram_in_docs_matches_table() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/switchover.dot");
+        let path = "../../docs/reference/switchover.dot";
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(path, picture()).expect("docs/reference can be written");
         }

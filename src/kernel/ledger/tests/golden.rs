@@ -18,8 +18,7 @@ use crate::switchover::{Hook, Intervention};
 /// Returns the committed golden file. If the environment variable `REWRITE` is set, overwrites it
 /// with `now` first.
 pub(super) fn golden(name: &str, now: &[u8]) -> Vec<u8> {
-    let path =
-        PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/data/golden/ledger").join(name);
+    let path = PathBuf::from("../../tests/data/golden/ledger").join(name);
     if std::env::var_os("REWRITE").is_some() {
         std::fs::write(&path, now).expect("tests/data/golden can be written");
     }
