@@ -1,4 +1,4 @@
-//! Tests `tests/run` with parts that only note that they ran.
+//! Tests `tests/run` with parts that only note that they ran, and its cache of compiled crates.
 
 use std::process::Command;
 
@@ -87,4 +87,47 @@ fn part_does_not_start_if_its_need_fails() {
     let checkout = Checkout::new();
     checkout.create("target/fail-second");
     checkout.runs(&[], 1, &["first", "second"]);
+}
+
+/// Builds a small workspace in a new checkout, through the cache of `tests/dependencies`. Prints the
+/// crates that cargo compiled, and the program's output.
+const CACHED_BUILD: &str = r#"
+mkdir -p tests src/{same,edited,outside,path}
+cp "$SCRIPT" tests/
+echo "$1" >value
+echo 'pub const IT: u8 = 0;' >src/same/lib.rs
+echo "pub const IT: u8 = $1;" >src/edited/lib.rs
+echo 'pub const IT: u8 = include!("../../value");' >src/outside/lib.rs
+echo 'pub const IT: &str = env!("CARGO_MANIFEST_DIR");' >src/path/lib.rs
+echo 'fn main() { println!("{} {}", biplane_edited::IT, biplane_outside::IT) }' >src/main.rs
+printf '[workspace]\n[package]\nname = "biplane"\nedition = "2024"\n' >Cargo.toml
+printf '[profile.ci]\ninherits = "dev"\nincremental = false\n[dependencies]\n' >>Cargo.toml
+for it in same edited outside path; do
+    printf '[package]\nname = "biplane-%s"\nedition = "2024"\n[lib]\npath = "lib.rs"\n' $it >src/$it/Cargo.toml
+    echo "biplane-$it.path = 'src/$it'" >>Cargo.toml
+done
+touch -d 2020-01-01 src/edited/lib.rs
+cargo generate-lockfile --offline
+bash tests/dependencies restore
+cargo build --offline --color never --profile ci 2>&1 | grep -oP 'Compiling biplane-\K\w+' | sort | xargs
+bash tests/dependencies save
+target/ci/biplane
+"#;
+
+#[test]
+fn cache_spares_only_the_crates_that_are_the_same_in_another_checkout() {
+    let dir = tempfile::tempdir().unwrap();
+    let build = |value: &str| {
+        let checkout = dir.path().join(value);
+        std::fs::create_dir(&checkout).unwrap();
+        let mut bash = Command::new("bash");
+        bash.args(["-ec", CACHED_BUILD, "-", value]).current_dir(checkout);
+        bash.env("SCRIPT", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/dependencies"));
+        bash.env("BIPLANE_CACHE", dir.path()).env_remove("CARGO_TARGET_DIR");
+        let ended = bash.output().unwrap();
+        assert!(ended.status.success(), "{ended:?}");
+        String::from_utf8(ended.stdout).unwrap()
+    };
+    assert_eq!(build("1"), "edited outside path same\n1 1\n");
+    assert_eq!(build("2"), "edited outside path\n2 2\n");
 }
