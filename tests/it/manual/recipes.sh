@@ -193,5 +193,5 @@ served_by() {
 
 # all_see_both_planes VOTES
 all_see_both_planes() {
-    [ "$(biplane status | grep -c "$1")" = 2 ]
+    [ "$(biplane status --all | grep -c "$1")" = 2 ]
 }
