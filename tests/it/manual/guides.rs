@@ -107,7 +107,7 @@ const SWITCH: &[Step] = &[
 
 const OUTAGE: &[Step] = &[
     Page("troubleshooting"),
-    Run("# the whole cluster"),
+    Run("# what is wrong"),
     Run("freeze --all"),
     Do("rm east/healthz"),
     Replace("release 7", "database upgrade"),
@@ -187,7 +187,7 @@ const TWO_PEOPLE: &[Step] = &[
     // With `on_loss = "keep"`, the wait has no upper bound.
     Replace(", at most 5105 ms", ""),
     Replace("[cooperative: west", "…[cooperative: east"),
-    OutputOf("[cooperative:", "biplane status"),
+    OutputOf("[cooperative:", "biplane status --all"),
     Replace("$ biplane approve p214-0", "$ biplane approve $(request)"),
     Run("--certify-fenced"),
     Until("is_on db west && biplane explain last | grep ': done'"),
@@ -226,7 +226,7 @@ const MEMBERS: &[Step] = &[
     Do("cp \"$TREE/config/observer.toml\" prod/probe-1 && cp -r prod/probe-1 ."),
     Replace(".toml", ".toml 2> observer.log &"),
     Run("biplane observer"),
-    OutputOf("CONTROLLER", "biplane status"),
+    OutputOf("CONTROLLER", "biplane status --all"),
     OutputOf(
         "warning: automation",
         "sed s/third/west/ \"$TREE/config/cluster.toml\" > two.toml && biplane config check two.toml",

@@ -14,7 +14,7 @@ pub(super) const SSH: &[&[Step]] = &[&[
     Until("ssh 192.0.2.10 true"),
     Page("docs/quick-start/web-servers"),
     Run("--controllers"),
-    Replace("node.toml", "node.toml 2> a.log &"),
+    Replace("controller.toml", "controller.toml 2> a.log &"),
     Run("scp"),
     Until("curl -f --cacert prod/ca.crt https://192.0.2.10:7400/healthz"),
 ]];
@@ -42,7 +42,7 @@ const INSTALL: &[Step] = &[
     InputOf("--now biplane-node", "on_host"),
     InputOf("--now biplane-gateway", "on_host"),
     InputOf("--now biplane-observer", "on_host"),
-    Until("biplane status | grep 'a up, b up, c up, probe-1 up'"),
+    Until("biplane status --all | grep 'a up, b up, c up, probe-1 up'"),
     Until("curl -f 127.0.0.1:7480/healthz"),
     Page("monitoring"),
     Replace("$ journalctl", "$ host journalctl"),

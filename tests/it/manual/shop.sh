@@ -61,12 +61,12 @@ edit_configuration() {
 
 # Succeeds if all controllers see this number of services up on both planes: by default, the five of shop.toml.
 healthy() {
-    [ "$(biplane status | grep -c 'a up, b up, c up')" = $((2 * ${1:-5})) ]
+    [ "$(biplane status --all | grep -c 'a up, b up, c up')" = $((2 * ${1:-5})) ]
 }
 
 # is_on GROUP PLANE
 is_on() {
-    biplane status | grep -E "^$1 +$2 "
+    biplane status --all | grep -E "^$1 +$2 "
 }
 
 # Waits until the switchover of `db` to this plane is done.

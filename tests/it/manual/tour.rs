@@ -63,7 +63,7 @@ pub(super) fn run_tour(tour: &[&[Step]], tools: &[&str]) {
         panic!("this test needs {tool}, which is not installed");
     }
     if let Err(fault) = follow(&mut shell, &Manual::read(), tour) {
-        let (_, state) = shell.run("biplane status; tail -n 15 *.log");
+        let (_, state) = shell.run("biplane status --all; tail -n 15 *.log");
         panic!("{fault}\n--- status and logs:\n{state}");
     }
 }

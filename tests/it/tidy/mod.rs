@@ -1,6 +1,7 @@
 //! Lints the source tree and the manual, including the layering rules of `docs/architecture.md`.
 
 mod bounds;
+mod failure_modes;
 mod fences;
 mod guarantees;
 mod layers;

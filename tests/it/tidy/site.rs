@@ -1,4 +1,4 @@
-//! Checks the manual as a site: its table of contents, and what mdBook builds from it.
+//! Checks the users' manual as a site: its table of contents, its length, and what mdBook builds from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -11,31 +11,101 @@ use super::{assert_no_faults, manual, root};
 use crate::process::require_programs;
 
 const SUMMARY: &str = "docs/SUMMARY.md";
+const DEVELOPERS_INDEX: &str = "docs/development/README.md";
+
+/// The developers' pages outside `docs/development`.
+const FOR_DEVELOPERS: &[&str] = &[
+    "docs/CONTRIBUTING.md",
+    "docs/architecture.md",
+    "docs/mutants.md",
+    "docs/reference/bounds.md",
+];
+
+/// The users' manual stays below this length, which is about that of Patroni's.
+const WORD_LIMIT: usize = 45_000;
+
+/// The changelog, and the reference pages that list what the code defines.
+const NOT_COUNTED: &[&str] = &[
+    "docs/CHANGELOG.md",
+    "docs/reference/cli.md",
+    "docs/reference/configuration.md",
+    "docs/reference/metrics.md",
+    "docs/reference/roles.md",
+];
+
+fn is_for_developers(path: &str) -> bool {
+    path.starts_with("docs/development/") || FOR_DEVELOPERS.contains(&path)
+}
+
+fn is_on_site(path: &str) -> bool {
+    path.starts_with("docs/") && !is_for_developers(path)
+}
 
 /// Returns the path of every page of the site, relative to `docs`.
 fn pages() -> BTreeSet<String> {
-    let paths = manual().into_keys().filter(|path| path != SUMMARY);
+    let paths = manual().into_keys().filter(|path| is_on_site(path) && path != SUMMARY);
     paths.filter_map(|path| path.strip_prefix("docs/").map(str::to_owned)).collect()
+}
+
+/// Returns the path of the file that each link of a page leads to.
+fn linked_files(page: &str, text: &str) -> Vec<String> {
+    let paths = links(text).into_iter().filter_map(|link| link.split('#').next());
+    paths.filter(|path| !path.is_empty()).map(|path| beside(page, path)).collect()
+}
+
+fn assert_lists_once(index: &str, belongs: fn(&str) -> bool) {
+    let manual = manual();
+    let listed = linked_files(index, &manual[index]);
+    let count = |page: &String| listed.iter().filter(|link| *link == page).count();
+    let wrong = manual.into_keys().filter(|it| it != index && belongs(it) && count(it) != 1);
+    assert_no_faults(wrong.map(|page| format!("{index} must list {page} once")).collect());
 }
 
 #[test]
 fn table_of_contents_lists_every_page_once() {
-    let manual = manual();
-    let listed = links(&manual[SUMMARY]);
-    let count = |page: &String| listed.iter().filter(|link| *link == page).count();
-    let wrong = pages().into_iter().filter(|page| count(page) != 1);
-    assert_no_faults(wrong.map(|page| format!("{SUMMARY} must list {page} once")).collect());
+    assert_lists_once(SUMMARY, is_on_site);
 }
 
-/// Such a link works in a repository browser, but the site has only the files of `docs`.
+#[test]
+fn developers_index_lists_every_page_once() {
+    assert_lists_once(DEVELOPERS_INDEX, is_for_developers);
+}
+
+/// Such a link works in a repository browser, but the site has only the users' pages, and the
+/// packages have only `docs`.
 #[test]
 fn no_link_leaves_the_site() {
     let mut faults = Vec::new();
     for (page, text) in manual().iter().filter(|(page, _)| page.starts_with("docs/")) {
-        let outside = links(text).into_iter().filter(|it| !beside(page, it).starts_with("docs/"));
-        faults.extend(outside.map(|link| format!("{page}: name {link} in a code span instead")));
+        for file in linked_files(page, text) {
+            if !file.starts_with("docs/") || (is_on_site(page) && is_for_developers(&file)) {
+                faults.push(format!("{page}: name {file} in a code span instead"));
+            }
+        }
     }
     assert_no_faults(faults);
+}
+
+/// Counts the runs of characters between spaces that have a letter or digit, also in code blocks.
+fn words(text: &str) -> usize {
+    text.split_ascii_whitespace().filter(|word| word.contains(char::is_alphanumeric)).count()
+}
+
+#[test]
+fn words_include_code_but_not_markup() {
+    assert_eq!(words("# A [b c](d.md)\n|---|\n| 5 | … |\n```\nls -l\n```"), 6);
+}
+
+#[test]
+fn users_manual_stays_below_its_word_limit() {
+    let mut pages = manual();
+    pages.retain(|path, _| is_on_site(path) && !NOT_COUNTED.contains(&path.as_str()));
+    let total: usize = pages.values().map(String::as_str).map(words).sum();
+    assert!(
+        total < WORD_LIMIT,
+        "the users' manual has {total} words, and must stay below {WORD_LIMIT}: \
+         cut what a message, the reference or another page already says"
+    );
 }
 
 /// Returns the values of an attribute in all tags. In text, mdBook escapes `<`.
