@@ -81,7 +81,7 @@ const RECOVER: &[Step] = &[
     Run("chown"),
     Do("start_nodes new b c && stop TERM probe && start probe observer prod/probe/observer.toml"),
     Await("$ biplane status"),
-    Until("biplane status | grep 'a up, b up, c up, probe up\\|probe up, a up, b up, c up'"),
+    Until("biplane status --all | grep 'a up, b up, c up, probe up\\|probe up, a up, b up, c up'"),
     Until("curl 127.0.0.1:7460/routes | grep '\"2.2\"' && test ! -e runs-east"),
     Do(": > started"),
 ];
@@ -92,7 +92,7 @@ const OLD_CONTROLLER: &[Step] = &[
     // A client that has not contacted the new cluster yet tries the old majority first.
     Do("mkdir carl && cp prod/{ca.crt,client.toml,token} carl"),
     Do("sed -i 's/^controllers = ./&\"127.0.0.1:7409\", /' carl/client.toml"),
-    Until("biplane --dir carl status | grep '^web .* 2[.]2'"),
+    Until("biplane --dir carl status --all | grep '^web .* 2[.]2'"),
     Do("sed -i 's/^controllers = .*/controllers = [\"127.0.0.1:7409\"]/' carl/client.toml"),
     Until("refuses 'before a restore' --dir carl freeze web --reason try-1"),
     Until("old_status > old.json && ! grep try-1 old.json"),

@@ -8,7 +8,7 @@ use super::tour::run_tour;
 pub(super) const TOUR: &[&[Step]] = &[&[
     Page("upgrades"),
     Do(". \"$TESTS/recovery.sh\" && unpack_released && start_nodes prod a b"),
-    Until("biplane status | grep 'ruleset 13 waits for c'"),
+    Until("biplane status --all | grep 'ruleset 13 waits for c'"),
     Until("{ biplane upgrade finish || true; } |& grep 'add --lost c'"),
     Do("start_nodes prod c"),
     Await("$ biplane status"),
@@ -26,7 +26,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Run("--keep-ruleset"),
     InputOf("[upgrade]", "tee -a old/?/node.toml"),
     Do("start_nodes old a b c"),
-    Until("biplane status | grep 'from 7 to 13$'"),
+    Until("biplane status --all | grep 'from 7 to 13$'"),
 ]];
 
 #[test]

@@ -71,7 +71,7 @@ fn exclusive_group_example_behaves_as_the_guide_says() {
     let block = Block::claim();
     let dir = tempfile::tempdir().expect("a directory");
     let mut example = ExampleDir { dir, shell: None };
-    let script = block.remap_ports(&commands("**All of it on one host**", "Some seconds later"));
+    let script = block.remap_ports(&commands("## Try it", "Some seconds later"));
     let log = std::fs::File::create(example.dir.path().join("log")).expect("it is mine");
     let mut command = example.sh(&format!("{script}\nwait"));
     command.process_group(0).stdout(log.try_clone().expect("a file")).stderr(log);
@@ -79,7 +79,7 @@ fn exclusive_group_example_behaves_as_the_guide_says() {
     example.shell = Some(shell.id());
 
     example.says(
-        "biplane status",
+        "biplane status job",
         "the active plane is healthy [cooperative: east is active at epoch 1.1; 1 of job-east running]",
     );
     example.says("kill -0 $(cat east.pid) && echo runs", "runs");
@@ -91,13 +91,13 @@ fn exclusive_group_example_behaves_as_the_guide_says() {
         let west = &status["groups"][0]["services"][0]["planes"]["west"];
         if west["verdict"] == "up" { Ok(()) } else { Err(output) }
     });
-    let rest = commands("Some seconds later", "Of real hosts");
+    let rest = commands("Some seconds later", "## Configure a group");
     let steps: Vec<&str> = rest.lines().collect();
     let [switch, kill, pending] = steps[..] else { panic!("{steps:?}") };
     let (code, output) = example.then(switch);
     assert_eq!(code, Some(0), "{output}");
     example.says("kill -0 $(cat west.pid) && ! kill -0 $(cat east.pid) && echo one", "one");
-    example.says("biplane status", "1 of job-west running");
+    example.says("biplane status job", "1 of job-west running");
     assert_eq!(example.then(kill).0, Some(0));
     example.says(pending, "job");
     example.says("biplane explain job", "its check fails");
