@@ -187,7 +187,7 @@ const TWO_PEOPLE: &[Step] = &[
     // With `on_loss = "keep"`, the wait has no upper bound.
     Replace(", at most 5105 ms", ""),
     Replace("[cooperative: west", "…[cooperative: east"),
-    OutputOf("[cooperative:", "biplane status --all"),
+    OutputOf("[cooperative:", "biplane status db"),
     Replace("$ biplane approve p214-0", "$ biplane approve $(request)"),
     Run("--certify-fenced"),
     Until("is_on db west && biplane explain last | grep ': done'"),

@@ -63,16 +63,12 @@ const CHECK: &str = "cluster/services/web/checks/page";
 
 /// The manual's tables whose first column is "key": the page, one of the keys, and the places where
 /// the keys belong.
-const TABLES: &[(&str, &str, &[&str])] = &[
-    ("gateways", "proxies", &["gateway/listen[]", "cluster/routes/web"]),
-    ("mysql", "mysqlbinlog", &["agent/databases/mysql"]),
-    ("partial-outages", "max_errors", &["cluster/groups/shop"]),
-    ("postgresql", "unit", &["agent/databases/postgresql"]),
-];
+const TABLES: &[(&str, &str, &[&str])] = &[("postgresql", "unit", &["agent/databases/postgresql"])];
 
 /// Further places for the settings that the prose names.
 const PLACES: &[&str] = &[
     "agent",
+    "agent/databases/mysql",
     "agent/databases/patroni",
     "agent/databases/postgresql/login",
     "agent/groups/db",
@@ -90,6 +86,7 @@ const PLACES: &[&str] = &[
     "cluster/groups/shop/drill",
     "cluster/controllers/c",
     "cluster/notify/example",
+    "cluster/routes/web",
     "cluster/rules/example",
     "cluster/rules/limit",
     "cluster/services/web",
@@ -99,6 +96,7 @@ const PLACES: &[&str] = &[
     "driver/targets/dns",
     "gateway",
     "gateway/kernel_gate/passes[]",
+    "gateway/listen[]",
     "gateway/upstreams/web",
     "gateway/upstreams/web/mirror",
     "node",
