@@ -21,6 +21,7 @@ const FILES: &[(&str, &str)] = files!(
     "practice.js" "ready.js" "settings.js" "sso.js" "style.css" "switchover.js" "users.js"
     "wall.js"
     "headline.js" "icons.js" "site.js" "standby.js" "states.js"
+    "advanced.js" "alarms.js" "impact.js" "incident.js" "milestones.js"
 );
 
 /// One ETag for all files, so that browsers reload all of them after an upgrade.

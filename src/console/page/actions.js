@@ -1,6 +1,6 @@
 // The actions on groups, planes and running operations. `confirm.js` describes an action's fields.
 
-import { send } from "./api.js";
+import { get, send } from "./api.js";
 import { commandLine, count, items, parseSpan, span, spanWord } from "./format.js";
 import { live } from "./live.js";
 
@@ -98,15 +98,39 @@ export function deny(ask, plane) {
   });
 }
 
+/** The kinds of alarms whose acknowledgement also lifts a safeguard. */
+const LIFTS = {
+  budget: "This also lets groups fail over automatically again.",
+  unstable: "This also accepts the plane as a failover target again.",
+};
+
 export function acknowledge({ id, kind, group, team, text }) {
-  const effects = {
-    budget: "This also lets groups fail over automatically again.",
-    unstable: "This also accepts the plane as a failover target again.",
-  };
   return simple(`/v1/alarms/${id}/ack`, ["ack", id], "The alarm is acknowledged.", {
     group, team, verb: "Acknowledge", about: `alarm ${id}`, title: "Acknowledge this alarm?",
-    effects: [text, "Others will see that you are looking after it.", effects[kind]],
+    effects: [text, "Others will see that you are looking after it.", LIFTS[kind]],
   });
+}
+
+/** Acknowledges the alarms of one cause. Those that would lift a safeguard need a look of their own. */
+export function acknowledgeAll(cause, alarms) {
+  const waiting = alarms.filter(it => !it.acknowledged);
+  const plain = waiting.filter(it => !LIFTS[it.kind]);
+  const words = count(plain.length, "alarm");
+  return plain.length > 0 && {
+    groups: plain.map(it => it.group), team: plain.every(it => it.team === plain[0].team) && plain[0].team,
+    verb: `Acknowledge ${words}`, about: cause, title: `Acknowledge ${words}?`,
+    effects: [
+      cause, "Others will see that you are looking after it.",
+      ...waiting.filter(it => LIFTS[it.kind]).map(it => `This leaves out ${it.id}, because acknowledging it would allow failovers again.`),
+    ],
+    run: async ({ reason }) => {
+      // Skip those that have ended or were acknowledged since the dialog opened, also by an attempt that broke off.
+      const open = (await get("/v1/alarms")).filter(it => !it.acknowledged && plain.some(({ id }) => id === it.id));
+      for (const { id } of open) await send({ path: `/v1/alarms/${id}/ack`, body: { reason } });
+    },
+    command: ({ reason }) => commandLine(["ack", ...plain.map(it => it.id)], { reason }),
+    done: () => `You have acknowledged ${words}.`,
+  };
 }
 
 /** Requests approval for a planned switch, which is the only action that a proposer may take. */

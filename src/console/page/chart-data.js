@@ -24,7 +24,9 @@ const FAILED = {
 const LATENCY = {
   value: (values, step) => values.median_us[step],
   faint: (values, step) => values.p99_us[step],
-  tick: us => (us ? latency(us) : "0"),
+  tick: latency,
+  note: "median, and faintly the 99th percentile",
+  logarithmic: true,
   words: (values, step) => latency(values.median_us[step]),
   faintWords: (values, step) => latency(values.p99_us[step]),
   summary: values => {
@@ -41,17 +43,17 @@ const LATENCY = {
 export function panelsOf({ gateways, checks }) {
   return [
     { ...RATE, title: "Requests a second", series: gateways },
-    { ...FAILED, title: "Failed requests", series: gateways },
+    { ...FAILED, title: "Failed requests", note: "including those that a retry saved", series: gateways },
     { ...LATENCY, title: "Response time", series: gateways },
     { ...FAILED, title: "Failed health checks", series: !gateways && checks },
     { ...LATENCY, title: "Time of health checks", series: checks },
   ].filter(panel => panel.series);
 }
 
-/** The start and the end of a step, as far as they lie in the recorded and the shown time. */
-export function extent(series, step, { from, since, until }) {
+/** The start and the end of a step, as far as they lie in the shown time. */
+export function extent(series, step, { from, until }) {
   const at = series.at[step];
-  const start = Math.min(Math.max(at, from, since), until);
+  const start = Math.min(Math.max(at, from), until);
   return [start, Math.max(start, Math.min(at + series.step_ms, until))];
 }
 

@@ -4,6 +4,8 @@ import { columns, stepAt, timeOfDay } from "./chart-data.js";
 
 /** The width of the labels to the left of a plot, in pixels. It is `--gutter` in chart.css. */
 const GUTTER = 56;
+/** uPlot's number for a logarithmic scale. */
+const LOGARITHMIC = 3;
 const FONT = "11px system-ui, sans-serif";
 const dark = matchMedia("(prefers-color-scheme: dark)");
 
@@ -44,10 +46,18 @@ function roundTop(most) {
   return unit * [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10].find(it => it * unit >= most);
 }
 
-/** Returns the highest value that the axis must hold. Peaks of faint lines are cut off, because they would flatten the others. */
-function highest(plot, lines) {
-  const most = faint => Math.max(0, ...lines.flatMap((line, place) => (line.faint === faint ? plot.data[place + 1] : [])).filter(Boolean));
-  return Math.max(most(false), Math.min(most(true), 2 * most(false)));
+/** Returns the vertical scale and its ticks. On a logarithmic one, the peaks of the 99th percentile do not flatten the median. */
+function vertical({ logarithmic, least }) {
+  const values = plot => plot.data.slice(1).flat().filter(Boolean);
+  const most = plot => Math.max(least, ...values(plot));
+  if (!logarithmic) return { scale: { range: plot => [0, roundTop(most(plot))] }, ticks: (_bottom, top) => [0, top / 2, top] };
+  const range = plot => {
+    const top = 10 ** Math.ceil(Math.log10(most(plot)));
+    return [10 ** Math.floor(Math.log10(Math.min(top / 10, ...values(plot)))), top];
+  };
+  const ticks = (bottom, top) => (top / bottom > 1e4 ? [1e6, 1e4, 100, 1] : [1e4, 1e3, 100, 10, 1])
+    .map(part => top / part).filter(tick => tick >= bottom);
+  return { scale: { distr: LOGARITHMIC, range }, ticks };
 }
 
 function options(host, panel, lines, hasTimes) {
@@ -63,14 +73,18 @@ function options(host, panel, lines, hasTimes) {
       points: { show: false, filter: faint ? null : isolated, size: 5, stroke, fill: stroke },
     };
   };
+  const y = vertical(panel);
   return {
     width: host.clientWidth, height: host.clientHeight, ms: 1, padding: [7, 0, hasTimes ? 0 : 7, 0],
     legend: { show: false }, select: { show: false },
     cursor: { x: false, y: false, points: { size: (_plot, line) => (lines[line - 1].faint ? 0 : 8) } },
-    scales: { x: { auto: false }, y: { range: plot => [0, roundTop(Math.max(highest(plot, lines), panel.least))] } },
+    scales: { x: { auto: false }, y: y.scale },
     axes: [
       { ...axis, size: hasTimes ? 24 : 0, space: 75, values: times },
-      { ...axis, size: GUTTER, splits: (_plot, _axis, _least, top) => [0, top / 2, top], values: (_plot, ticks) => ticks.map(panel.tick) },
+      {
+        ...axis, size: GUTTER, splits: (_plot, _axis, bottom, top) => y.ticks(bottom, top),
+        filter: (_plot, ticks) => ticks, values: (_plot, ticks) => ticks.map(panel.tick),
+      },
     ],
     series: [{}, ...lines.map(series)],
   };

@@ -105,7 +105,7 @@ function panelView(chart, panel, isLast) {
   const summary = plane => panel.summary(panel.series.planes[plane]) ?? "no data";
   return h("div.chart-panel", { key: `${panel.title}/${isLast}`, class: isLast && "last" },
     h("div.chart-title",
-      h("h3", panel.title, panel.faint && h("span.soft", " median, and faintly the 99th percentile")),
+      h("h3", panel.title, panel.note && h("span.soft", ` ${panel.note}`)),
       h("p", chart.planes.map(plane => h("span", planeKey(chart, plane), plane, h("span.soft", ` ${summary(plane)}`))))),
     h("div.chart-plot", { "aria-hidden": "true" }));
 }
@@ -204,18 +204,21 @@ function draw(chart) {
       ". Each controller keeps a day, and starts again when it restarts.");
   }
   const panels = panelsOf(chart);
-  const shown = { from: chart.from, since: chart.since, until: Math.min(chart.until, Math.ceil(now() / REFRESH) * REFRESH) };
+  const until = Math.min(chart.until, Math.ceil(now() / REFRESH) * REFRESH);
+  // The time axis begins where the data does.
+  const from = Math.max(chart.from, Math.min(chart.since, until - REFRESH));
+  const shown = { from, until };
+  const visible = { ...chart, marks: chart.marks.filter(it => (it.kind === "drill" ? it.ended ?? until : it.at) >= from) };
   if (state.selected < shown.from || state.selected > shown.until) state.selected = null;
   queueMicrotask(() => finish(chart, panels, shown));
   return [
     h("div.chart",
-      markLabels(chart, shown),
+      markLabels(visible, shown),
       h("div.chart-body",
-        chart.since > shown.from && h("div.chart-unknown", { "aria-hidden": "true" }, h("span", placed(shown, shown.from, chart.since))),
         chart.planes.map(plane => healthStrip(chart, plane, shown)),
         panels.map((panel, place) => panelView(chart, panel, place === panels.length - 1)),
         h("span.chart-zone.soft", zoneName(shown.until)),
-        frame(chart, panels, shown),
+        frame(visible, panels, shown),
         state.selected != null && tip(chart, panels, shown))),
     origin(chart),
     h("details.small", { ontoggle: event => set({ tableOpen: event.target.open }) },
@@ -227,7 +230,7 @@ const path = (group, parameters) => query(`/v1/groups/${group}/chart`, parameter
 
 /** Renders the charts of a group up to now, with a choice of their length. */
 export function groupCharts(group) {
-  // A controller that has just started would fill only the edge of an hour.
+  // With many groups, an hour has steps of five minutes, which is too coarse for a controller that has just started.
   const range = state.range ?? (state.last && now() - state.last.since < SHORT ? SHORT : HOUR);
   const { data, error } = read(path(group, { last_ms: range }), { every: range === DAY ? 6 * REFRESH : REFRESH });
   state.last = data ?? state.last;

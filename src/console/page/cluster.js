@@ -41,7 +41,7 @@ function gateways() {
   return section("Gateways",
     table(["Name", "State"], rows, it => it.name,
       it => [it.name, [following(it), broken(it), it.silent && buttons(removeGateway(it.name))]], "No gateway has reported."),
-    counts.gateways > rows.length && h("p.soft", `${counts.gateways - rows.length} more: `, h("code", "biplane status")));
+    counts.gateways > rows.length && h("p.soft", `${counts.gateways - rows.length} more: `, h("code", "biplane status --all")));
 }
 
 /** A certificate or token is highlighted if it expires within this many milliseconds. */

@@ -4,7 +4,7 @@ import { switchTo } from "./actions.js";
 import { buttons } from "./confirm.js";
 import { h } from "./dom.js";
 import { stop } from "./format.js";
-import { marked, prose, section, table, when } from "./parts.js";
+import { folded, marked, prose, table, when } from "./parts.js";
 
 /** "shop is worse than usual on east", for a row of the overview that has a comparison. */
 export const unusual = ({ name, comparison: { plane } }) => `${name} is worse than usual on ${plane ?? "both planes"}`;
@@ -38,13 +38,13 @@ function cell(seen) {
 
 const CALM = { learning: "Biplane is still learning how the planes usually differ.", usual: "The planes differ no more than usual." };
 
-/** Renders the full comparison for the view of a group. */
-export function comparisonSection(compared, planeNames) {
+/** Renders the full comparison for the view of a group. `ask` is its approval request, whose card has the advice already. */
+export function comparisonSection(compared, planeNames, ask) {
   const { result, advice, services, capacity, mirror, remarks = [], problems = [] } = compared;
-  return section("Comparison of the planes",
-    CALM[result] ? h("p", CALM[result]) : finding(compared), advised({ advice }),
+  return folded("Comparison of the planes", Boolean(compared.finding || mirror?.failing || problems.length),
+    CALM[result] ? h("p", CALM[result]) : finding(compared), !ask?.advice && advised({ advice }),
     mirror && h(mirror.failing ? "p.notice" : "p", stop(mirror.text)),
-    capacity && h(capacity.enough ? "p" : "p.notice", prose(stop(capacity.text))),
+    capacity && !ask?.capacity_warning && h(capacity.enough ? "p" : "p.notice", prose(stop(capacity.text))),
     remarks.map(text => h("p.soft", stop(text))),
     problems.map(text => h("p.notice", prose(stop(text)))),
     table(["Service", "Measured by", ...planeNames], services.slice(0, 50), it => `${it.service}/${it.source}`,

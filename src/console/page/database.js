@@ -36,11 +36,19 @@ export const serverNotes = ({ note, concerns = [] }) => [
   concerns.map(({ kind, text, advice }) => h("p", { class: kind !== "warning" && "wrong" }, stop(advice ? `${text}; ${advice}` : text))),
 ];
 
-/** Describes the writes that a switchover has lost, as far as that is known. */
+/** The figure for the writes that a switchover has lost, as far as that is known. */
+export function lossFigure({ data }) {
+  const label = "Data lost";
+  if (!data) return null;
+  if (!data.bound) return { label, value: "unknown", note: "it has no known bound", tone: "warn" };
+  if (data.bound === "none") return { label, value: "none", note: "of the acknowledged writes" };
+  return { label, value: `up to ${span(data.bound.at_most_ms)}`, note: "of the last writes", tone: "warn" };
+}
+
+/** Says where the lost writes are, and who has accepted their loss. */
 export function lossWords({ data, accepted_loss: accepted, accepted_by: by }) {
-  const { bound, transactions: exact, saved } = data ?? {};
+  const { transactions: exact, saved } = data ?? {};
   return [
-    data && `Data lost: ${bound ? limit(bound) : "an amount without a known bound"}.`,
     exact != null && `Only the old primary had ${transactions(exact)}${saved ? `, saved on its host in ${saved}` : ""}.`,
     accepted && `${by ?? "An operator"} accepted ${accepted === "any" ? "any loss" : `a loss of up to ${accepted}`}.`,
   ].filter(Boolean).join(" ");

@@ -11,7 +11,7 @@ import { span, stop } from "./format.js";
 import { switchoverTable } from "./history.js";
 import { live, read } from "./live.js";
 import { askCard, frozenWords } from "./now.js";
-import { bad, condition, good, heading, isSplit, loaded, planes, prose, section, table, timeline, verdict, when } from "./parts.js";
+import { bad, condition, folded, good, heading, isSplit, loaded, planes, prose, section, table, timeline, verdict, when } from "./parts.js";
 import { readinessSection } from "./ready.js";
 import { card, fenceWords, hasEnded } from "./switchover.js";
 
@@ -39,7 +39,7 @@ function services({ group, observers }) {
   const names = live.overview.planes.map(plane => plane.name);
   const troubled = service => Object.values(service.planes).some(it => it.verdict !== "up" && !it.sleep);
   const sorted = [...group.services].sort((one, other) => troubled(other) - troubled(one));
-  return section("Services, and what each observer sees",
+  return folded("Services, and what each observer sees", sorted.some(troubled),
     table(["Service", ...names], sorted.slice(0, 50), it => it.name, ({ name, critical, planes: on }) => [
       [name, !critical && h("span.small.soft", " (not critical)")],
       ...names.map(plane => [
@@ -57,7 +57,7 @@ function lease({ name, lease: held, lag, switchover }) {
     if (it.trouble) return bad(it.trouble);
     return it.standing !== "live" ? it.standing : it.acts ? "running" : it.plane === plane ? bad("has not started") : "standing by";
   };
-  return section("Lease",
+  return folded("Lease", Boolean(fence) || holders.some(it => it.trouble || (it.plane === plane && !it.acts)),
     h("p", fence ? fenceWords(name, held) : `${name} may run on one plane at a time. ${plane} has the lease.`,
       lag && ` ${lag.plane} is ${span(lag.lag_ms)} behind.`),
     table(["Holder", "Host", "Plane", "State"], holders, it => `${it.name}/${it.plane}`, it => [it.name, it.host, it.plane, state(it)],
@@ -73,6 +73,9 @@ function databaseSection(group) {
       ([plane, server]) => [plane, databaseRole(group, plane), serverNotes(server)]));
 }
 
+/** An address that may wrap before each part of its path, but not inside its host or port. */
+const address = text => h("code", text.split(/(?<!\/)(?=[/?](?!\/))/).map(part => h("span", part)));
+
 function addresses({ names, routes, gateways, checks, more }) {
   const row = (title, kind, on) => ({ title, kind, on });
   const rows = [
@@ -84,7 +87,7 @@ function addresses({ names, routes, gateways, checks, more }) {
   const gateway = name => (live.overview.gateways.some(it => it.name === name && it.silent) ? bad(`${name} (silent)`) : h("b", name));
   return [
     table(["What", ...planeNames], rows, it => `${it.kind}/${it.title}`, ({ title, kind, on }) => [
-      [title, h("span.small.soft", kind)], ...planeNames.map(plane => [on[plane] ?? []].flat().map(address => h("code", address))),
+      [title, h("span.small.soft", kind)], ...planeNames.map(plane => [on[plane] ?? []].flat().map(address)),
     ]),
     gateways.length > 0 ? h("p", "Gateways and drivers: ", gateways.map((name, place) => [place > 0 && ", ", gateway(name)]))
       : routes.length > 0 && h("p.soft", "No gateway or driver has reported that it follows this group."),
@@ -111,23 +114,26 @@ function actions(row, { asked, closed }) {
     row.frozen == null ? freeze(name) : thaw(name));
 }
 
-function details(explained, name) {
-  const { group, guards, would_switch_if: conditions } = explained;
-  return [
-    group.database && databaseSection(group),
-    group.lease && lease(group),
-    h("div.side-by-side",
-      explained.comparison && comparisonSection(explained.comparison, live.overview.planes.map(plane => plane.name)),
-      services(explained)),
-    section("Last switchovers", loaded(read(query("/v1/switchovers", { group: name, limit: 5 })), switchoverTable)),
-    h("div.side-by-side",
-      section("What a failover needs",
-        conditions.length > 0 && [h("p", "It fails over when all of this is true:"),
-          h("ol.numbered", conditions.map(it => h("li", prose(it))))],
-        table(["Condition", "Met", "Now"], guards, it => it.guard, ({ guard, open, value }) => [
-          GUARDS[guard] ?? guard, open ? good("yes") : guard === "source" ? "no" : bad("no"), prose(value)])),
-      section("Events", loaded(read(query("/v1/events", { group: name, limit: 15 })), ({ events }) => timeline([...events].reverse())))),
-  ];
+function conditions({ guards, would_switch_if: missing }) {
+  return folded("What a failover needs", false,
+    missing.length > 0 && [h("p", "It fails over when all of this is true:"), h("ol.numbered", missing.map(it => h("li", prose(it))))],
+    table(["Condition", "Met", "Now"], guards, it => it.guard, ({ guard, open, value }) => [
+      GUARDS[guard] ?? guard, open ? good("yes") : guard === "source" ? "no" : bad("no"), prose(value)]));
+}
+
+/** The evidence, in sections that open by themselves if they show a problem. */
+function details(name, explained, ask) {
+  const newest = (path, limit) => read(query(path, { group: name, limit }));
+  return h("div.folds",
+    loaded(explained, data => [
+      data.group.lease && lease(data.group),
+      services(data),
+      data.comparison && comparisonSection(data.comparison, live.overview.planes.map(plane => plane.name), ask),
+      conditions(data),
+    ]),
+    folded("Addresses", false, h("div.addresses.stack", loaded(read(`/v1/groups/${name}/addresses`), addresses))),
+    folded("Last switchovers", false, loaded(newest("/v1/switchovers", 5), switchoverTable)),
+    folded("Events", false, loaded(newest("/v1/events", 15), ({ events }) => timeline([...events].reverse()))));
 }
 
 export function groupView(name) {
@@ -144,15 +150,15 @@ export function groupView(name) {
   return [
     heading(row.comparison && !row.unhealthy ? unusual(row) : condition(row), [
       `${MODES[row.mode] ?? ""} Its route has epoch ${row.epoch}. `, row.frozen != null && `${stop(frozenWords(row))} `,
-      row.unhealthy || row.decision !== "stay" ? ["Why it has not moved: ", prose(stop(row.because))]
+      row.unhealthy || row.decision !== "stay" ? !ask && ["Why it has not moved: ", prose(stop(row.because))]
         : row.split && ["Split: ", prose(stop(row.because))],
     ]),
     ask ? askCard(ask) : planes(row),
     h("div.group-actions", actions(row, { asked: Boolean(ask), closed })),
     running.map(card),
+    readinessSection(name),
+    explained.data?.group.database && databaseSection(explained.data.group),
     groupCharts(name),
-    h("div.side-by-side", readinessSection(name),
-      h("div.addresses", section("Addresses", loaded(read(`/v1/groups/${name}/addresses`), addresses)))),
-    loaded(explained, data => details(data, name)),
+    details(name, explained, ask?.ask),
   ];
 }

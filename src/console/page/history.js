@@ -6,14 +6,17 @@ import { h } from "./dom.js";
 import { moment, span } from "./format.js";
 import { live, read, redraw, shownTeam } from "./live.js";
 import { outageTable } from "./outage.js";
-import { bad, good, groupLink, heading, loaded, moving, section, switchoverLink, table } from "./parts.js";
-import { againstGoal, hasEnded, isOutage, stages } from "./switchover.js";
+import { bad, good, groupLink, heading, loaded, marked, section, switchoverLink, table } from "./parts.js";
+import { againstGoal, isOutage, result, stages } from "./switchover.js";
 
-function result(record) {
+function ending(record) {
+  const { mark, word } = result(record);
+  return marked(...mark, word);
+}
+
+function recovery(record) {
   const recovered = stages(record).find(it => it.name === "Recovered");
-  if (recovered) return againstGoal(recovered);
-  if (record.state === "stuck") return bad("stuck");
-  return hasEnded(record) ? (record.state === "undone" ? bad("rolled back") : "replaced") : moving(record.state);
+  return recovered && againstGoal(recovered);
 }
 
 function kind(record) {
@@ -23,8 +26,8 @@ function kind(record) {
 }
 
 export function switchoverTable(records) {
-  return table(["When", "Group", "Move", "Kind", "Recovery time", "Lost connections"], records, it => it.id, it => [
-    switchoverLink(it.id, moment(it.steps[0].wall)), groupLink(it.group), `${it.from} to ${it.to}`, kind(it), result(it),
+  return table(["When", "Group", "Move", "Kind", "Result", "Recovery time", "Lost connections"], records, it => it.id, it => [
+    switchoverLink(it.id, moment(it.steps[0].wall)), groupLink(it.group), `${it.from} to ${it.to}`, kind(it), ending(it), recovery(it),
     it.connections_lost ?? "not counted",
   ], "No switchovers yet.");
 }

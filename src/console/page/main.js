@@ -1,5 +1,6 @@
 // The frame around the views: navigation, and whether the page is live.
 
+import { advancedView } from "./advanced.js";
 import { auditView } from "./audit.js";
 import { clusterView, consoleLink } from "./cluster.js";
 import { overlay, showDialog } from "./confirm.js";
@@ -8,6 +9,7 @@ import { localClock, seconds } from "./format.js";
 import { groupView } from "./group.js";
 import { historyView } from "./history.js";
 import { icon } from "./icons.js";
+import { switchoverView } from "./incident.js";
 import { isCurrent, isLive, live, onRedraw, redraw, selectTeam, shownTeam, silence } from "./live.js";
 import { logOut, loginView, renew, start } from "./login.js";
 import { groupsView, nowView } from "./now.js";
@@ -16,7 +18,6 @@ import { bad, good, heading, prose } from "./parts.js";
 import { practiceView } from "./practice.js";
 import { forgetSettings } from "./settings.js";
 import { siteView } from "./site.js";
-import { switchoverView } from "./switchover.js";
 import { wallView } from "./wall.js";
 
 /** Maps the first segment of the URL fragment to a view and the name of its tab. */
@@ -24,16 +25,17 @@ const VIEWS = new Map([
   ["", [nowView, "Now"]],
   ["groups", [groupsView, "Groups"]],
   ["group", [groupView, "Groups"]],
-  ["practice", [practiceView, "Practice"]],
+  ["practice", [practiceView, "Drills"]],
   ["history", [historyView, "History"]],
   ["switchover", [switchoverView, "History"]],
   ["outage", [outageView, "History"]],
-  ["audit", [auditView, "Audit"]],
   ["cluster", [clusterView, "Cluster"]],
   ["site", [siteView, "Cluster"]],
+  ["advanced", [advancedView, "Advanced"]],
+  ["audit", [auditView, "Advanced"]],
   ["wall", [wallView, "Wall"]],
 ]);
-const TABS = ["", "groups", "practice", "history", "audit", "cluster"];
+const TABS = ["", "groups", "practice", "history", "cluster"];
 const lost = () => heading("There is no such page", h("a", { href: "#/" }, "Go to the current state"));
 
 function navigation(tab) {
@@ -44,7 +46,7 @@ function navigation(tab) {
       icon(word || "now"), name));
   };
   return h("nav", { "aria-label": "Views" }, h("p.brand", icon("logo"), "Biplane"), h("ul", TABS.map(link)),
-    h("a.to-wall", { href: "#/wall" }, icon("wall"), "Wall view"));
+    h("ul.secondary", link("advanced")));
 }
 
 function teamChoice() {
@@ -93,7 +95,7 @@ function frame(word, name) {
     top(), navigation(tab),
     h("main.stack.wide", !isCurrent() && outage(), h("div.stack.wide", { key: location.hash, class: !isCurrent() && "old" }, view(name))),
     h("footer.small", h("span.soft", `Logged in as ${live.who.name}, with the role ${live.who.role}`),
-      h("a.narrow", { href: "#/wall" }, "Wall view"),
+      h("a.narrow", { href: "#/advanced" }, "Advanced"),
       !live.who.certificate && h("button", { type: "button", onclick: () => logOut(false) }, "Log out"),
       live.who.sso && h("button", { type: "button", onclick: () => logOut(true) }, "Log out everywhere")));
 }

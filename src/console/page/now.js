@@ -1,6 +1,7 @@
 // The Now view: decisions that wait for a person, the picture, running operations, and the groups. Also the list of all groups.
 
-import { acknowledge, approve, approveAll, deny } from "./actions.js";
+import { approve, approveAll, deny } from "./actions.js";
+import { alarmList } from "./alarms.js";
 import { query } from "./api.js";
 import { advised, findingCard } from "./compare.js";
 import { buttons, field } from "./confirm.js";
@@ -28,6 +29,11 @@ function lastFault({ name, plane, health }) {
   return error && h("p.small", `The check of ${worst} on ${plane} failed with: `, h("b", stop(error)));
 }
 
+function unanswered({ ask, group: { name, plane, mode } }) {
+  if (ask.certifies) return `If nobody answers, ${name} stays without an active plane.`;
+  return `If nobody answers, ${name} stays on ${plane}${mode === "ask" && !ask.proposed_by ? ", because its mode is `ask`" : ""}.`;
+}
+
 export function askCard(open) {
   const { ask, expires, group } = open;
   const alarm = live.overview.alarms.find(it => it.kind === "ask" && it.group === group.name);
@@ -41,10 +47,9 @@ export function askCard(open) {
     buttons({ ...approve(ask), main: group.health[ask.to].verdict === "up" }, deny(ask, group.plane)),
     advised(ask),
     live.overview.counts.asks <= 3 && lastFault(group),
-    h("p.small", `If nobody answers, ${group.name} stays ${ask.certifies ? "without an active plane" : `on ${group.plane}`}. `,
-      group.drilled ? `Its last successful drill was ${ago(group.drilled)}. ` : "It has not passed a drill yet. ",
-      alarm?.acknowledged && `${alarm.acknowledged.by} is looking after it.`),
-    location.hash !== `#/group/${group.name}` && h("p.links.small", h("a", { href: `#/group/${group.name}` }, "All evidence")));
+    h("p.small", prose(unanswered(open)), alarm?.acknowledged && ` ${alarm.acknowledged.by} is looking after it.`),
+    h("p.links.small", location.hash !== `#/group/${group.name}` && h("a", { href: `#/group/${group.name}` }, "All evidence"),
+      h("span.soft", `Last passed drill: ${group.drilled ? ago(group.drilled) : "none"}`)));
 }
 
 export function frozenWords({ frozen, frozen_by: by }) {
@@ -57,17 +62,19 @@ function doing(row) {
   const { asks, alarms } = live.overview;
   if (asks.some(it => it.ask.group === name)) return h("b.wrong", "Waiting for approval");
   if (switchover) return h("a", { href: `#/switchover/${switchover}` }, moving("Switchover under way"));
-  if (unhealthy || decision !== "stay") return prose(because);
+  if (Object.values(row.health).every(it => it.verdict === "down" && !it.sleep)) return h("b.wrong", "Down on both planes");
+  if (unhealthy) return [h("b.wrong", "Unhealthy: "), prose(because)];
+  if (decision !== "stay") return prose(because);
   if (alarms.some(it => it.kind === "path-broken" && it.group === name)) return h("b.wrong", `A path to ${row.plane} is broken`);
   if (drill || shift) return h("a", { href: "#/practice" }, moving(drill ? "Drill running" : "Gradual shift running"));
   if (row.comparison) return h("b.warn", `Worse than usual on ${row.comparison.plane ?? "both planes"}`);
   if (frozen != null) return frozenWords(row);
   if (row.database?.no_guarantee) return [h("b.warn", "Not ready to fail over: "), prose(row.database.no_guarantee)];
-  if (standby) return `Healthy, but it cannot fail over to ${standby[0]}`;
+  if (standby) return ["Healthy, but ", h("b.warn", `it cannot fail over to ${standby[0]}`)];
   if (row.split?.returns) return prose(because);
   if (mode === "observe") return h("span.soft", "Healthy; only observed");
   if (row.readiness?.because) return [h("b.warn", "Not ready to fail over: "), prose(row.readiness.because)];
-  return h("span.soft", row.readiness?.unproven ? "Healthy; ready to fail over, with unproven paths" : "Healthy; ready to fail over");
+  return h("span.soft", row.readiness?.unproven ? "Healthy; ready to fail over, but not verified" : "Healthy; ready to fail over");
 }
 
 function groupTable(rows) {
@@ -77,18 +84,6 @@ function groupTable(rows) {
     ...names.map(name => [planeState(row.health[name]), " ", usersTag(row, name), databaseRole(row, name)]),
     doing(row),
   ], "No group matches."));
-}
-
-function alarmList() {
-  const { asks, counts } = live.overview;
-  const hasCard = ({ kind, group }) => kind === "ask" && asks.some(it => it.ask.group === group);
-  // A lost site explains most other alarms.
-  const alarms = [...live.overview.alarms].sort((one, other) => (other.kind === "site-lost") - (one.kind === "site-lost"));
-  return alarms.length > 0 && section("Alarms",
-    h("ul.list.alarms.small", alarms.map(alarm => h("li", { key: alarm.id },
-      h("p", hasCard(alarm) ? `${alarm.group} waits for an answer.` : prose(stop(alarm.text)), " ", h("span.soft", when(alarm.at))),
-      alarm.acknowledged ? h("p.small.soft", `Acknowledged by ${alarm.acknowledged.by}.`) : buttons(acknowledge(alarm))))),
-    counts.alarms > alarms.length && h("p.soft", `${counts.alarms - alarms.length} more: `, h("code", "biplane alarms")));
 }
 
 /** The most milliseconds between a change of route and another event of the same switchover. */

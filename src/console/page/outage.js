@@ -1,13 +1,13 @@
-// Outages, with or without a switchover, and what the checks saw.
+// Outages, with or without a switchover.
 
 import { query } from "./api.js";
-import { eventCharts } from "./chart.js";
 import { h } from "./dom.js";
-import { moment, span, stop } from "./format.js";
-import { live, read } from "./live.js";
-import { bad, groupLink, heading, loaded, prose, section, switchoverLink, table, timeline, when } from "./parts.js";
-import { againstGoal, failedChecks } from "./switchover.js";
-import { impactWords } from "./users.js";
+import { moment, seconds, span, stop } from "./format.js";
+import { lossFigures, timeFigure } from "./impact.js";
+import { incidentPage } from "./incident.js";
+import { isCurrent, live, now, read } from "./live.js";
+import { MARKS, failure } from "./milestones.js";
+import { bad, groupLink, heading, loaded, switchoverLink, table } from "./parts.js";
 
 const sinceFault = (outage, { at }) => outage.seen_within_ms + at - outage.detected.at;
 const ENDS = { recovered: "the plane recovered", moved: "the group moved", removed: "the group was removed" };
@@ -20,29 +20,36 @@ export function outageTable(outages) {
   ], "No outage is recorded.");
 }
 
-function incident(outage) {
-  const { id, group, plane, detected, located, end, held = [], switchover } = outage;
-  const goals = live.overview.goals;
-  const stages = [["Detected", detected, goals.detect_ms], ["Located", located, goals.locate_ms],
-    ["Recovered", end?.result !== "removed" && end?.when, goals.recover_ms]].filter(([, stamp]) => stamp);
-  const events = read(query("/v1/events", { group, from: detected.wall, until: end && end.when.wall + 10000, limit: 100 }));
+function stages(outage) {
+  const { detected, located, end } = outage;
+  const { goals } = live.overview;
   return [
-    heading(`${group} ${end ? "failed" : "has failed"} on ${plane}`,
-      ["Outage ", id, " of ", groupLink(group), ", ", moment(detected.wall)]),
-    h("section.card", { "aria-label": "Summary", class: !end && "urgent" },
-      outage.users && h("p", h("b", impactWords(outage.users))),
-      h("p", end ? `It ended when ${ENDS[end.result]}. ` : "It is not over. ",
-        switchover ? ["It led to switchover ", switchoverLink(switchover), "."] : `There ${end ? "was" : "has been"} no switchover.`),
-      outage.setback && h("p", prose(`Users tried the other plane: ${stop(outage.setback)}`)),
-      held.map(it => h("p", prose(`It was not moved for ${span(it.ms)}: ${stop(it.why)}`)))),
-    eventCharts(group, detected.wall, end?.when.wall),
-    failedChecks(outage),
-    h("div.side-by-side",
-      section("Time since the failure, at most", table(["Stage", "At", "After"], stages, ([name]) => name, ([name, stamp, goal]) => [
-        name, when(stamp.wall), againstGoal({ ms: sinceFault(outage, stamp), goal })])),
-      section("Timeline", loaded(events, data => timeline(data.events, true)))),
-    h("p.command.small", h("span.soft", "As a report: "), h("code", `biplane report ${id} --format md`)),
+    ["Detected", detected, goals.detect_ms], ["Located", located, goals.locate_ms],
+    ["Recovered", end?.result !== "removed" && end?.when, goals.recover_ms],
+  ].filter(([, stamp]) => stamp).map(([name, stamp, goal]) => ({ name, wall: stamp.wall, ms: sinceFault(outage, stamp), goal }));
+}
+
+function incident(outage) {
+  const { group, plane, detected, end, held = [], setback, switchover } = outage;
+  const { data, error } = read(query("/v1/events", { group, from: detected.wall, until: end && end.when.wall + 10000, limit: 100 }));
+  // Whether a move has served users is the result of the switchover, not of the outage.
+  const mark = !end ? MARKS.failed : end.result === "recovered" ? MARKS.done : MARKS.step;
+  const lasted = end ? timeFigure("Lasted at most", { ms: sinceFault(outage, end.when), goal: live.overview.goals.recover_ms })
+    : isCurrent() && { label: "Lasted so far", value: seconds(now() - detected.wall), note: "since it was detected", tone: "wrong" };
+  const details = [
+    ...held.map(it => `It was not moved for ${span(it.ms)}: ${stop(it.why)}`), setback && `Users tried the other plane: ${stop(setback)}`,
   ];
+  return incidentPage(outage, {
+    kind: "Outage", title: `${group} ${end ? "failed" : "has failed"} on ${plane}`, mark: !end && mark,
+    began: detected.wall, ended: end?.when.wall,
+    related: switchover ? ["It led to switchover ", switchoverLink(switchover), "."] : `There ${end ? "was" : "has been"} no switchover.`,
+    figures: [...lossFigures(outage, true), lasted].filter(Boolean),
+    milestones: [
+      failure(outage, { wall: detected.wall, what: group, plane }),
+      { wall: end?.when.wall, mark, words: end ? `It ended when ${ENDS[end.result]}` : "It is not over", details },
+    ],
+    stages: stages(outage), events: { data: data?.events, error },
+  });
 }
 
 export function outageView(id) {

@@ -58,6 +58,9 @@ export const switchoverLink = (id, words = id) => h("a", { href: `#/switchover/$
 export const prose = text => text.split(/`([^`]+)`/).map((piece, place) => (place % 2 ? h("code", piece) : piece));
 
 export const section = (title, ...children) => h("section.stack.panel", h("h2", title), children);
+/** A section that shows only its title until a person opens it, or `open` becomes true. */
+export const folded = (title, open, ...children) => (
+  h("details.fold", { key: title, open }, h("summary", h("h2", title)), h("div.stack", children)));
 export const heading = (title, ...below) => h("header.say", h("h1", { tabindex: "-1" }, title), below.map(it => it && h("p.soft", it)));
 
 /** Draws the result of `read`, or says why there is no data. */
@@ -106,10 +109,18 @@ export function planes(row, to) {
   return h("div.planes", first, h("div.way", to && sign(to === live.overview.planes[0].name ? "left" : "right")), second);
 }
 
-function tone({ kind, about, reasons }) {
+/** The new verdict in an event about the health of one service or of many. */
+export const verdictOf = ({ about, reasons }) => about?.verdict ?? reasons?.text?.fields?.health;
+
+/** The events about health that tell of the end of a failure. */
+const RELIEFS = ["users_failures_ended", "users_evidence_ended", "way_in_evidence_ended"];
+
+function tone(event) {
+  const { kind, reasons } = event;
   if (kind === "switchover" || kind === "route") return "moving";
-  const raised = ["alarm_raised", "approval_requested"].includes(reasons?.text?.kind);
-  return raised || (kind === "health" && about?.verdict !== "up") ? "wrong" : null;
+  // Each change of a check leaves it without data for a moment, so that is not drawn as a failure.
+  const fails = kind === "health" && !["up", "no-data"].includes(verdictOf(event)) && !RELIEFS.includes(reasons?.text?.kind);
+  return fails || ["alarm_raised", "approval_requested"].includes(reasons?.text?.kind) ? "wrong" : null;
 }
 
 const NOUNS = { s: "Switchover", p: "Approval request", a: "Alarm", d: "Drill", g: "Shift", v: "Evacuation" };

@@ -10,19 +10,22 @@ import { live, now, read, redraw, shownTeam } from "./live.js";
 import {
   ago, bad, good, groupLink, heading, loaded, marked, moving, prose, section, switchoverLink, table, timeline,
 } from "./parts.js";
-import { dependenciesSection, siteDrillCard, siteDrillResults, siteDrills } from "./standby.js";
+import { siteDrillCard, siteDrillResults, siteDrills } from "./standby.js";
 import { againstGoal } from "./switchover.js";
 
-const KINDS = {
+const USUAL_KINDS = {
   switch: "Drill: switch and come back",
   outage: "Drill: rehearse an outage",
+  "dry-run": "Drill: only check",
+};
+const ADVANCED_KINDS = {
+  shift: "Gradual shift to the other plane",
+  trial: "Gradual shift as a trial, then come back",
   errors: "Drill: fail some real requests",
   delay: "Drill: delay real requests",
   controllers: "Drill: change the leading controller",
-  "dry-run": "Drill: only check",
-  shift: "Gradual shift to the other plane",
-  trial: "Gradual shift as a trial, then come back",
 };
+const KINDS = { ...USUAL_KINDS, ...ADVANCED_KINDS };
 
 const drillLink = (id, words) => h("a", { href: `#/practice/${id}` }, words);
 
@@ -62,7 +65,8 @@ function shiftCard(listed) {
 
 const wish = { group: "", kind: "switch", stay: "1m", goal: "", steps: "1, 5, 25, 50", bake: "5m" };
 
-function form(rows) {
+function form(title, kinds, rows) {
+  if (!kinds[wish.kind]) [wish.kind] = Object.keys(kinds);
   const input = (name, label, rest) => field({ name, label, value: wish[name], ...rest }, value => {
     wish[name] = value;
     redraw();
@@ -74,19 +78,21 @@ function form(rows) {
   const few = live.overview.counts.groups === rows.length;
   const options = few && { "": "Choose a group", ...Object.fromEntries(rows.map(it => [it.name, it.name]).sort()) };
   return h("form.card", { onsubmit: event => (event.preventDefault(), why || open(action)) },
-    h("h2", "Start a drill or a shift"),
+    h("h2", title),
     h("div.filters",
       input("group", "Group", options ? { options } : { hint: "(its whole name)" }),
-      input("kind", "What to practise", { options: KINDS }),
+      input("kind", "What to practise", { options: kinds }),
       shifts ? [input("steps", "Steps", { hint: "(% of users)" }), input("bake", "Time at each step")]
         : [input("stay", "Stay", { hint: "(on the other plane)" }), input("goal", "Goal", { hint: "(optional, such as 5s)" })]),
     h("div.actions", h("button.main", { type: "submit", disabled: !!why, title: why }, "Show the plan…"), why && h("p.why.small", why)));
 }
 
+const isUnverified = ({ verification, reasons }) => verification?.result === "unverified" || reasons?.why?.kind === "route_not_verified";
+
 /** Renders the result of a drill or a shift, after the words `lead`. */
-function outcome({ verdict, verification, reasons }, lead = "") {
-  const unverified = verification?.result === "unverified" || reasons?.why?.kind === "route_not_verified";
-  if (verdict === "succeeded" && unverified) return marked("wrong", "warn", `${lead}not verified`);
+function outcome(run, lead = "") {
+  const { verdict } = run;
+  if (verdict === "succeeded" && isUnverified(run)) return marked("warn", "warn", `${lead}not verified`);
   return (!verdict ? moving : verdict === "succeeded" ? good : bad)(`${lead}${verdict ?? "running"}`);
 }
 
@@ -126,7 +132,10 @@ function readiness(rows) {
   return section("Next and last drills",
     table(["Group", "Next drill", "Last success"], rows, it => it.name, ({ name, next_drill: next, drilled, drill_overdue: overdue }) => {
       const last = drilled ? ago(drilled) : "never";
-      return [groupLink(name), next ? moment(next.at) : h("span.soft", "not scheduled"), overdue ? bad(`${last}: overdue`) : good(last)];
+      return [
+        groupLink(name), next ? moment(next.at) : h("span.soft", "not scheduled"),
+        overdue ? bad(`${last}: overdue`) : drilled ? good(last) : last,
+      ];
     }, "There are no groups."),
     live.overview.counts.groups > rows.length && h("p.small.soft", `These are the ${rows.length} groups whose drill is due first.`));
 }
@@ -136,7 +145,7 @@ function results(runs) {
     moment(it.began.wall), groupLink(it.group), `${it.kind ? `${it.kind} drill` : it.trial ? "trial shift" : "shift"}, by ${it.by}`,
     outcome(it),
     [prose(it.why ?? ""), " ", it.kind ? drillLink(it.id, "Report") : it.switchover && switchoverLink(it.switchover, "Timeline")],
-  ], "No drills or shifts yet."));
+  ], "Nothing has run yet."));
 }
 
 function drillFacts(drill) {
@@ -144,7 +153,7 @@ function drillFacts(drill) {
   const facts = [
     ["What", KINDS[kind]?.replace("Drill: ", "") ?? kind],
     ["Started by", reason ? `${by}: ${reason}` : by],
-    ["Recovery time", took != null && againstGoal({ ms: took, goal })],
+    ["Recovery time", took != null && againstGoal({ ms: took, goal, isDoubtful: isUnverified(drill) })],
     ["Lasted", ended && span(ended.at - began.at)],
     ["Switchovers", away && [switchoverLink(away, `${home} to ${to}`), back && [", and ", switchoverLink(back, `back to ${home}`)]]],
     ["Problem", trouble && prose(stop(trouble))],
@@ -173,21 +182,30 @@ function drillView(id) {
   return found.data ? drillReport(found.data) : [heading(`Drill ${id}`), loaded(found)];
 }
 
-/** Renders all practice, or the drill with this id. */
-export function practiceView(id) {
-  if (id) return drillView(id);
+/** Renders a form for these kinds, everything that runs, the results, and then `more(groups, runs)`. */
+function practice(title, kinds, more) {
   const [due, drills, shifts] = ["/v1/overview?order=drill", "/v1/drills?limit=300", "/v1/shifts?limit=100"]
     .map(path => read(query(path, { team: shownTeam() })));
   const ofPlanes = siteDrills();
   const running = list => (list.data ?? []).filter(it => it.state !== "ended");
   const runs = [...(drills.data ?? []), ...(shifts.data ?? [])].sort((one, other) => other.began.at - one.began.at);
   return [
-    heading("Practice", "A drill proves that a group can fail over. A gradual shift moves its users in steps."),
-    loaded(due, ({ groups }) => [
-      form(groups), running(ofPlanes).map(siteDrillCard), running(drills).map(drillCard), running(shifts).map(shiftCard),
-      calendar(groups, runs), readiness(groups),
-    ]),
+    loaded(due, ({ groups }) => form(title, kinds, groups)),
+    running(ofPlanes).map(siteDrillCard), running(drills).map(drillCard), running(shifts).map(shiftCard),
     loaded({ data: drills.data && shifts.data, error: drills.error ?? shifts.error }, () => results(runs)),
-    ofPlanes.data && [siteDrillResults(ofPlanes.data), dependenciesSection()],
+    due.data && more?.(due.data.groups, runs),
+  ];
+}
+
+export const advancedPractice = () => practice("Shift users in steps, or inject a fault", ADVANCED_KINDS);
+
+/** Renders all drills, or the one with this id. */
+export function practiceView(id) {
+  if (id) return drillView(id);
+  const ofPlanes = siteDrills().data;
+  return [
+    heading("Drills", "A drill proves that a group can fail over."),
+    practice("Start a drill", USUAL_KINDS, (groups, runs) => [
+      ofPlanes?.length > 0 && siteDrillResults(ofPlanes), readiness(groups), calendar(groups, runs)]),
   ];
 }

@@ -132,7 +132,7 @@ export function failoverState({ name, switchover, frozen, mode, readiness }, bri
   if (mode === "observe") return ["soft", "idle", "manual"];
   if (!readiness) return UNKNOWN;
   if (!readiness.ready) return ["warn", "warn", "not ready"];
-  return readiness.unproven ? ["soft", "unknown", "unproven"] : ["fine", "up", "ready"];
+  return readiness.unproven ? ["soft", "unknown", "not verified"] : ["fine", "up", "ready"];
 }
 
 /** The percentage of a group's users that its route sends to a plane. */

@@ -1,6 +1,4 @@
-// What users get: the rates of their requests now, and the counts of an outage.
-
-import { count, localClock } from "./format.js";
+// What users get: the rates of their requests now.
 
 const twoDigits = number => Number(number.toPrecision(2)).toLocaleString("en");
 
@@ -23,17 +21,4 @@ export function allRates(byPlane = {}) {
   const rates = Object.values(byPlane);
   const sum = field => [field, rates.reduce((total, it) => total + it[field], 0)];
   return rates.length > 0 && Object.fromEntries(["per_minute", "failed_per_minute", "saved_per_minute"].map(sum));
-}
-
-/** The impact of an outage, as sentences. */
-export function impactWords(users) {
-  if (!users) return "";
-  const { requests, failed, saved, first_failure: first, last_failure: last, unknown = [], failing } = users;
-  const until = () => (failing && !failing.is_over ? "so far" : `to ${localClock(last)}`);
-  return [
-    first && `From ${localClock(first)} ${until()}, ${failed.toLocaleString("en")} of ${count(requests, "request")} failed for users, `
-      + `and retries saved ${saved.toLocaleString("en")} more.`,
-    !first && requests > 0 && `None of the ${count(requests, "request")} that gateways counted failed.`,
-    unknown.length > 0 && `The counts of ${unknown.join(", ")} are unknown, because of a restart or missing reports.`,
-  ].filter(Boolean).join(" ");
 }

@@ -53,12 +53,14 @@ fn failover_is_approved_on_phone_and_its_timeline_is_shared() {
 
     page.press("Timeline to share");
     page.shows("Approval request approved by ann: INC-4711, it's down");
+    incident_is_a_timeline_below_its_impact(&mut page);
     page.0.value("navigator.clipboard.writeText = async text => { window.shared = text }; 0");
     page.press("Share this incident");
     page.shows("on the clipboard");
     let shared = page.0.value("shared").to_string();
     for part in [
-        "web failed on east at",
+        "Requests failed for users: ",
+        "UTC  web failed on east.",
         "ann approved the failover",
         "web is down on east",
         "/#/switchover/s",
@@ -67,6 +69,22 @@ fn failover_is_approved_on_phone_and_its_timeline_is_shared() {
     }
     page.view("history", "goal 10 min");
     page.logged_no_error(false);
+}
+
+fn incident_is_a_timeline_below_its_impact(page: &mut Page) {
+    page.shows("Share this incident");
+    assert_eq!(page.texts("main h2")[..2], ["Impact", "Timeline"]);
+    let figures = page.texts(".impact dt");
+    assert_eq!(figures.first().unwrap(), "Requests failed for users");
+    assert_eq!(figures.last().unwrap(), "Recovered within");
+    let milestones = [
+        "web failed on east",
+        "ann approved the failover to west",
+        "The route changed to west",
+        "Verified on west",
+    ];
+    assert_eq!(page.texts(".milestones b"), milestones);
+    assert_eq!(page.texts("h1 .fine"), ["shop failed over from east to west"]);
 }
 
 #[test]
@@ -123,7 +141,7 @@ fn check_outdated_plan(page: &mut Page, world: &World) {
 }
 
 fn a_drill_and_a_shift(page: &mut Page, world: &World) {
-    page.press("Practice");
+    page.press("Drills");
     page.shows("Choose a group first.");
     page.fill("group", "shop");
     page.fill("stay", "1s");
@@ -132,7 +150,8 @@ fn a_drill_and_a_shift(page: &mut Page, world: &World) {
     page.press("Start the drill");
     page.wait_until("document.querySelector('.calendar')?.innerText.includes('shop succeeded')");
     assert_eq!(until(LIMIT, || world.api().get("/v1/drills/last"))["verdict"], "succeeded");
-    page.fill("kind", "G");
+    page.press("Advanced");
+    page.shows("Time at each step");
     page.press("Show the plan…");
     page.shows("send 25 % of the users to west");
     page.press("Start the shift");

@@ -130,7 +130,8 @@ fn quiet_group_has_charts_and_addresses(page: &mut Page, world: &World) {
     has(page, ".charts h3", "Failed health checks");
     page.view("group/shop", "counted by gateways");
     has_line_of_first_plane(page);
-    has(page, ".addresses", "shop.world.test");
+    page.press("Addresses");
+    has(page, "[open] .addresses", "shop.world.test");
     has(page, ".addresses", "http://127.0.0.1");
     has(page, "button.main", "Switch to west…");
     assert_eq!(page.0.value("document.querySelectorAll('.chart-mark').length"), 0);
@@ -138,6 +139,8 @@ fn quiet_group_has_charts_and_addresses(page: &mut Page, world: &World) {
 
     page.tab_to("1 hour");
     has(page, "[aria-pressed=true]", "1 hour");
+    // The cluster is much younger than an hour, and still its data fills the time axis.
+    page.wait_until("document.querySelector('.health-strip span')?.dataset.from < 0.5");
     until(LIMIT, || {
         page.0.key("Tab", 9);
         let there = page.0.value("document.activeElement.matches('.chart-frame')") == true;

@@ -89,7 +89,7 @@ fn slow_service_is_reported_everywhere_and_finding_survives_restart() {
     let (dir, slow) = (tempfile::tempdir().unwrap(), Arc::new(AtomicBool::new(false)));
     let prometheus = Prometheus::start(dir.path(), Some(mesh(Arc::clone(&slow))));
     let mut world = World::steady_of(|text| settings(text, prometheus.address));
-    says(&world, &["status"], &["plane comparison: 1 group still learning"]);
+    says(&world, &["status", "--all"], &["plane comparison: 1 group still learning"]);
     result(&world, "usual");
     slow.store(true, Ordering::Relaxed);
     assert_eq!(result(&world, "active-worse")["culprits"], serde_json::json!(["cart"]));
@@ -99,7 +99,7 @@ fn slow_service_is_reported_everywhere_and_finding_survives_restart() {
         ("switching to west would help", "it has served at most 40 requests a second well");
     says(
         &world,
-        &["status"],
+        &["status", "--all"],
         &[finding, "likely culprit: cart", advice, capacity, "`biplane switch shop`"],
     );
     says(&world, &["explain", "shop"], &[finding, "the query `failures` failed"]);

@@ -97,11 +97,17 @@ fn outage_and_switchover_pages_show_health_check_errors() {
 fn broken_path_is_shown_in_readiness_and_switchover() {
     let mut page = Page::open(PHONE);
     let world = World::steady_of(|text| {
+        // No path leads to `batch`, so nothing can verify its switchover.
+        let endpoints = text.lines().find(|it| it.starts_with("endpoints = ")).unwrap();
+        let batch = format!(
+            "[services.batch]\n{endpoints}\n[services.batch.checks.port]\nkind = \"tcp\"\n\
+             [groups.batch]\nservices = [\"batch\"]\n"
+        );
         // Give west a DNS address on which nothing listens.
-        cluster(text).replace("west = [\"127.0.0.12\"]", "west = [\"127.0.0.13\"]")
+        cluster(text).replace("west = [\"127.0.0.12\"]", "west = [\"127.0.0.13\"]") + &batch
     });
     page.log_in(world.api_address(0), &admin(&world));
-    page.view("group/shop", "No, it could not fail over to west.");
+    page.view("group/shop", "No, it is not ready to fail over to west.");
     page.shows("127.0.0.13 of west does not answer");
     page.is_accessible("a group that is not ready");
     let (code, output) =
@@ -110,4 +116,15 @@ fn broken_path_is_shown_in_readiness_and_switchover() {
     let id = world.last_ended()["id"].as_str().unwrap().to_owned();
     page.view(&format!("switchover/{id}"), "Not all users were served on west");
     page.is_accessible("a broken switchover");
+    page.view("history", "needs attention");
+
+    run(&world, &["switch", "batch"]);
+    page.shows("not verified");
+    assert_eq!(page.texts("[data-label=Result] .fine"), [""; 0]);
+    let title = "batch switched from east to west, not verified";
+    for view in ["", "switchover/last"] {
+        page.view(view, title);
+        assert!(page.texts(":is(h1, h2) .warn").contains(&title.to_owned()), "#/{view}");
+        assert_eq!(page.texts(":is(h1, h2, .milestones) .fine"), [""; 0], "no green tick");
+    }
 }

@@ -137,6 +137,19 @@ impl Page {
         serde_json::from_value(self.0.value(all)).unwrap()
     }
 
+    /// Returns the visible text of each element that matches `selector`. Line breaks become blanks.
+    pub(crate) fn texts(&mut self, selector: &str) -> Vec<String> {
+        let all = format!("[...document.querySelectorAll({})]", json!(selector));
+        let texts = self.0.value(&format!("{all}.map(it => it.innerText.replace(/\\s+/g, ' '))"));
+        serde_json::from_value(texts).unwrap()
+    }
+
+    /// Opens the folded parts of the page, except the tables of charts.
+    pub(crate) fn unfold(&mut self) {
+        let folded = "document.querySelectorAll('main details:not(.charts *)')";
+        self.0.value(&format!("{folded}.forEach(it => it.open = true), 0"));
+    }
+
     pub(crate) fn resize(&mut self, (width, height): (u32, u32), scheme: &str) {
         let size =
             json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });

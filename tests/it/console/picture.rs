@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::page::{DESKTOP, PHONE, Page};
 use super::{admin, cluster};
-use crate::process::Running;
+use crate::process::{Running, until};
 use crate::world::{EAST, LIMIT, World};
 
 const EAST_SITE: &str = ".site[data-plane=east]";
@@ -50,6 +50,8 @@ fn picture_follows_a_quiet_cluster_through_a_lost_site_and_a_lost_quorum() {
     world.kill_node(0);
     world.kill_plane(EAST);
     lost_site(&mut page);
+    wall_cuts_no_word(&mut page);
+    alarms_of_a_lost_site_are_one_group(&mut page, &world);
     site_and_history(&mut page);
 
     page.view("", "Site east is unreachable");
@@ -117,6 +119,50 @@ fn lost_site(page: &mut Page) {
     assert_eq!(page.0.value(colour), "rgb(184, 31, 26)", "a lost site is solid red");
     assert_eq!(page.0.value("document.documentElement.scrollHeight"), 720, "the wall fits");
     page.is_accessible("a lost site on the wall");
+}
+
+/// Checks each piece of text against the window and every box around it, also in a wide font.
+fn wall_cuts_no_word(page: &mut Page) {
+    let cut = "[...document.querySelectorAll('.wall :not(.unseen)')].flatMap(it => [...it.childNodes]).filter(node => {
+        if (!node.data?.trim()) return false;
+        const range = new Range();
+        range.selectNode(node);
+        const text = range.getBoundingClientRect();
+        for (let box = node.parentElement; box && text.width > 0; box = box.parentElement) {
+            const { left, right } = box.getBoundingClientRect();
+            if (text.left < left - 2 || text.right > right + 2 || text.bottom > innerHeight) return true;
+        }
+    })";
+    page.0.value("document.body.style.fontFamily = 'DejaVu Sans, monospace'");
+    for size in [(1440, 900), (1920, 1080), (1280, 720)] {
+        page.resize(size, "light");
+        page.wait_until(&format!("innerWidth === {} && {cut}.length === 0", size.0));
+        let share =
+            "parseFloat(getComputedStyle(document.querySelector('.wall')).fontSize) / innerWidth";
+        assert!(page.0.value(share).as_f64() > Some(0.02), "the type stays large at {size:?}");
+    }
+    page.0.value("document.body.style.fontFamily = ''");
+}
+
+fn alarms_of_a_lost_site_are_one_group(page: &mut Page, world: &World) {
+    const FIRST: &str = ".alarms > li:first-child";
+    page.view("", "Alarms");
+    page.wait_until(&format!("document.querySelectorAll('{FIRST} .alarm').length > 1"));
+    assert_eq!(page.texts(&format!("{FIRST} h3")), ["Site east is unreachable"]);
+    assert_eq!(page.texts(".severity")[0], "page");
+    let button = format!("document.querySelector('{FIRST} > .actions button:enabled')");
+    page.wait_until(&format!("(it => (it?.click(), it))({button})"));
+    page.shows("biplane ack a");
+    let command = page.texts("dialog .command code").remove(0);
+    let ids: Vec<_> = command.split(' ').skip(2).collect();
+    page.press(&format!("Acknowledge {} alarms", ids.len()));
+    page.shows("You have acknowledged");
+    let alarms = until(LIMIT, || world.api_of(2).get("/v1/alarms"));
+    for alarm in alarms.as_array().unwrap() {
+        let is_named = ids.iter().any(|id| alarm["id"] == *id);
+        assert_eq!(alarm["acknowledged"]["by"] == "admin", is_named, "{command}: {alarm}");
+    }
+    page.shows("acknowledged by admin");
 }
 
 fn site_and_history(page: &mut Page) {

@@ -84,7 +84,9 @@ fn offered(reworded: bool) -> Offered {
     let buttons = views.map(|(address, text)| {
         page.view(address, text);
         // On a slow machine, the alarms that wait longer open too, each with the same button.
+        // They also change the number on the button for all alarms of a cause.
         let mut actions = page.enabled_actions();
+        actions.retain(|it| !it.starts_with("Acknowledge "));
         actions.dedup();
         actions
     });

@@ -44,7 +44,7 @@ fn marked_up_world() -> World {
 }
 
 /// Returns the address of each view, with a text that only that view shows.
-fn views() -> [(String, String); 9] {
+fn views() -> [(String, String); 10] {
     [
         ("", format!("Frozen by admin: {MARKUP}")),
         ("groups", "Find a group".to_owned()),
@@ -54,6 +54,7 @@ fn views() -> [(String, String); 9] {
         ("switchover/last", format!("was started by admin ({MARKUP})")),
         ("audit", format!("cart frozen, by admin: {MARKUP}")),
         ("cluster", "2 (active)".to_owned()),
+        ("advanced", "Dependencies".to_owned()),
         ("wall", "1 frozen".to_owned()),
     ]
     .map(|(address, text)| (address.to_owned(), text))
@@ -69,8 +70,10 @@ fn every_view_is_accessible_at_both_sizes_and_shows_markup_as_text() {
     page.is_accessible("the login");
     page.log_in(world.api_address(1), &admin(&world));
     assert_eq!(page.0.value("document.cookie"), "", "no script can read the token");
+    assert_eq!(page.texts("nav a"), ["Now", "Groups", "Drills", "History", "Cluster", "Advanced"]);
     for (address, text) in views() {
         page.view(&address, &text);
+        page.unfold();
         for (size, scheme) in [(PHONE, "dark"), (DESKTOP, "light")] {
             page.resize(size, scheme);
             page.is_accessible(&format!("#/{address} at {size:?}"));
@@ -85,7 +88,9 @@ fn every_view_is_accessible_at_both_sizes_and_shows_markup_as_text() {
     );
     assert_eq!(page.0.value("document.querySelectorAll('button, input').length"), 0);
     page.resize(PHONE, "light");
-    page.view("audit", "Hash chain");
+    page.view("advanced", "Wall view");
+    page.press("Audit");
+    page.shows("Hash chain");
     page.fill("group", " CART");
     page.wait_until("document.querySelector('tbody')?.innerText.includes('cart frozen') && !document.querySelector('tbody').innerText.includes('shop')");
     page.view("groups", "Find a group");

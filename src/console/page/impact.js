@@ -1,0 +1,44 @@
+// What an outage or a switchover has cost: the figures at the top of an incident.
+//
+// A figure is `{ label, value, note, tone }`. One that was not measured says so, because a zero would reassure.
+
+import { lossFigure } from "./database.js";
+import { h } from "./dom.js";
+import { count, span } from "./format.js";
+
+const FAILED = "Requests failed for users";
+const whole = number => number.toLocaleString("en");
+
+function requestFigures({ requests, failed, saved, unknown = [], failing }) {
+  const missing = unknown.length > 0 && `the counts of ${unknown.join(", ")} are missing`;
+  const counted = `of ${count(requests, "request")}${failing && !failing.is_over ? " so far" : ""}`;
+  return [
+    missing ? { label: FAILED, value: failed ? `${whole(failed)} or more` : "unknown", note: missing, tone: failed ? "wrong" : "warn" }
+      : { label: FAILED, value: whole(failed), note: counted, tone: failed > 0 && "wrong" },
+    saved > 0 && { label: "Saved by retries", value: whole(saved), note: "these users saw no error" },
+  ];
+}
+
+/** The losses in the record of a switchover or an outage. `hasFailed` says whether a plane had failed. */
+export function lossFigures(record, hasFailed) {
+  const { users, connections_lost: lost } = record;
+  return [
+    ...(users ? requestFigures(users) : []),
+    !users && hasFailed && { label: FAILED, value: "unknown", note: "no count from a gateway" },
+    (lost > 0 || (lost === 0 && !hasFailed))
+      && { label: "Connections lost", value: whole(lost), note: "at gateways, around the switch", tone: lost > 0 && "wrong" },
+    lossFigure(record),
+  ];
+}
+
+/** A duration, against its goal if it has one. */
+export function timeFigure(label, { ms, goal }) {
+  const isLate = goal && ms > goal;
+  const note = goal && `${isLate ? "missed the goal of" : "the goal is"} ${span(goal)}`;
+  return { label, value: span(ms), note, tone: isLate && "wrong" };
+}
+
+export const impact = figures => figures.length > 0 && h("dl.impact", figures.map(({ label, value, note, tone }) => h("div", { key: label },
+  h("dt.small.soft", label), h("dd", h("b", { class: tone }, value), note && h("span.small.soft", note)))));
+
+export const impactText = figures => figures.map(({ label, value, note }) => `${label}: ${value}${note ? ` (${note})` : ""}`).join("\n");
