@@ -48,7 +48,7 @@ impl UrlError {
             UrlFault::Scheme => "it does not start with http:// or https://",
             UrlFault::NoHost => "it names no host",
             UrlFault::Login => {
-                "a user or a password does not belong there: a receiver of alarms takes `basic_auth` in node.toml"
+                "a user or a password does not belong there: a receiver of alarms takes `basic_auth` in controller.toml"
             }
             UrlFault::Port => "its port is not a number from 1 to 65535",
         }

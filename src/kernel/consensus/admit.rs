@@ -128,7 +128,7 @@ pub(super) fn consistent(message: &pb::Message, raft: &Raft<MemoryLog>) -> Resul
                 Ok(())
             } else {
                 Err(WireError::Impossible(
-                    "a snapshot with an impossible membership, or one without this member",
+                    "a snapshot with an impossible membership, or one without this controller",
                 ))
             }
         }

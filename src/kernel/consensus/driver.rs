@@ -97,7 +97,7 @@ impl Consensus {
         let log = MemoryLog::recover(recovered, &settings.voters).map_err(ConsensusError::Store)?;
         let founds = recovered.snapshot.is_none() && !settings.voters.is_empty();
         if founds && !settings.voters.contains(&settings.id.0) {
-            let why = format!("member {} is not a voter", settings.id);
+            let why = format!("controller {} is not a voter", settings.id);
             return Err(ConsensusError::Settings(why));
         }
         let raw = RawNode::new(&config, log, logger)

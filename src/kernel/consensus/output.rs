@@ -93,7 +93,7 @@ pub enum NotProposed {
 
 /// A change of membership that Raft cannot make in one step.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("its members cannot change from {from} to {to}")]
+#[error("its controllers cannot change from {from} to {to}")]
 pub struct ImpossibleChange {
     pub from: Box<Membership>,
     pub to: Box<Membership>,

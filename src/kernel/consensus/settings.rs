@@ -29,7 +29,7 @@ pub struct ConsensusSettings {
 pub enum ConsensusError {
     /// The store is inconsistent.
     #[error(
-        "the store contradicts itself: {0}. Leave this member stopped and keep its data directory for analysis; the other two continue without it"
+        "the store contradicts itself: {0}. Leave this controller stopped and keep its data directory for analysis; the other two continue without it"
     )]
     Store(String),
     /// The settings are invalid.

@@ -22,13 +22,13 @@ pub enum WireError {
     #[error("says it is from {from} to {to}")]
     Misaddressed { from: u64, to: u64 },
     /// No correct peer could send this message.
-    #[error("no correct member sends it: {0}")]
+    #[error("no correct controller sends it: {0}")]
     Impossible(&'static str),
     /// The leader relies on entries that this member acknowledged but does not have. Its disk has
     /// lost durable data, possibly including votes, so it must leave consensus.
     #[error(
-        "this member acknowledged entries up to {acknowledged}, and its log ends at {last}: its disk has lost \
-         what it had promised to keep, or is an old copy. Leave this member stopped and keep its data directory: \
+        "this controller acknowledged entries up to {acknowledged}, and its log ends at {last}: its disk has lost \
+         what it had promised to keep, or is an old copy. Leave this controller stopped and keep its data directory: \
          it must not vote again. Replace it with `biplane controller replace`"
     )]
     Forgotten {
@@ -71,6 +71,6 @@ pub enum WireError {
 
 /// The advice for operators when a leader lacks committed entries. All errors for that case share
 /// it.
-pub const FORGOTTEN: &str = "a majority of the members has forgotten what it had acknowledged (old copies of their \
-    disks?), or this member's disk has a different history. Compare the switchovers in both logs before you trust either \
+pub const FORGOTTEN: &str = "a majority of the controllers has forgotten what it had acknowledged (old copies of their \
+    disks?), or this controller's disk has a different history. Compare the switchovers in both logs before you trust either \
     side; then replace the wrong controller (`biplane controller replace`), or start from the right one (`biplane recover`)";

@@ -56,7 +56,7 @@ impl Controller {
                 ConsensusOutput::Role { term, leader, is_leader } => {
                     self.out.view_changed();
                     if !is_leader && let Some(leader) = leader {
-                        let text = format!("follows member {leader} in term {term}");
+                        let text = format!("follows controller {leader} in term {term}");
                         self.out.event(Level::Info, "leader", None, text);
                     }
                     self.update_leader_role();

@@ -133,7 +133,7 @@ impl Controller {
             return self.on_raft(from, &message);
         }
         let Some(message) = PeerMessage::decode(frame) else {
-            let text = format!("member {from} sent a frame that this version cannot read");
+            let text = format!("controller {from} sent a frame that this version cannot read");
             return self.out.event(Level::Warn, "peer", None, text);
         };
         if let PeerMessage::Heartbeat { apart, .. } = &message {
@@ -144,7 +144,7 @@ impl Controller {
             PeerMessage::Raft(bytes) => self.on_raft(from, &Bytes::from(bytes)),
             PeerMessage::Ahead { committed, last } => {
                 self.leave_consensus("log", format!(
-                    "member {from} leads with a log that ended at entry {last}, and here entries up to {committed} \
+                    "controller {from} leads with a log that ended at entry {last}, and here entries up to {committed} \
                      are committed: {FORGOTTEN}"
                 ));
             }
@@ -252,7 +252,7 @@ impl Controller {
                     let frame = PeerMessage::Ahead { committed, last }.encode();
                     self.out.send(from, frame);
                 }
-                let text = format!("member {from} sent a consensus message: {error}");
+                let text = format!("controller {from} sent a consensus message: {error}");
                 self.out.event(Level::Warn, "peer", None, text);
             }
         }

@@ -158,3 +158,6 @@ pub(super) const KEEP_ALIVE_SINCE: u32 = 13;
 /// First ruleset in which a decision about many groups also changes their routes, and an entry adds
 /// failed checks to an outage only once.
 pub(super) const ONE_DECISION_SINCE: u32 = 13;
+
+/// First ruleset in which the wait for the first results of a changed check is no event.
+pub(super) const QUIET_CHANGES_SINCE: u32 = 13;

@@ -55,6 +55,10 @@ fn render(reason: &Reason, template: Template) -> String {
 
 fn write(out: &mut String, reason: &Reason, style: &str, template: Template) {
     match &reason.0 {
+        // These two states of a switchover call for the same action, so people get one word.
+        Value::Text(state) if style == "ending" && matches!(&**state, "undone" | "overtaken") => {
+            out.push_str("cancelled")
+        }
         Value::Text(text) => out.push_str(text),
         Value::Number(number) => {
             out.push_str(&styled(*number, style).unwrap_or_else(|| number.to_string()))

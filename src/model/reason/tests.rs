@@ -19,7 +19,10 @@ fn placeholders(template: &str) -> BTreeSet<&str> {
     let mut names = BTreeSet::new();
     for piece in template.split(['{', '}']).skip(1).step_by(2) {
         let (name, style) = piece.split_once(':').unwrap_or((piece, ""));
-        assert!(matches!(style, "" | "clauses") || styled(1, style).is_some(), "{template}");
+        assert!(
+            matches!(style, "" | "clauses" | "ending") || styled(1, style).is_some(),
+            "{template}"
+        );
         names.insert(name);
     }
     names
@@ -99,4 +102,23 @@ fn api_reasons_omit_plain_text_fields() {
     let shown = Reasons::of("cause", &"release").and("old", &vec!["a"]).and("skipped", &list);
     let json = r#"{"skipped":["old",{"kind":"skipped_drain","fields":{}}]}"#;
     assert_eq!(serde_json::to_string(&shown).expect("JSON"), json);
+}
+
+#[test]
+fn ending_of_a_switchover_is_reworded_only_for_people() {
+    for (state, shown) in [("undone", "cancelled"), ("overtaken", "cancelled"), ("done", "done")] {
+        let reason = reasons::switchover_in_state(&"s1-0", &state);
+        assert_eq!(reason.to_string(), format!("s1-0 is {shown}"));
+        assert_eq!(reason.legacy(), format!("s1-0 is {state}"));
+    }
+}
+
+#[test]
+fn no_wording_uses_an_old_name_or_reads_as_a_failed_or_forbidden_move() {
+    for Entry { kind, wording, .. } in entries() {
+        let text: String = wording.split(['{', '}']).step_by(2).collect();
+        for words in ["node", "member ", "overtaken", "could not fail over", "may not carry"] {
+            assert!(!text.contains(words), "{kind}: {wording}");
+        }
+    }
 }

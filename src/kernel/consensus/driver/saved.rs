@@ -306,7 +306,7 @@ fn resume_raft(raw: &mut RawNode<MemoryLog>, saved: SavedRaft) -> Result<(), Str
         raft.mut_prs().record_vote(id, vote);
     }
     for (id, progress) in saved.progress {
-        let at = raft.mut_prs().get_mut(id).ok_or_else(|| format!("member {id} is unknown"))?;
+        let at = raft.mut_prs().get_mut(id).ok_or_else(|| format!("controller {id} is unknown"))?;
         *at = resume_progress(progress)?;
     }
     for read in saved.reads {

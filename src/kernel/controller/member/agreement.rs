@@ -150,7 +150,7 @@ impl Agreement {
             .map(|(controller, _)| *controller)
             .collect();
         for controller in odd {
-            let text = format!("member {controller} holds another state at log index {index}");
+            let text = format!("controller {controller} holds another state at log index {index}");
             out.event(Level::Warn, "state", None, text);
         }
         Ok(())

@@ -60,7 +60,7 @@ impl ClusterFile {
         // Warn only when in a quorum, because older configurations are replayed at start-up.
         if self.differs && in_quorum && !self.has_warned {
             self.has_warned = true;
-            let text = "this node's cluster file differs from the active configuration, which is in the replicated log: the \
+            let text = "this controller's cluster file differs from the active configuration, which is in the replicated log: the \
                 file is ignored"
                 .to_owned();
             out.event(Level::Warn, "config", None, text);

@@ -23,11 +23,11 @@ const STUCK_ELECTIONS: u32 = 10;
 
 /// The warning that a node shows while it waits for its disk.
 pub(crate) const SLOW_DISK: &str =
-    "a write of this node takes longer than an election: it shows what it last knew";
+    "a write of this controller takes longer than an election: it shows what it last knew";
 
 /// The warning that a node shows while it is behind the log.
 pub(crate) const BEHIND: &str =
-    "this node receives messages, but no log entries: it shows what it last knew";
+    "this controller receives messages, but no log entries: it shows what it last knew";
 
 /// The applied index of a controller that was ahead of this node, and when that was reported.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -68,8 +68,11 @@ impl Participation {
 
     /// Returns why this node cannot serve requests, if it takes no part in consensus.
     pub(crate) fn why_apart(&self) -> Option<String> {
-        let left = self.left.as_ref().map(|why| format!("this node has left consensus: {why}"));
-        left.or_else(|| self.disk_stuck.then(|| "this node's disk does not answer".to_owned()))
+        let left =
+            self.left.as_ref().map(|why| format!("this controller has left consensus: {why}"));
+        left.or_else(|| {
+            self.disk_stuck.then(|| "this controller's disk does not answer".to_owned())
+        })
     }
 
     /// Returns whether a write has taken longer than an election timeout, so that this node's state
@@ -85,7 +88,7 @@ impl Participation {
 
     /// Leaves consensus until the process is restarted.
     pub(crate) fn leave(&mut self, out: &mut Sink, kind: &'static str, why: String) {
-        let text = format!("this node has left consensus and shows what it last knew: {why}");
+        let text = format!("this controller has left consensus and shows what it last knew: {why}");
         out.event(Level::Error, kind, None, text);
         self.left.get_or_insert(why);
         out.view_changed();
@@ -126,10 +129,10 @@ impl Participation {
             let (level, text) = if stuck {
                 (
                     Level::Error,
-                    "a disk write hangs: this node takes no part in consensus until it completes",
+                    "a disk write hangs: this controller takes no part in consensus until it completes",
                 )
             } else {
-                (Level::Info, "the disk answers again: this node serves consensus")
+                (Level::Info, "the disk answers again: this controller serves consensus")
             };
             out.event(level, "disk-stuck", None, text.to_owned());
         }

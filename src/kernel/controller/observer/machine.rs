@@ -252,7 +252,7 @@ impl Observer {
                 self.outputs.push_back(ObserverOutput::Send { to: from, frame });
             }
             _ => {
-                let text = format!("member {from} sent a frame that this version cannot read");
+                let text = format!("controller {from} sent a frame that this version cannot read");
                 self.emit_event(Level::Warn, "peer", text);
             }
         }
@@ -294,7 +294,7 @@ impl Observer {
     fn configure(&mut self, from: MemberId, version: u64, json: &[u8]) -> bool {
         let Ok(cluster) = read_json::<Cluster>(json) else {
             let text = format!(
-                "member {from} sent a configuration that this version cannot read: start a newer version"
+                "controller {from} sent a configuration that this version cannot read: start a newer version"
             );
             self.emit_event(Level::Error, "config", text);
             return false;

@@ -386,7 +386,7 @@ pub struct ControllerReport {
     pub public_endpoints: BTreeMap<ServiceName, Option<String>>,
     /// The result for each name server, by address: the error, or `None` if it responds.
     pub name_servers: BTreeMap<String, Option<String>>,
-    /// The results for the secondaries in the controller's `node.toml`.
+    /// The results for the secondaries in the controller's `controller.toml`.
     pub secondaries: Vec<SecondaryChecked>,
     /// The result for each alarm receiver: why this controller could not deliver to it, or `None`.
     pub receivers: BTreeMap<NotifyName, Option<String>>,

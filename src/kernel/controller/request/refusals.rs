@@ -215,3 +215,17 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
         _ => "`biplane explain GROUP` shows which conditions are not met",
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use biplane_model::reasons;
+
+    use super::*;
+
+    #[test]
+    fn failing_replication_program_is_to_be_repaired_and_a_lag_waited_for() {
+        let advice = |why| advice_on_holds(&[Hold::TargetLacksData(why)]);
+        assert!(advice(reasons::lag_unmeasured(&"shop", &"exit 1")).starts_with("repair"));
+        assert!(advice(reasons::lag(&900_u64)).starts_with("wait"));
+    }
+}

@@ -37,8 +37,7 @@ impl Controller {
     fn why_not_admitted(&self, action: &Action) -> Option<Refusal> {
         let kind = RefusalKind::Unavailable;
         if let Some(why) = self.participation.why_apart() {
-            let next =
-                "ask another controller; the reason above and this node's log say what to do here";
+            let next = "ask another controller; the reason above and this controller's log say what to do here";
             return Some(Refusal { kind, why: why.into(), next: next.to_owned() });
         }
         let (pending, _) = self.requests.sizes();

@@ -34,7 +34,7 @@ fn member_with_diverging_state_leaves_consensus() {
     let left: Vec<u64> =
         (1..=3).filter(|id| trio.view(*id).warnings.join("").contains("left consensus")).collect();
     assert_eq!(left, [odd.0]);
-    let reported = format!("member {odd} holds another state");
+    let reported = format!("controller {odd} holds another state");
     assert_eq!(
         trio.trace.iter().filter(|line| line.contains(&reported)).count(),
         2,

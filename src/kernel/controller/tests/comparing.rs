@@ -177,7 +177,7 @@ fn dry_runs_drills_and_approval_requests_warn_of_unproven_capacity() {
     carry(&mut trio, 200, 0);
     let capacity = compared(&trio, 3).capacity.expect("controller 1 passes the counts on");
     assert_eq!(capacity.proven_milli, [(plane("east"), 200_000)].into());
-    let warning = "west may not carry shop: no load has been measured there, and the next hour may need 300 connections a second";
+    let warning = "west is untested at the load of shop: no load has been measured there; the recent peak plus a margin is 300 connections a second";
     assert_eq!(dry_run(&mut trio).warnings, [warning]);
     let drill = |kind| trio.view(1).drill_plan(&group("shop"), kind, &BTreeSet::new(), 0).unwrap();
     assert_eq!(drill(crate::drill::DrillKind::Switch).warnings, [warning]);

@@ -11,7 +11,7 @@ fn status(trio: &Trio, id: u64) -> Status {
 
 fn role(status: &Status, id: u64) -> &str {
     let controller = status.members.iter().find(|controller| controller.id == MemberId(id));
-    controller.expect("a member").role.as_str()
+    controller.expect("a controller").role.as_str()
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn undone_switch_records_reason() {
     trio.ask(1, switch("shop", Some("west"), SwitchKind::Planned));
     trio.run_until("undone", |t| t.last_state() == "undone");
     let outcome = trio.view(1).switchovers().next().expect("there is one").outcome;
-    assert!(outcome.contains("not verified in time (member"), "{outcome}");
+    assert!(outcome.contains("not verified in time (controller"), "{outcome}");
     assert!(outcome.ends_with("routed back to east"), "{outcome}");
 }
 

@@ -231,7 +231,7 @@ fn would_switch_if(facts: &Facts<'_>, barring: &BTreeSet<&RuleName>) -> Vec<Stri
                 "rule `{rule}` allows it, or an operator switches and names it (--override {rule})"
             ),
             Hold::Dwell { .. } if facts.left_at_once && !facts.source.serves_nobody() => {
-                "the cooldown ends, every critical service is down, or an operator switches"
+                "the cooldown ends, or every critical service is down, or an operator switches"
                     .to_owned()
             }
             _ => hold.remedy().to_owned(),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use biplane_model::{
     AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
     LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName, TeamName,
-    Verification, WallTime,
+    Verification, VerificationResult, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ use crate::controller::paths::readiness::ReadinessSummary;
 use crate::health::ObservedChecks;
 use crate::ledger::{GoesHome, Mode, RestrictionAuthor, SplitStatus};
 use crate::shift::TrialResult;
-use crate::switchover::{DataLoss, Delay, Hook, KnownLag};
+use crate::switchover::{DataLoss, Delay, Hook, KnownLag, State, Step};
 
 /// The response of `GET /v1/status`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -342,6 +342,37 @@ pub struct SwitchoverRecord {
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
+}
+
+impl StepRecord {
+    /// Returns the name that people see. A step that ends a switchover has the word of
+    /// [`SwitchoverRecord::result`], unless it is `verified`.
+    pub fn word(&self) -> &str {
+        match Step::from_name(&self.step) {
+            Some(Step::Undone | Step::Overtaken | Step::Abandoned) => "cancelled",
+            Some(Step::Stuck | Step::Broken) => "needs attention",
+            Some(Step::Unverified | Step::Accepted) => "not verified",
+            _ => &self.step,
+        }
+    }
+}
+
+impl SwitchoverRecord {
+    /// Returns the word that people see: `done`, `not verified`, `cancelled` or `needs attention`.
+    /// Each calls for a different action. While the switchover runs, returns its state.
+    pub fn result(&self) -> &str {
+        let found = self.impact.verification.as_ref().map(|it| it.result);
+        let is_accepted = self.steps.iter().any(|it| it.step == Step::Accepted);
+        match (State::from_name(&self.state), found) {
+            (Some(State::Undone | State::Overtaken), _) => "cancelled",
+            (Some(State::Stuck), _) | (Some(State::Done), Some(VerificationResult::Broken)) => {
+                "needs attention"
+            }
+            (Some(State::Done), Some(VerificationResult::Unverified)) => "not verified",
+            (Some(State::Done), _) if is_accepted => "not verified",
+            _ => &self.state,
+        }
+    }
 }
 
 /// The rules and conditions under which a switchover was decided.

@@ -80,7 +80,7 @@ pub enum RestoreError {
     #[error("generation {0} cannot follow generation {1} of the backup")]
     Generation(u32, u32),
     /// A controller has an id that the old cluster may have used.
-    #[error("the member id {0} is not new")]
+    #[error("the controller id {0} is not new")]
     OldId(MemberId),
     /// A route names an unknown group.
     #[error("the backup has no group `{0}`")]

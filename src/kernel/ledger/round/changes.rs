@@ -8,7 +8,7 @@ use biplane_model::{GroupName, PlaneName, ServiceName, WallTime, reasons, whole_
 use super::state::{RecordedVerdict, VoteStore};
 use crate::health::Verdict;
 use crate::ledger::settings::unproven::note_passed;
-use crate::ledger::since::SERVERS_SINCE;
+use crate::ledger::since::{QUIET_CHANGES_SINCE, SERVERS_SINCE};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, limits};
 use crate::policy::PlaneSum;
@@ -97,11 +97,26 @@ pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32
     if down_changed && ledger.ruleset() >= SERVERS_SINCE && !config.routes.is_empty() {
         ledger.routing.revise(entry.index);
     }
+    if ledger.ruleset() >= QUIET_CHANGES_SINCE
+        && entry.applied.iter().any(|it| matches!(it, Applied::Configured))
+    {
+        drop_expected_gaps(ledger, &mut changes);
+    }
     let planes = config.planes.each_ref().map(|plane| &plane.name);
     if changes.len() <= limits::VERDICTS_TOLD {
         changes.iter().for_each(|change| emit_verdict_change(ledger, entry, planes, change));
     } else {
         emit_grouped_changes(ledger, entry, planes, &changes);
+    }
+}
+
+/// A new configuration discards the results of the checks that it changes. The gap until the next
+/// results is neither an event nor flapping. The verdict still says that there is no data.
+fn drop_expected_gaps(ledger: &mut Ledger, changes: &mut Vec<VerdictChange>) {
+    for gap in changes.extract_if(.., |it| it.now.is == Verdict::NoData) {
+        if let Some(verdicts) = Arc::make_mut(&mut ledger.votes.standing).get_mut(&gap.service) {
+            verdicts[gap.plane].changes = 0;
+        }
     }
 }
 

@@ -66,6 +66,20 @@ fn lost_observers_change_verdicts_too() {
 }
 
 #[test]
+fn changed_check_causes_no_event_about_observers_from_ruleset_13() {
+    for (ruleset, events) in [(12, 2), (13, 0)] {
+        let mut book = raised(cluster());
+        book.log(vec![Command::Raise { ruleset }]);
+        book.all_report("web=uu");
+        let mut changed = cluster();
+        changed.services.get_mut(&service("web")).expect("a service").require = Require::Any;
+        assert_eq!(book.configure(changed), Outcome::Configured(2));
+        assert_eq!(book.ledger.verdicts(&service("web")), [crate::health::Verdict::NoData; 2]);
+        assert_eq!(health(&book).len(), events, "{:?}", health(&book));
+    }
+}
+
+#[test]
 fn verdict_predating_ruleset_10_has_no_time_or_event() {
     let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: 9 }]);

@@ -35,6 +35,7 @@ catalogue! {
     receiver_refused(name, what) =
         "`{name}` refused a message, which was skipped: {what}; to send a test message, run `biplane notify test {name}` \
          on a controller";
-    standby_down(group, plane, health) = "{group} could not fail over now: on {plane} {health}";
+    standby_down(group, plane, health) = "{group} could not fail over now: on {plane} {health}"
+        => "{group} is not ready to fail over: on {plane} {health}";
     switchover_stuck(id, outcome) = "{id} is stuck: {outcome}";
 }

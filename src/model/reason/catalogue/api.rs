@@ -5,7 +5,8 @@ use super::entry::{Entry, build, catalogue};
 catalogue! {
     advice_closest_name(meant, then) = "did you mean `{meant}`? {then}";
     advice_list(list) = "GET {list} lists them all";
-    advice_read_stale() = "ask another node, or add ?stale=true for this node's last known state";
+    advice_read_stale() = "ask another node, or add ?stale=true for this node's last known state"
+        => "ask another controller, or add ?stale=true for this one's last known state";
     no_credentials() = "there is no Authorization header";
     no_quorum(effect) = "no quorum: {effect}";
     no_such_path(path) = "there is nothing at {path}";

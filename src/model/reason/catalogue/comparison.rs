@@ -11,13 +11,18 @@ catalogue! {
         "{service} takes {latency:micros} on {plane} and {other_latency:micros} on {other} (usually {usual:micros} and \
             {other_usual:micros})";
     capacity_enough(plane, served, unit, needed) =
-        "{plane} has served {served:milli} {unit} a second well, and the next hour may need {needed:milli}";
+        "{plane} has served {served:milli} {unit} a second well, and the next hour may need {needed:milli}"
+        => "{plane} has served {served:milli} {unit} a second well; the recent peak plus a margin is {needed:milli}";
     capacity_unproven(plane, group, served, unit, needed) =
         "{plane} may not carry {group}: it has served at most {served:milli} {unit} a second well, and the next hour may \
-            need {needed:milli}";
+            need {needed:milli}"
+        => "{plane} is untested at the load of {group}: it has served at most {served:milli} {unit} a second well; the recent \
+            peak plus a margin is {needed:milli}";
     capacity_untried(plane, group, unit, needed) =
         "{plane} may not carry {group}: no load has been measured there, and the next hour may need {needed:milli} {unit} \
-            a second";
+            a second"
+        => "{plane} is untested at the load of {group}: no load has been measured there; the recent peak plus a margin is \
+            {needed:milli} {unit} a second";
     gap_in_failures(service, failed, requests, plane) = "{service} has just failed {failed} of {requests} times on {plane}";
     gap_in_latency(service, latency, plane, other_latency, other) =
         "{service} takes {latency:micros} on {plane} and {other_latency:micros} on {other}";

@@ -35,12 +35,12 @@ catalogue! {
     drill_of_dependency(id, group, other) = "{id} goes on, and {group} and {other} depend on each other"
         => "{id} is in progress, and {group} and {other} depend on each other";
     drill_outbound_ended(state, reason) = "the way there ended {state}[: {reason}]"
-        => "the switchover to the other plane is {state}[: {reason}]";
+        => "the switchover to the other plane is {state:ending}[: {reason}]";
     drill_over(id) = "{id} has ended";
     drill_overdue(group, within_ms) =
         "no drill of {group} has succeeded within {within_ms:span}; run `biplane drill start {group}`";
     drill_return_ended(state, reason) = "the way home ended {state}[: {reason}]"
-        => "the switchover back is {state}[: {reason}]";
+        => "the switchover back is {state:ending}[: {reason}]";
     drill_return_failed(why) = "it could not be brought home: {why}" => "the group could not switch back: {why}";
     drill_returns(id, reason) = "{id} ends[: {reason}]";
     drill_skipped(group, why) = "a drill of {group} was due and is skipped: {why}";

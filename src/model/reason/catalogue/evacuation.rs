@@ -11,7 +11,8 @@ catalogue! {
         => "a shift has users there, and the group is frozen: `biplane shift abort` sends them back";
     evacuation_started(id, plane, by, reason) = "{id} begun: all leave {plane}, by {by}[: {reason}]"
         => "{id} started: evacuation of {plane}, by {by}[: {reason}]";
-    evacuation_switchover_ended(id, state, outcome) = "{id} {state}[: {outcome}]";
+    evacuation_switchover_ended(id, state, outcome) = "{id} {state}[: {outcome}]"
+        => "{id} {state:ending}[: {outcome}]";
     evacuation_switchover_stuck(id, outcome) = "{id} stuck, and a person has to act[: {outcome}]"
         => "{id} is stuck and needs an operator[: {outcome}]";
     evacuation_switchover_unknown() = "its switchover is not known any more"

@@ -14,5 +14,6 @@ catalogue! {
     on_behalf_of(id, reason) = "{id}[: {reason}]";
     operation_aborted(id, by) = "{id} aborted by {by}";
     several(reasons) = "{reasons:clauses}";
-    switchover_in_state(id, state) = "{id} is {state}";
+    switchover_in_state(id, state) = "{id} is {state}"
+        => "{id} is {state:ending}";
 }

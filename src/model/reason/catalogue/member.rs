@@ -33,7 +33,7 @@ catalogue! {
          cluster.toml, `member_listen` in its node.toml), and that no firewall blocks connections from {leader}"
         => "{leader} receives messages from controller {name}, but cannot reach it at {address}: it takes no part in \
             consensus, and the loss of one more controller may end the quorum. Check that {name} listens there (`peer` in \
-            cluster.toml, `peer_listen` in its node.toml), and that no firewall blocks connections from {leader}";
+            cluster.toml, `peer_listen` in its controller.toml), and that no firewall blocks connections from {leader}";
     controller_unreachable(name) = "controller {name} is unreachable; its health reports are ignored";
     dns_answer_unexpected() = "it said something else" => "its answer was unexpected";
     dns_behind(name, group, plane, epoch, to, current) =

@@ -36,7 +36,8 @@ catalogue! {
     gateway_unreported(name, address) =
         "gateway {name} has signed off, but {address} accepts users again, and no gateway reports for it";
     group_not_carried(group) = "no DNS name, gateway or driver carries {group}";
-    group_not_ready(group, plane, why) = "{group} could not fail over to {plane} now: {why:clauses}; `biplane ready {group}` says what to do";
+    group_not_ready(group, plane, why) = "{group} could not fail over to {plane} now: {why:clauses}; `biplane ready {group}` says what to do"
+        => "{group} is not ready to fail over to {plane}: {why:clauses}; `biplane ready {group}` says what to do";
     listener_without_route(path, route) = "{path} is set up for the route `{route}`, which the configuration lacks";
     more_paths(count) = "{count} more paths";
     name_servers_only_at_site(zone, site) = "{zone} has no working name server outside site {site}";

@@ -85,7 +85,7 @@ catalogue! {
     stale_configuration(base, current) = "based on configuration {base}, but {current} is in force";
     stale_epoch(base, current) = "based on epoch {base}, but the route is at {current}";
     stale_report(member) = "older than what member {member} said before"
-        => "the report is older than the last one from member {member}";
+        => "the report is older than the last one from controller {member}";
     still_fenced(group) = "`{group}` was exclusive, and somebody may still act for it"
         => "`{group}` was exclusive, and its service may still be running";
     target_behind(why) = "the target is not caught up: {why}";
@@ -105,5 +105,6 @@ catalogue! {
         "{what} is on `{from}`, and by the route of group `{group}` it would be on `{to}`"
         => "{what} is on `{from}`, but the route of group `{group}` would move it to `{to}`";
     wrong_shift_state(shift, state) = "shift {shift} is {state}";
-    wrong_switchover_state(state) = "the switchover is {state}";
+    wrong_switchover_state(state) = "the switchover is {state}"
+        => "the switchover is {state:ending}";
 }

@@ -18,7 +18,8 @@ catalogue! {
         => "the consensus timers (tick, heartbeat, election_min, election_max)";
     setting_dns_name(name) = "the name {name}";
     setting_group_kind(name) = "the kind of group `{name}`";
-    setting_members() = "the members' ids, names and roles";
+    setting_members() = "the members' ids, names and roles"
+        => "the controllers' ids, names and roles";
     setting_planes() = "the planes' names and their order";
     setting_route(name) = "the route `{name}`";
     setting_service_data(name) = "the newest data of `{name}`";

@@ -24,7 +24,7 @@ catalogue! {
     shift_steps_invalid() = "its steps do not climb from 1 to 99 %"
         => "its steps must increase, and be between 1 and 99 %";
     shift_switchover_failed(id, state, reason) = "{id}, which was to take the last users, {state}[: {reason}]"
-        => "the final switchover {id} is {state}[: {reason}]";
+        => "the final switchover {id} is {state:ending}[: {reason}]";
     shift_target_drained(to) = "{to} is drained" => "{to} is excluded as a target";
     shift_target_unhealthy(group, to, health) = "{group} is not well on {to}: {health}"
         => "{group} is unhealthy on {to}: {health}";

@@ -25,7 +25,7 @@ catalogue! {
         => "its first line is not a duration such as 350ms or 12s: `{first}`";
     hook_receipt_mismatch() = "its receipt is another's" => "the result belongs to another operation";
     hook_removed() = "there is none any more" => "the hook is no longer configured";
-    member(name) = "member {name}";
+    member(name) = "member {name}" => "controller {name}";
     no_active_plane(group, why, advice) = "{group} has no active plane: {why}: {advice}";
     no_agent_registered() = "no agent is registered there: start one";
     no_gateway_follows(to, worst) =

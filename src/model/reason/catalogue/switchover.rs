@@ -29,7 +29,7 @@ catalogue! {
     operator_retried(by, reason) = "tried again by {by}[: {reason}]" => "retried by {by}[: {reason}]";
     operator_skipped(by, reason) = "what it waited for was skipped by {by}[: {reason}]"
         => "wait skipped by {by}[: {reason}]";
-    overtaken_by(id) = "overtaken by {id}";
+    overtaken_by(id) = "overtaken by {id}" => "replaced by {id}";
     replaces_switchover(id, by, state) = "{id}, by {by}, is {state}, and this takes its place"
         => "this replaces switchover {id} (started by {by}, now {state})";
     routed(group, plane, epoch) = "{group} on {plane} since epoch {epoch}";
@@ -43,8 +43,8 @@ catalogue! {
     skipped_target_verdict() = "target verdict";
     skipped_verification() = "verification";
     switchover_changed(id, state, outcome, drill) = "{id} {state}[: {outcome}][ (an exercise: {drill})]"
-        => "{id} {state}[: {outcome}][ (drill {drill})]";
-    switchover_overtaken(old, id) = "{old} overtaken by {id}";
+        => "{id} {state:ending}[: {outcome}][ (drill {drill})]";
+    switchover_overtaken(old, id) = "{old} overtaken by {id}" => "{old} cancelled: replaced by {id}";
     switchover_started(id, group, from, to, switchover_kind, by, cause, drill) =
         "{id} begun: {group} from {from} to {to}, {switchover_kind}, by {by}[: {cause}][ (an exercise: {drill})]"
         => "{id} started: {group} from {from} to {to}, {switchover_kind}, by {by}[: {cause}][ (drill {drill})]";

@@ -6,7 +6,8 @@ catalogue! {
     hold_target_asleep(plane) = "{plane} is asleep";
     hold_target_waking(plane) = "{plane} is waking, and takes no users until it is healthy";
     waking_alarm(group, failure) =
-        "{group} could not fail over now: {failure}; repair that, then test it with `biplane drill start {group}`";
+        "{group} could not fail over now: {failure}; repair that, then test it with `biplane drill start {group}`"
+        => "{group} is not ready to fail over: {failure}; repair that, then test it with `biplane drill start {group}`";
     waking_alarm_in_outage(group, failure, plane) =
         "{group} cannot fail over: {failure}; scale {plane} up yourself, and the failover goes on; Biplane keeps trying too";
     waking_done(plane, took_ms) = "{plane} is awake[ after {took_ms:spoken}]";

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use biplane_model::{
-    HealthState, PlaneName, Reasons, ServiceName, StatePair, SwitchoverId, reasons,
+    HealthState, PlaneName, Reason, ReasonKind, Reasons, ServiceName, StatePair, SwitchoverId,
+    reasons,
 };
 
 use crate::controller::compare::advice;
@@ -100,7 +101,7 @@ impl View {
                 .iter()
                 .map(|step| StepRecord { step: step.step.clone(), at: step.at, wall: step.wall })
                 .collect(),
-            converging: s.converging.iter().map(ToString::to_string).collect(),
+            converging: s.converging.iter().map(converging_name).collect(),
             outcome: s.outcome.to_string(),
             reasons: Reasons::of("by", &s.by)
                 .and("cause", &s.cause)
@@ -124,4 +125,9 @@ fn hook_record(hook: Hook, note: &HookNote) -> HookRecord {
     let reasons = Reasons::of("text", &text);
     let text = text.to_string();
     HookRecord { hook, passed, text, lag_ms, skipped_by, at, wall, reasons }
+}
+
+/// Programs match the entries of `converging`, so a controller stays `member NAME` there.
+fn converging_name(who: &Reason) -> String {
+    if who.is_kind(ReasonKind::Member) { who.legacy() } else { who.to_string() }
 }
