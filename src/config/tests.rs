@@ -8,6 +8,7 @@ mod databases;
 mod devices;
 mod freezes;
 mod hooks;
+mod mistakes;
 mod records;
 mod rules;
 mod rulesets;

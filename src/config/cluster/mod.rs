@@ -13,6 +13,7 @@ mod freezes;
 mod groups;
 mod hooks;
 mod leases;
+mod mistakes;
 mod notify;
 mod observers;
 mod planes;
@@ -84,6 +85,7 @@ pub(crate) fn parse_with_origins(
     })?;
     let (mut warnings, notes) = across::warnings(&cluster);
     warnings.extend(uncovered);
+    warnings.extend(mistakes::warnings(&cluster));
     Ok(Checked { cluster, warnings, notes, idle })
 }
 
