@@ -3,33 +3,45 @@
 use std::ffi::OsString;
 use std::fmt::Write as _;
 
-use clap::error::{ContextKind, ContextValue};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-/// The commands by topic, with the daily ones first.
-const SECTIONS: [(&str, &[&str]); 8] = [
-    ("Look", &["status", "ready", "explain", "alarms", "events", "compare", "report", "console"]),
-    (
-        "Act",
-        &[
-            "switch",
-            "switchover",
-            "pending",
-            "approve",
-            "deny",
-            "ack",
-            "freeze",
-            "thaw",
-            "exclude",
-            "include",
-            "evacuate",
-        ],
-    ),
-    ("Rehearse", &["demo", "drill", "dependencies", "shift", "simulate", "replay", "backtest"]),
-    ("Set up", &["init", "config", "database", "notify"]),
-    ("Run", &["controller", "gateway", "agent", "driver", "observer", "mcp"]),
-    ("Control access", &["login", "logout", "token", "certificate", "audit"]),
-    ("Maintain", &["backup", "restore", "recover", "upgrade"]),
-    ("Shell", &["completions", "man"]),
+/// The commands on one topic.
+struct Section {
+    title: &'static str,
+    commands: &'static [&'static str],
+}
+
+/// What `biplane --help` lists: the commands that the production guide needs, daily ones first.
+const BASIC: &[Section] = &[
+    Section {
+        title: "Look",
+        commands: &["status", "ready", "explain", "alarms", "report", "console"],
+    },
+    Section {
+        title: "Act",
+        commands: &["switch", "approve", "deny", "ack", "freeze", "thaw", "drill"],
+    },
+    Section {
+        title: "Set up",
+        commands: &["demo", "init", "config", "notify", "controller", "gateway", "agent"],
+    },
+    Section {
+        title: "Maintain",
+        commands: &["database", "certificate", "backup", "restore", "upgrade"],
+    },
+];
+
+/// What `biplane help advanced` lists: all other commands.
+const ADVANCED: &[Section] = &[
+    Section { title: "Look closer", commands: &["events", "pending", "compare", "dependencies"] },
+    Section {
+        title: "Move traffic",
+        commands: &["switchover", "shift", "evacuate", "exclude", "include"],
+    },
+    Section { title: "Test a policy", commands: &["simulate", "replay", "backtest"] },
+    Section { title: "Run", commands: &["driver", "observer", "mcp"] },
+    Section { title: "Control access", commands: &["login", "logout", "token", "audit"] },
+    Section { title: "Other", commands: &["recover", "completions", "man"] },
 ];
 
 /// Words that people try, each with the command that they probably need.
@@ -62,34 +74,75 @@ const GUESSES: &[(&[&str], &str)] = &[
     (&["version"], "`biplane --version` prints the version"),
 ];
 
-/// Replaces the list of commands in the help of `biplane` with one in sections.
+/// Shortens the help of `biplane` to the basic commands, and adds the topic `advanced`.
 pub(crate) fn with_sections(biplane: clap::Command) -> clap::Command {
-    let (heading, literal) =
-        (biplane.get_styles().get_header(), biplane.get_styles().get_literal());
-    let mut template = String::from("{about-with-newline}\n{usage-heading} {usage}\n\n");
-    for (title, names) in SECTIONS {
-        let _ = writeln!(template, "{heading}{title}:{heading:#}");
-        for name in names {
-            let command = biplane.find_subcommand(name).expect("a test compares the names");
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-            let _ = writeln!(template, "  {literal}{name:<12}{literal:#} {about}");
-        }
-        template.push('\n');
-    }
-    let _ = write!(template, "{heading}Options:{heading:#}\n{{options}}{{after-help}}");
-    biplane.help_template(template)
+    let heading = biplane.get_styles().get_header();
+    let template = format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}\
+         If something is wrong, begin with `biplane status`.\n\
+         `biplane help advanced` lists the other commands.\n\n\
+         {heading}Options:{heading:#}\n{{options}}{{after-help}}",
+        listing(&biplane, BASIC)
+    );
+    let rest = listing(&biplane, ADVANCED) + "`biplane help COMMAND` explains a command.";
+    let topic = clap::Command::new("advanced").hide(true).arg_required_else_help(true);
+    biplane.help_template(template).subcommand(topic.help_template(rest))
 }
 
-/// Replaces clap's list of similar spellings with a tip, if the meaning of an unknown command is
-/// clear.
+fn listing(biplane: &clap::Command, sections: &[Section]) -> String {
+    let (heading, literal) =
+        (biplane.get_styles().get_header(), biplane.get_styles().get_literal());
+    let mut text = String::new();
+    for Section { title, commands } in sections {
+        let _ = writeln!(text, "{heading}{title}:{heading:#}");
+        for name in *commands {
+            let command = biplane.find_subcommand(name).expect("a test compares the names");
+            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let _ = writeln!(text, "  {literal}{name:<12}{literal:#} {about}");
+        }
+        text.push('\n');
+    }
+    text
+}
+
+/// Returns a tip for a value that was typed without its option, as in `biplane switch shop west`.
+fn missing_option(error: &clap::Error, args: &[OsString]) -> Option<String> {
+    let ContextValue::String(word) = error.get(ContextKind::InvalidArg)? else { return None };
+    if error.kind() != ErrorKind::UnknownArgument || word.starts_with('-') {
+        return None;
+    }
+    let root = crate::command_line();
+    let command = args.iter().fold(&root, |at, arg| at.find_subcommand(arg).unwrap_or(at));
+    let is_number = word.starts_with(|c: char| c.is_ascii_digit());
+    command.get_arguments().find_map(|option| {
+        let (long, value) = (option.get_long()?, option.get_value_names()?.first()?.as_str());
+        let what = match (long, value) {
+            ("for", _) if is_number => "the duration",
+            ("to", "PLANE") if !is_number => "the target plane",
+            ("group", _) if !is_number => "the group",
+            _ => return None,
+        };
+        Some(format!("name {what} with `--{long} {value}`"))
+    })
+}
+
+/// Replaces clap's list of similar spellings with a tip, if the meaning of an unknown command or
+/// argument is clear.
 pub(crate) fn with_tip(mut error: clap::Error, args: &[OsString]) -> clap::Error {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else {
+        if let Some(tip) = missing_option(&error, args) {
+            error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+        }
         return error;
     };
     let root = crate::command_line();
     let before = args.iter().take_while(|arg| **arg != **word);
     let parent = before.filter_map(|arg| root.find_subcommand(arg)).last();
     let tip = match (parent.map(clap::Command::get_name), word.as_str()) {
+        (Some("config"), "reload" | "load" | "set" | "edit" | "update" | "push") => {
+            error.remove(ContextKind::SuggestedSubcommand);
+            "edit the cluster file, then run `biplane config apply FILE`"
+        }
         // A misspelt `abort` must not get the tip to start something.
         (Some(_), _) if error.get(ContextKind::SuggestedSubcommand).is_some() => return error,
         (Some("switchover"), _) => "`biplane switch GROUP` starts a switchover",
@@ -124,7 +177,8 @@ mod tests {
         let root = command_line();
         let visible = root.get_subcommands().filter(|it| !it.is_hide_set());
         let mut visible: Vec<&str> = visible.map(clap::Command::get_name).collect();
-        let mut listed: Vec<&str> = SECTIONS.iter().flat_map(|(_, it)| *it).copied().collect();
+        let mut listed: Vec<&str> =
+            BASIC.iter().chain(ADVANCED).flat_map(|it| it.commands).copied().collect();
         visible.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, visible);
@@ -132,7 +186,8 @@ mod tests {
 
     #[test]
     fn overview_fits_80_columns_and_has_no_old_names() {
-        let help = command_line().term_width(80).render_help().to_string();
+        let help = command_line().term_width(80).render_help().to_string()
+            + &parsed("help advanced").unwrap_err();
         assert!(help.lines().all(|line| line.len() <= 80), "{help}");
         for old in ["node", "member", "holder", "drain", "undrain"] {
             assert!(!help.split_whitespace().any(|word| word == old), "{old}");
@@ -142,10 +197,11 @@ mod tests {
     #[test]
     fn old_names_and_natural_guesses_run_the_same_command() {
         for (line, same) in [
-            ("node node.toml", "controller node.toml"),
+            ("node controller.toml", "controller controller.toml"),
             ("drain east --for 1h", "exclude east --for 1h"),
             ("undrain east", "include east"),
             ("failover shop --to west", "switch shop --to west"),
+            ("notify test pager --node f", "notify test pager --controller f"),
             ("unfreeze shop", "thaw shop"),
         ] {
             let command = |line| format!("{:?}", parsed(line).unwrap());
@@ -162,5 +218,32 @@ mod tests {
         assert!(error("switchover shop --to west").contains("`biplane switch GROUP`"));
         assert!(!error("drill abotr").contains("drill start"));
         assert!(!error("token show").contains("`biplane status`"));
+    }
+
+    #[test]
+    fn advanced_commands_are_listed_apart_and_keep_their_help() {
+        let help = |line: &str| parsed(line).unwrap_err();
+        let (basic, advanced) = (help("--help"), help("help advanced"));
+        assert!(basic.contains("\n  status ") && basic.contains("help advanced"), "{basic}");
+        for name in ["backtest", "simulate", "replay", "mcp"] {
+            let row = format!("\n  {name} ");
+            assert!(advanced.contains(&row) && !basic.contains(&row), "{name}");
+            assert!(help(&format!("help {name}")).contains(&format!("biplane {name}")));
+        }
+    }
+
+    #[test]
+    fn ordinary_mistake_names_the_option_or_command_that_was_meant() {
+        for (line, tip) in [
+            ("switch web east", "with `--to PLANE`"),
+            ("--dir prod failover web to east", "with `--to PLANE`"),
+            ("freeze web 1h", "with `--for "),
+            ("drill list web", "with `--group "),
+            ("config reload", "`biplane config apply FILE`"),
+        ] {
+            let error = parsed(line).unwrap_err();
+            assert!(error.contains(tip), "{error}");
+        }
+        assert!(!parsed("switch web --typo").unwrap_err().contains("target plane"));
     }
 }
