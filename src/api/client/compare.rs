@@ -5,6 +5,7 @@
 //! before a restore. Two such controllers still form a quorum, and would execute the request.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::http::{Request, header};
@@ -12,7 +13,7 @@ use biplane_model::Address;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use http_body_util::Full;
 use tokio::sync::OnceCell;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use super::ApiClient;
 use super::answer::read_all;
@@ -39,28 +40,38 @@ impl ApiClient {
         Self { comparison: Some(Arc::new(comparison)), ..self }
     }
 
-    /// Connects to a controller, unless it belongs to the cluster from before a restore.
-    pub(super) async fn open_compared(
-        &self,
-        comparison: &Comparison,
-        controller: &Address,
-    ) -> Result<Connection, String> {
-        if comparison.controllers.len() > 1 {
-            comparison.done.get_or_init(|| self.compare(&comparison.controllers)).await;
+    /// Runs the comparison, if the client has one that has not run yet.
+    pub(super) async fn compare_once(&self) {
+        if let Some(comparison) = self.comparison.as_ref().filter(|it| it.controllers.len() > 1) {
+            comparison.done.get_or_init(|| Box::pin(self.compare(&comparison.controllers))).await;
         }
+    }
+
+    /// Connects to a controller, unless it belongs to the cluster from before a restore.
+    pub(super) async fn open_compared(&self, controller: &Address) -> Result<Connection, String> {
+        self.compare_once().await;
         if self.newest.generation() > 1 {
             return self.open_current(controller).await;
         }
         self.connect(controller).await
     }
 
+    /// Also prefers the first controller that has answered, so that no request waits for a silent one.
     async fn compare(&self, controllers: &[Address]) {
-        let mut asked: FuturesUnordered<_> =
-            controllers.iter().map(|controller| self.open_current(controller)).collect();
-        let first = async { while let Some(Err(_)) = asked.next().await {} };
-        if timeout(self.times.connect, first).await.is_ok() {
-            // Controllers that are down must not delay every command.
-            let _ = timeout(COMPARISON_WAIT, asked.count()).await;
+        let mut asked = FuturesUnordered::new();
+        for controller in controllers {
+            asked.push(async move { self.open_current(controller).await.map(|_| controller) });
+        }
+        let mut answered = Vec::new();
+        let mut deadline = Instant::now() + self.times.connect;
+        while let Ok(Some(answer)) = timeout_at(deadline, asked.next()).await {
+            if answer.is_ok() && answered.is_empty() {
+                deadline = Instant::now() + COMPARISON_WAIT;
+            }
+            answered.extend(answer.ok());
+        }
+        if let Some((index, _)) = self.in_turn().find(|(_, it)| answered.contains(&it)) {
+            self.preferred.store(index, Ordering::Relaxed);
         }
     }
 

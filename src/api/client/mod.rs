@@ -409,7 +409,7 @@ impl ApiClient {
 
     async fn open(&self, controller: &Address) -> Result<Connection, String> {
         match &self.comparison {
-            Some(comparison) => Box::pin(self.open_compared(comparison, controller)).await,
+            Some(_) => Box::pin(self.open_compared(controller)).await,
             None => self.connect(controller).await,
         }
     }

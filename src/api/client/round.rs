@@ -50,6 +50,7 @@ impl ApiClient {
             (index, controller, attempt)
         };
         let time_limit = if order.harmless_to_repeat() { time_limit } else { Duration::MAX };
+        self.compare_once().await;
         let mut turn = self.in_turn();
         let mut asked = FuturesUnordered::new();
         let mut vain = FailedAttempts::default();

@@ -135,3 +135,27 @@ async fn pre_restore_controller_is_skipped_by_requests_and_watches() {
     let EventUpdate::Lost { why, .. } = events.next().await else { panic!("it is followed") };
     assert!(why.contains("from before a restore"), "{why}");
 }
+
+#[tokio::test]
+async fn command_goes_once_to_a_controller_that_answered_and_never_to_a_silent_one() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let serving = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let addresses = vec![silent.local_addr().unwrap(), serving.local_addr().unwrap()];
+    let (sender, requests) = std::sync::mpsc::channel();
+    tokio::spawn(async move {
+        loop {
+            let (mut stream, _) = serving.accept().await.unwrap();
+            let mut asked = Vec::new();
+            while !asked.ends_with(b"\r\n\r\n") {
+                asked.push(stream.read_u8().await.unwrap());
+            }
+            sender.send(asked.starts_with(b"POST")).unwrap();
+            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await.unwrap();
+            let _ = stream.read_to_end(&mut asked).await;
+        }
+    });
+    let client = ApiClient::new(addresses, None, String::new()).comparing();
+    // Sent to the silent controller, a command without a key would end with an unknown outcome.
+    client.post_json::<_, ()>("/v1/freeze", &(), None).await.unwrap();
+    assert_eq!(requests.try_iter().filter(|is_command| *is_command).count(), 1);
+}
