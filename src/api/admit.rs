@@ -145,11 +145,11 @@ async fn wait_for_tokens(state: &ApiState, method: &Method, uri: &Uri) -> Result
     if known {
         return Ok(());
     }
-    let why = "no quorum: this node cannot reach a majority, so it cannot check tokens; nothing was changed";
+    let why = "no quorum: this controller cannot reach a majority, so it cannot check tokens; nothing was changed";
     let next = if reads {
         reasons::advice_read_stale()
     } else {
-        "ask another node, or try again when a majority of the members runs and is connected".into()
+        "ask another controller, or try again when a majority of the controllers runs and is connected".into()
     };
     Err(Problem::of_reasons(ProblemKind::Unavailable, &why, &next))
 }
@@ -176,8 +176,8 @@ async fn enter(
     let permit = Arc::clone(room).try_acquire_owned().map_err(|_| {
         Problem::new(
             ProblemKind::Busy,
-            format!("this node is already answering {limit} requests{whose}"),
-            "try again in a second, or ask another node",
+            format!("this controller is already answering {limit} requests{whose}"),
+            "try again in a second, or ask another controller",
         )
     })?;
     if let Allowed::DryRun { otherwise, bytes } = allowed {
@@ -371,7 +371,7 @@ fn panic_response(method: &Method, route: &str) -> Response {
     Problem::new(
         ProblemKind::Internal,
         "the request failed because of a bug in this program",
-        "report this with the node's log; another node may answer",
+        "report this with the controller's log; another controller may answer",
     )
     .into_response()
 }

@@ -42,7 +42,7 @@ pub(super) async fn page(
     From(from): From,
 ) -> Result<Response, Problem> {
     let page = state.backend.audit(from).await.map_err(|why| {
-        let next = "ask another node, because each one keeps the whole audit log; and check this node's disk";
+        let next = "ask another controller, because each one keeps the whole audit log; and check this controller's disk";
         Problem::new(
             ProblemKind::Unavailable,
             format!("the audit log cannot be read: {why}"),

@@ -80,7 +80,7 @@ pub trait Backend: Send + Sync + 'static {
     /// Returns a page of this node's audit log that starts at entry `from`, or the reason why it
     /// cannot be read.
     fn audit(&self, _from: u64) -> BoxFuture<'static, Result<AuditPage, String>> {
-        Box::pin(async { Err("this node keeps no audit log".to_owned()) })
+        Box::pin(async { Err("this controller keeps no audit log".to_owned()) })
     }
 
     /// Records a failed login.

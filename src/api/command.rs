@@ -406,8 +406,12 @@ pub(super) fn queued_or_busy(taken: bool) -> Result<Response, Problem> {
     if taken {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
-    let why = "this node's queue is full";
-    Err(Problem::new(ProblemKind::Busy, why, "try again in a second, or send it to another node"))
+    let why = "this controller's queue is full";
+    Err(Problem::new(
+        ProblemKind::Busy,
+        why,
+        "try again in a second, or send it to another controller",
+    ))
 }
 
 /// Tells the sender of a report if this node has no quorum. The report then does not reach the
@@ -434,8 +438,8 @@ pub(super) fn local_view(state: &ApiState) -> Result<Arc<View>, Problem> {
 }
 
 pub(super) fn just_started() -> Problem {
-    let why = "this node has no configuration yet: it has just started";
-    Problem::new(ProblemKind::Unavailable, why, "ask another node, or try again")
+    let why = "this controller has no configuration yet: it has just started";
+    Problem::new(ProblemKind::Unavailable, why, "ask another controller, or try again")
 }
 
 /// Returns the configuration that this node published last.

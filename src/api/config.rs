@@ -258,7 +258,7 @@ pub(super) fn one_at_a_time(state: &ApiState) -> Result<SemaphorePermit<'_>, Pro
 }
 
 fn busy() -> Problem {
-    let why = "this node is already checking another configuration";
+    let why = "this controller is already checking another configuration";
     Problem::new(ProblemKind::Busy, why, "try again in a second")
 }
 

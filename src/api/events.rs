@@ -55,7 +55,7 @@ struct SinceQuery {
     #[serde(default)]
     #[expect(
         dead_code,
-        reason = "accepted but ignored, because a watch always reads this node's own state"
+        reason = "accepted but ignored, because a watch always reads this controller's own state"
     )]
     stale: bool,
 }

@@ -63,6 +63,7 @@ mod shift;
 mod site;
 mod site_drill;
 mod stall;
+pub mod summary;
 #[cfg(test)]
 mod tests;
 mod token;

@@ -69,7 +69,7 @@ const PROBLEMS: &[(u16, &str)] = &[
     (428, "The request needs an If-Match header."),
     (429, "Too many failed logins."),
     (500, "Internal error."),
-    (503, "This node cannot answer now; another may."),
+    (503, "This controller cannot answer now; another may."),
     (504, "The outcome is unknown; `settle` names the URL that tells it."),
 ];
 
@@ -205,7 +205,8 @@ fn parameters(row: &Route) -> Vec<Value> {
         && !matches!(row.path, "/v1/whoami" | "/v1/openapi.json")
     {
         let schema = json!({ "type": "boolean", "default": false });
-        let what = "Answer from this node's own state, which may be old, without asking the others";
+        let what =
+            "Answer from this controller's own state, which may be old, without asking the others";
         parameters
             .push(json!({ "name": "stale", "in": "query", "description": what, "schema": schema }));
     }

@@ -114,7 +114,7 @@ impl ProblemKind {
             }
             Self::Internal => (500, "urn:biplane:problem:internal", "Internal error"),
             Self::Unavailable => {
-                (503, "urn:biplane:problem:unavailable", "This node cannot answer now")
+                (503, "urn:biplane:problem:unavailable", "This controller cannot answer now")
             }
             Self::Busy => (503, "urn:biplane:problem:busy", "Too many requests at once"),
             Self::UnknownOutcome => {

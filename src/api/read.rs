@@ -79,8 +79,8 @@ async fn local_view(state: &ApiState, principal: String) -> Result<Arc<View>, Pr
     }
     let last = state.backend.view().borrow().clone();
     last.ok_or_else(|| {
-        let why = "this node has no state to show yet: it has just started";
-        Problem::new(ProblemKind::Unavailable, why, "ask another node, or try again")
+        let why = "this controller has no state to show yet: it has just started";
+        Problem::new(ProblemKind::Unavailable, why, "ask another controller, or try again")
     })
 }
 
@@ -351,7 +351,7 @@ pub(super) async fn readyz(State(state): State<Arc<ApiState>>) -> Response {
     match state.backend.ready() {
         Ok(()) => "ready\n".into_response(),
         Err(why) => {
-            let next = "GET /v1/status?stale=true says more; another node may be ready";
+            let next = "GET /v1/status?stale=true says more; another controller may be ready";
             Problem::new(ProblemKind::Unavailable, format!("not ready: {why}"), next)
                 .into_response()
         }

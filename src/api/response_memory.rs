@@ -98,7 +98,7 @@ impl ResponseMemory {
                     self.bytes,
                     self.room.available_permits()
                 ),
-                "try again in a second or ask another node, and read earlier answers faster",
+                "try again in a second or ask another controller, and read earlier answers faster",
             )
         })
     }

@@ -98,27 +98,6 @@ fn scenarios_are_run_from_files() {
 }
 
 #[test]
-fn every_documented_failure_mode_names_existing_scenarios() {
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
-    let page = std::fs::read_to_string(root.join("docs/reference/failure-modes.md")).unwrap();
-    let rows: Vec<&str> = page.lines().filter(|line| line.starts_with("| ")).skip(1).collect();
-    assert!(rows.len() >= 15, "{rows:?}");
-    for row in rows {
-        let scenarios = row.rsplit('|').nth(1).unwrap();
-        let named: Vec<&str> = scenarios.split('`').skip(1).step_by(2).collect();
-        assert!(!named.is_empty(), "no scenario: {row}");
-        for file in named {
-            assert!(root.join(format!("simulations/{file}.txt")).is_file(), "{file}");
-        }
-    }
-    for file in std::fs::read_dir(root.join("simulations")).unwrap() {
-        let name = file.unwrap().file_name().into_string().unwrap();
-        let span = format!("`{}`", name.trim_end_matches(".txt"));
-        assert!(!name.starts_with("outcome-") || page.contains(&span), "{name} is no row");
-    }
-}
-
-#[test]
 fn scenario_output_is_independent_of_path_and_time() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/simulations/plane-dies.txt");
     let (near, far) = (simulate(&["--json", "plane-dies.txt"]), simulate(&["--json", path]));

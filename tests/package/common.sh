@@ -177,7 +177,7 @@ all_roles_serve() {
     await ask_controller /readyz
     await in_network curl -sSf --noproxy '*' --max-time 30 http://127.0.0.1:7460/readyz
     await in_network curl -sSf --noproxy '*' --max-time 30 http://127.0.0.1:7470/may-act/job
-    await prints 'probe-1 up' client status
+    await prints 'probe-1 up' client status --all
 }
 
 # write_data TEXT: freezes a group with TEXT as the reason, and waits until controller a has applied

@@ -21,6 +21,7 @@ use super::topology::Topology;
 use crate::limits::{OVERVIEW_PAUSE, OVERVIEW_PAUSE_EACH, OVERVIEW_TICK};
 use crate::listing::{COUNT, Listing, NAME, Parameter, Parameters};
 use crate::problem::{Problem, ProblemKind};
+use crate::summary::{Facts, Scope, Summary};
 use crate::watch::event_stream;
 use crate::{ApiState, Backend, Limits};
 
@@ -48,13 +49,32 @@ pub(crate) struct OverviewBody {
     overview: Overview,
     /// Where the routes lead, and what is broken on the way.
     topology: Topology,
+    /// What is wrong, what users get, and what to do. Absent from a page with `skip`, `order` or
+    /// `search`, unless `search` is the name of a group: then it covers that group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    summary: Option<Summary>,
 }
 
 impl OverviewBody {
     fn of(view: &View, page: &GroupPage) -> Self {
         let overview = view.overview(view.made, page);
-        Self { topology: Topology::of(view, &overview.groups, page.team.as_ref()), overview }
+        let topology = Topology::of(view, &overview.groups, page.team.as_ref());
+        let summary = scope(&overview, page).map(|scope| {
+            let mut facts = Facts::new(&overview, view.alarms(), scope);
+            topology.complete(view, &mut facts);
+            Summary::of(&facts)
+        });
+        Self { overview, topology, summary }
     }
+}
+
+/// Returns the part of the cluster whose most troubled groups are on this page, if there is one.
+fn scope<'a>(overview: &'a Overview, page: &'a GroupPage) -> Option<Scope<'a>> {
+    if let Some(row) = overview.groups.first().filter(|it| it.name.as_str() == page.search) {
+        return Some(Scope::Group(&row.name));
+    }
+    let is_first = *page == GroupPage { team: page.team.clone(), ..GroupPage::default() };
+    is_first.then(|| page.team.as_ref().map_or(Scope::Cluster, Scope::Team))
 }
 
 /// `GET /v1/overview`.

@@ -4,11 +4,13 @@
 use std::collections::BTreeSet;
 
 use biplane_kernel::controller::limits::OVERVIEW_ITEMS;
-use biplane_kernel::controller::{GroupRow, ReadinessCheck, ReadinessResult, View};
+use biplane_kernel::controller::{GroupRow, ReadinessCheck, ReadinessResult, ReadinessTopic, View};
 use biplane_kernel::health::Verdict;
-use biplane_kernel::ledger::{AlarmKind, Cluster, Evidence};
+use biplane_kernel::ledger::{AlarmKind, AskState, Cluster, Evidence};
 use biplane_model::{GroupName, HealthState, PlaneName, ServiceName, TeamName};
 use serde::Serialize;
+
+use crate::summary::{BrokenPath, Facts};
 
 /// Where the routes lead, and what is broken on the way.
 #[derive(Debug, Default, Serialize)]
@@ -120,6 +122,42 @@ impl Topology {
             broken_links: distinct(broken_links),
             check_errors: first().flat_map(|group| check_errors(view, group)).collect(),
         }
+    }
+
+    /// Adds the facts for a summary that the overview lacks, or has for only a few groups.
+    pub(super) fn complete(&self, view: &View, facts: &mut Facts<'_>) {
+        facts.routed = self.planes.iter().map(|it| it.routed).collect();
+        let asks = view.ledger.asks().values();
+        let open: Vec<_> = asks.filter(|it| it.state == AskState::Open {}).collect();
+        for group in &mut facts.groups {
+            let GroupRow { name, switchover, exclusive, .. } = group.row;
+            let own = open.iter().filter(|it| it.group == *name);
+            group.asks = own.filter_map(|it| view.ask(it.id)).collect();
+            group.switchover = switchover.as_ref().and_then(|id| view.switchover(id));
+            group.check_errors = check_errors(view, name).map(|it| (it.plane, it.saw)).collect();
+            let Some(readiness) = view.group_readiness(view.made, name) else { continue };
+            // The switchover of an exclusive group stops it, so a failed check says nothing about
+            // the path.
+            if !(*exclusive && switchover.is_some()) {
+                let links = readiness.checks.iter().filter_map(|it| broken_link(view, name, it));
+                group.broken_path = links.filter(|it| it.in_use).find_map(BrokenLink::into_path);
+            }
+            group.obstacle =
+                readiness.checks.into_iter().find(|it| it.result == ReadinessResult::No);
+        }
+    }
+}
+
+impl BrokenLink {
+    fn into_path(self) -> Option<BrokenPath> {
+        let (from, to) = (self.from, self.to?);
+        let link = match ReadinessTopic::from_name(self.kind)? {
+            ReadinessTopic::Gateway => format!("Gateway {from} cannot reach {to}"),
+            ReadinessTopic::Driver => format!("Driver target {from} does not lead to {to}"),
+            ReadinessTopic::Address => format!("DNS address {from} does not lead to {to}"),
+            _ => return None,
+        };
+        Some(BrokenPath { link, error: self.text })
     }
 }
 

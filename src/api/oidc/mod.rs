@@ -114,7 +114,7 @@ fn with_verifier<T>(
 
 /// Checks that this controller can log people in. It needs its own state, but no quorum.
 async fn ready(state: &ApiState) -> Result<&SingleSignOn, Problem> {
-    let next = "use a token, or add [oidc] to node.toml on every controller";
+    let next = "use a token, or add [oidc] to controller.toml on every controller";
     let sso = state.sso.as_deref();
     let sso = sso.ok_or_else(|| Problem::new(ProblemKind::NotFound, NOT_SET_UP, next))?;
     wait_for_local_state(state).await?;
@@ -137,7 +137,8 @@ fn issue(state: &ApiState, sso: &SingleSignOn, account: &Account) -> Result<Tick
     let subject = account.subject();
     let Grant { role, groups, teams } = account.grant(settings).map_err(|why| {
         tracing::warn!(%name, ?subject, "a single sign-on login got no role: {why}");
-        let next = "ask an admin for access; [oidc.roles] in node.toml says who has which role";
+        let next =
+            "ask an admin for access; [oidc.roles] in controller.toml says who has which role";
         Problem::new(ProblemKind::Forbidden, format!("`{name}` has no role here: {why}"), next)
     })?;
     let view = state.backend.view().borrow().clone();
@@ -168,7 +169,8 @@ fn failed(state: &ApiState, peer: &Peer, error: ProviderError) -> Problem {
         ProviderError::Refused(why) => refused(state, peer, why),
         ProviderError::Unusable(why) => {
             tracing::warn!("single sign-on failed: {why}");
-            let next = "log in with a token; if the provider is up, check [oidc] in node.toml";
+            let next =
+                "log in with a token; if the provider is up, check [oidc] in controller.toml";
             Problem::new(ProblemKind::Unavailable, why, next)
         }
     }

@@ -1,4 +1,4 @@
-//! The settings of single sign-on: `[oidc]` in `node.toml`.
+//! The settings of single sign-on: `[oidc]` in `controller.toml`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -53,7 +53,7 @@ pub(super) fn process() -> Vec<Route> {
             .about("The process is running")
             .answers(200, "Text."),
         get("/readyz", OPEN, read::readyz)
-            .about("The node has a leader and takes part in consensus")
+            .about("The controller has a leader and takes part in consensus")
             .answers(200, "Text."),
         get("/metrics", OPEN, read::metrics)
             .about("Metrics in the Prometheus text format")
@@ -146,7 +146,7 @@ pub(super) fn members() -> Vec<Route> {
     vec![
         get("/v1/members", READ, read::members)
             .about("The controllers of the cluster")
-            .gives::<Vec<MemberStatus>>(200, "The members."),
+            .gives::<Vec<MemberStatus>>(200, "The controllers."),
         get("/v1/members/changes", READ, member::changes)
             .about("The replacement of a controller that is under way, and the controllers that have left")
             .gives::<MemberChanges>(200, "The replacements."),
@@ -171,7 +171,7 @@ pub(super) fn members() -> Vec<Route> {
             .answers(204, LOGGED)
             .problems(&[409, 412, 504]),
         get("/v1/certificates", READ, parties::list)
-            .about("The authorities and certificates of all parties at this node")
+            .about("The authorities and certificates of all parties at this controller")
             .gives::<PartiesBody>(200, "The parties that this controller knows."),
         get("/v1/gateways", READ, read::gateways)
             .about("The gateways that have reported")
@@ -230,10 +230,10 @@ pub(super) fn records() -> Vec<Route> {
             .about("The newest events; `since` gives those after an event")
             .gives::<EventsBody>(200, "The events."),
         get("/v1/events/watch", READ, events::watch)
-            .about("The events as a server-sent stream. Last-Event-ID (or `since`) continues after an event, at any node; an event that has not happened yet is refused")
+            .about("The events as a server-sent stream. Last-Event-ID (or `since`) continues after an event, at any controller; an event that has not happened yet is refused")
             .answers(200, "Events named after their kinds, and `gap`."),
         get("/v1/audit", READ, audit::page)
-            .about("The audit log of this node from an entry on, chained by hashes")
+            .about("The audit log of this controller from an entry on, chained by hashes")
             .gives::<AuditPage>(200, "Lines of the audit log."),
         get("/v1/audit/head", READ, audit::head)
             .about("The newest entry of the audit log and its hash")

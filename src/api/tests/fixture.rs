@@ -177,7 +177,8 @@ impl Backend for Node {
 
     fn audit(&self, _from: u64) -> BoxFuture<'static, Result<AuditPage, String>> {
         let page = self.page.lock().unwrap().clone();
-        std::future::ready(page.ok_or_else(|| "this node keeps no audit log".to_owned())).boxed()
+        std::future::ready(page.ok_or_else(|| "this controller keeps no audit log".to_owned()))
+            .boxed()
     }
 
     fn metrics(&self) -> String {

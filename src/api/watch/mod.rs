@@ -100,13 +100,12 @@ impl Hub {
     /// quorum.
     pub(super) fn place(&self, limits: &Limits) -> Result<WatcherSlot, Problem> {
         let permit = Arc::clone(&self.watchers).try_acquire_owned().map_err(|_| {
-            let why = format!("this node already serves {} watchers", limits.watchers);
-            Problem::new(ProblemKind::Busy, why, "watch another node")
+            let why = format!("this controller already serves {} watchers", limits.watchers);
+            Problem::new(ProblemKind::Busy, why, "watch another controller")
         })?;
         if !*self.serving.borrow() {
-            let next =
-                "watch another node; GET /v1/routes?stale=true shows this node's last known routes";
-            let why = "this node has lost the quorum";
+            let next = "watch another controller; GET /v1/routes?stale=true shows this controller's last known routes";
+            let why = "this controller has lost the quorum";
             return Err(Problem::new(ProblemKind::Unavailable, why, next));
         }
         Ok(WatcherSlot::take(permit))
@@ -146,8 +145,8 @@ impl Hub {
         }
         let RenderedTable { number, table } = self.current.borrow().clone();
         let table = table.ok_or_else(|| {
-            let why = "this node knows no routes yet";
-            Problem::new(ProblemKind::Unavailable, why, "watch another node, or try again")
+            let why = "this controller knows no routes yet";
+            Problem::new(ProblemKind::Unavailable, why, "watch another controller, or try again")
         })?;
         Ok((number, table))
     }

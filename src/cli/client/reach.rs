@@ -123,11 +123,16 @@ impl Reach {
     /// Fetches data that a command only displays. Without a quorum, it falls back to one
     /// controller's local state, and [`Self::shown`] reports that.
     pub(crate) async fn show<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
-        let (body, refused) = self.read(path, self.stale_cause.get().is_some()).await?;
+        let (body, refused) = self.read(path, self.is_stale()).await?;
         if let Some(why) = refused {
             self.stale_cause.get_or_init(|| why);
         }
         Ok(body)
+    }
+
+    /// Returns whether [`Self::show`] has fallen back to one controller's local state.
+    pub(crate) fn is_stale(&self) -> bool {
+        self.stale_cause.get().is_some()
     }
 
     /// Ends a read-only command. Fails if any of its data came from a stale read.

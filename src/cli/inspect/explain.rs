@@ -1,6 +1,7 @@
 //! `biplane explain`: shows why a group switched or did not, or the details of one switchover.
 
-use biplane_kernel::controller::{AlarmStatus, Explanation, SwitchoverRecord};
+use biplane_api::summary::{Scope, Severity};
+use biplane_kernel::controller::{Explanation, SwitchoverRecord};
 use biplane_model::{
     AlarmId, AskId, DrillId, EvacuationId, GroupName, OutageId, ShiftId, SwitchoverId,
 };
@@ -8,7 +9,8 @@ use serde::Serialize;
 
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
-use crate::inspect::trouble::{self, Trouble};
+use crate::inspect::summary;
+use crate::inspect::trouble::Trouble;
 use crate::output::render::printable;
 use crate::output::show;
 use crate::{Context, block_on, print, print_json, typed};
@@ -98,7 +100,7 @@ pub(crate) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
                 if id == "last" {
                     print(&Trouble::of_cluster(&reach)?);
                 }
-                print(&current_problem(&reach, now.as_ref(), stale)?);
+                print(&current_problems(&reach, &record.group, Severity::Critical, stale));
                 let text = if details { show::switchover } else { show::switchover_summary };
                 print(&(text(&record) + &failed_checks_text(&record)));
                 // Omit the switchover that was just printed.
@@ -126,11 +128,13 @@ pub(crate) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
                     );
                 }
                 let stale = args.stale || refused.is_some();
-                print(&current_problem(&reach, Some(&explained), stale)?);
+                let problems =
+                    current_problems(&reach, &explained.group.name, Severity::Notice, stale);
+                print(&problems);
                 print(&if details {
                     show::explanation(&explained, args.samples)
                 } else {
-                    show::explanation_summary(&explained)
+                    show::explanation_summary(&explained, &problems)
                 });
             }
             refused
@@ -142,17 +146,15 @@ pub(crate) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
     refused.map_or(Ok(Exit::Done), Err)
 }
 
-/// Formats the current problem of the group, which is printed first.
-fn current_problem(
+/// Formats the current problems of the group, which are printed first.
+fn current_problems(
     reach: &reach::Reach,
-    now: Option<&Explanation>,
+    group: &GroupName,
+    least: Severity,
     stale: bool,
-) -> Result<String, Failure> {
-    let Some(now) = now else { return Ok(String::new()) };
-    let alarms = block_on(reach.read::<Vec<AlarmStatus>>("/v1/alarms", stale))?;
-    let alarms = alarms.map(|(alarms, _)| alarms).unwrap_or_default();
-    let trouble: Vec<Trouble> = Trouble::of(&now.group, &alarms).into_iter().collect();
-    Ok(trouble::text(&trouble))
+) -> String {
+    let found = summary::fetch(reach, Scope::Group(group), stale);
+    found.map(|it| show::summary::of_group(&it, group, least)).unwrap_or_default()
 }
 
 /// If `word` is the id of another kind of record, returns a hint that names the command for it.

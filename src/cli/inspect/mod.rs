@@ -6,4 +6,5 @@ pub(crate) mod events;
 pub mod explain;
 pub(crate) mod ready;
 pub(crate) mod status;
+pub(crate) mod summary;
 pub(crate) mod trouble;

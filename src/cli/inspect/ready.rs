@@ -1,10 +1,13 @@
 //! `biplane ready`: shows whether groups could fail over now.
 
+use biplane_api::summary::Severity;
 use biplane_kernel::controller::Readiness;
 use biplane_model::GroupName;
 
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
+use crate::inspect::summary;
+use crate::output::show::comparison::labelled;
 use crate::output::show::readiness;
 use crate::team::{Team, TeamFilter};
 use crate::{Context, block_on, print, print_json, typed};
@@ -40,6 +43,14 @@ pub(crate) fn run(args: &ReadyArgs, context: &Context) -> Result<Exit, Failure> 
         let (status, _) = block_on(reach.read("/v1/status", args.stale || refused.is_some()))??;
         let team = Team::of(&status, name)?;
         groups.retain(|it| team.owns(&it.group));
+    }
+    if !context.shared.json {
+        // In an outage, "ready" alone would read as "all is well".
+        let scope = summary::scope(group.as_ref(), &args.filter);
+        let found = summary::fetch(&reach, scope, args.stale || refused.is_some());
+        if let Some(found) = found.filter(|it| it.severity == Severity::Critical) {
+            print(&(labelled("CRITICAL", &found.headline) + "\n"));
+        }
     }
     match (context.shared.json, groups.first().filter(|_| group.is_some())) {
         (true, Some(one)) => print_json(one)?,

@@ -1,4 +1,4 @@
-//! `biplane status`: shows the state of the cluster.
+//! `biplane status`: says what is wrong, what users get, and what to do.
 
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use biplane_model::{GroupName, nearest};
 
 use crate::client::reach;
 use crate::exit::{Exit, Failure};
+use crate::inspect::summary;
 use crate::output::show;
 use crate::team::{Team, TeamFilter};
 use crate::{Context, block_on, output, typed, write_out};
@@ -17,11 +18,14 @@ const DEFAULT_SECONDS: &str = "2";
 /// Arguments.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct StatusArgs {
-    /// Show only this group
+    /// Show this group in full
     #[arg(value_parser = typed::name::<GroupName>, conflicts_with = "team")]
     group: Option<GroupName>,
     #[command(flatten)]
     filter: TeamFilter,
+    /// Also show the tables of all groups, services, planes, controllers and gateways
+    #[arg(long)]
+    all: bool,
     /// Let one controller answer from its own state, which may be old. This also happens when there is no quorum
     #[arg(long)]
     stale: bool,
@@ -88,12 +92,21 @@ fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
         retain_groups(&mut status, |group| team.owns(group));
         status.team_alarms.retain(|it, _| it == name);
     }
-    let text = if args.group.is_some() || args.filter.team.is_some() {
+    let tables = if args.group.is_some() || args.filter.team.is_some() {
         show::status_of_groups
     } else {
         show::status
     };
-    output(context.shared.json, &status, || text(&status))?;
+    output(context.shared.json, &status, || {
+        let scope = summary::scope(args.group.as_ref(), &args.filter);
+        match summary::fetch(&reach, scope, args.stale || refused.is_some()) {
+            Some(found) if !args.all && args.group.is_none() => {
+                show::summary::status(&found, &status)
+            }
+            Some(found) if status.quorum => show::summary::full(&found) + &tables(&status),
+            _ => tables(&status),
+        }
+    })?;
     if let Some(advice) = block_on(reach.outdated_addresses())? {
         crate::eprint_line(&format!("warning: {advice}"));
     }

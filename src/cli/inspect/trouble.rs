@@ -1,25 +1,26 @@
-//! Current problems of groups. `explain` and `report` show them first.
+//! The current outages of groups, in the form in which `report` shows them first.
 
 use std::fmt::Write as _;
 
-use biplane_kernel::controller::{AlarmStatus, GroupStatus, Status};
-use biplane_kernel::health::Verdict;
-use biplane_kernel::ledger::{AlarmKind, SplitStatus};
-use biplane_kernel::policy::DecisionKind;
-use biplane_kernel::switchover::Sleep;
-use biplane_model::{GroupName, PlaneName, Reason, ReasonKind, WallTime};
+use biplane_api::summary::{Facts, Kind, Scope, Severity};
+use biplane_kernel::controller::limits::OVERVIEW_GROUPS;
+use biplane_kernel::controller::{AlarmStatus, AskStatus, GroupRow, Overview, Status};
+use biplane_kernel::ledger::AlarmKind;
+use biplane_model::{GroupName, WallTime};
 use serde::Serialize;
 
 use crate::block_on;
 use crate::client::reach::Reach;
 use crate::exit::Failure;
+use crate::output::render::listed;
 
-/// Maximum number of groups whose problems `explain` and `report` show in full. The others are only
+/// Maximum number of groups whose problems `report` shows in full. The others are only
 /// counted.
 const MAX_PROBLEMS_SHOWN: usize = 5;
 
 /// The current problem of a group: its users have no service or a degraded one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(serde::Deserialize))]
 pub(crate) struct Trouble {
     pub(crate) group: GroupName,
     /// The time of the group's earliest open alarm.
@@ -36,121 +37,55 @@ pub(crate) struct Trouble {
     stuck: bool,
 }
 
-/// Describes each critical service that is not up on `plane`, unless that is a sleeping standby.
-fn unhealthy_services(group: &GroupStatus, plane: &PlaneName) -> Vec<String> {
-    let critical = group.services.iter().filter(|service| service.critical);
-    let ill = critical.filter_map(|service| {
-        let seen =
-            service.planes.get(plane).filter(|it| it.sleep.is_none() || *plane == group.plane);
-        let verdict = &seen?.verdict;
-        (*verdict != Verdict::Up).then(|| format!("{} is {verdict} on {plane}", service.name))
-    });
-    ill.collect()
-}
-
-fn is_waking(group: &GroupStatus) -> bool {
-    let mut seen = group.services.iter().flat_map(|service| service.planes.values());
-    seen.any(|it| it.sleep == Some(Sleep::Waking))
+/// Names the worst service on each plane that is not up, unless that is a sleeping standby.
+fn unhealthy_services(row: &GroupRow) -> String {
+    let awake = row.health.iter().filter(|(_, health)| health.sleep.is_none());
+    let ill = listed(awake.filter_map(|(plane, health)| {
+        Some(format!("{} is {} on {plane}", health.worst.as_ref()?, health.verdict))
+    }));
+    if ill.is_empty() { format!("its users are sent to {}", row.plane) } else { ill }
 }
 
 impl Trouble {
-    /// Returns the problem of a group, if it has one.
-    pub(crate) fn of(group: &GroupStatus, alarms: &[AlarmStatus]) -> Option<Self> {
-        let name = &group.name;
+    /// Returns the problem of a group, if it is unhealthy or waits for an operator.
+    fn of(row: &GroupRow, facts: &Facts<'_>, alarms: &[AlarmStatus]) -> Option<Self> {
+        let problem = facts.problem_of(&row.name)?;
+        let stuck = problem.kind == Kind::Stuck;
+        let is_outage = row.unhealthy && problem.severity == Severity::Critical;
         let kinds = [AlarmKind::Held, AlarmKind::Ask, AlarmKind::Stuck];
-        let own = |alarm: &&AlarmStatus| {
-            alarm.group.as_ref() == Some(name) && kinds.contains(&alarm.kind)
-        };
-        let own: Vec<&AlarmStatus> = alarms.iter().filter(own).collect();
-        let stuck = own.iter().find(|alarm| alarm.kind == AlarmKind::Stuck);
-        // A group in a drill is not reported as unhealthy.
-        let well = group.decision == DecisionKind::Stay || group.drill.is_some();
-        if well && stuck.is_none() {
-            return None;
-        }
-        let mut planes: Vec<&PlaneName> =
-            group.services.iter().flat_map(|service| service.planes.keys()).collect();
-        planes.sort_by_key(|plane| (**plane != group.plane, *plane));
-        planes.dedup();
-        let by_plane: Vec<Vec<String>> =
-            planes.iter().map(|plane| unhealthy_services(group, plane)).collect();
-        let both = by_plane.len() > 1 && by_plane.iter().all(|ill| !ill.is_empty());
-        let is_split = group.split.as_ref().is_some_and(SplitStatus::uses_both);
-        let shown =
-            if both || is_split { by_plane.concat() } else { by_plane.into_iter().next()? };
-        // Without an unhealthy service or an alarm there is no problem, even if the group's
-        // failover decision is not `stay` (remain on the active plane). That happens while a
-        // gradual shift waits for an operator.
-        if shown.is_empty() && own.is_empty() {
-            return None;
-        }
-        let what = if shown.is_empty() {
-            format!("its users are sent to {}", group.plane)
-        } else {
-            shown.join(", ")
-        };
-        let by_hand = format!("`biplane switch {name}` moves it now");
-        let reason_of = |alarm: &AlarmStatus| alarm.reasons.reason("text", &alarm.text);
-        let next = match DecisionKind::from_name(&group.decision) {
-            // Only a switchover that has given up waiting can be retried.
-            _ if let Some(alarm) = stuck => {
-                match reason_of(alarm).field_of(ReasonKind::SwitchoverStuck, "id") {
-                    Some(id) if group.switchover.as_ref() == Some(&id) => {
-                        format!("fix the cause, then run `biplane switchover retry {id}`")
-                    }
-                    _ => "fix the cause: the switchover then continues by itself".to_owned(),
-                }
-            }
-            Some(DecisionKind::Ask) if own.iter().any(|alarm| alarm.kind == AlarmKind::Ask) => {
-                format!(
-                    "`biplane approve {name}` allows the failover, `biplane deny {name}` refuses it"
-                )
-            }
-            Some(DecisionKind::Ask) => format!("`biplane switch {name}` switches it anyway"),
-            Some(DecisionKind::Switch) => "none: the failover is about to start".to_owned(),
-            _ if is_waking(group) => "none: wait until the waking has ended".to_owned(),
-            _ if both => "repair one of the planes".to_owned(),
-            _ if group.database.as_ref().is_some_and(|it| it.guarantee.is_none()) => {
-                let to = planes.last().map_or("PLANE", |plane| plane.as_str());
-                format!(
-                    "repair {}, or accept the loss of data: `biplane switch {name} --to {to} --forced --accept-loss any`",
-                    group.plane
-                )
-            }
-            _ if own
-                .iter()
-                .any(|alarm| reason_of(alarm).mentions(ReasonKind::GroupHeldByPolicy)) =>
-            {
-                by_hand
-            }
-            _ if group.frozen.is_some() => {
-                format!("`biplane thaw {name}` ends the freeze, or {by_hand}")
-            }
-            _ if let Some(rule) =
-                holding_rule(&group.reasons.reason("because", &group.because)) =>
-            {
-                format!(
-                    "wait until the rule allows it, or switch against it: `biplane switch {name} --override {rule}`"
-                )
-            }
-            _ => format!(
-                "wait until this reason no longer applies, or switch manually: `biplane switch {name}`, with --forced --to PLANE if the other plane is not known to be healthy"
-            ),
-        };
-        let why = stuck.map_or_else(|| group.because.clone(), |alarm| alarm.text.clone());
-        let since = own.iter().map(|alarm| alarm.at).min();
-        Some(Self { group: name.clone(), since, what, why, next, stuck: stuck.is_some() })
+        let own = alarms.iter().filter(|it| it.group.as_ref() == Some(&row.name));
+        (stuck || is_outage).then(|| Self {
+            group: row.name.clone(),
+            since: own.filter(|it| kinds.contains(&it.kind)).map(|it| it.at).min(),
+            what: unhealthy_services(row),
+            why: problem.details.first().filter(|_| stuck).unwrap_or(&row.because).clone(),
+            next: problem.next,
+            stuck,
+        })
     }
 
-    /// Fetches the problems of all groups, or of the group `only`. Returns none if the status
+    /// Fetches the problems of all groups, or of the group `only`. Returns none if the overview
     /// cannot be read.
     pub(crate) fn now(reach: &Reach, only: Option<&GroupName>) -> Result<Vec<Self>, Failure> {
-        let Ok(status) = block_on(reach.show::<Status>("/v1/status"))? else {
-            return Ok(Vec::new());
-        };
         let alarms: Vec<AlarmStatus> = block_on(reach.show("/v1/alarms"))?.unwrap_or_default();
-        let groups = status.groups.iter().filter(|group| only.is_none_or(|it| group.name == *it));
-        Ok(groups.filter_map(|group| Self::of(group, &alarms)).collect())
+        let asks: Vec<AskStatus> = block_on(reach.show("/v1/asks"))?.unwrap_or_default();
+        let scope = only.map_or(Scope::Cluster, Scope::Group);
+        let search = only.map_or("", GroupName::as_str);
+        let mut troubles = Vec::new();
+        for skip in (0..).step_by(OVERVIEW_GROUPS) {
+            let path = format!("/v1/overview?search={search}&skip={skip}");
+            let Ok(page) = block_on(reach.show::<Overview>(&path))? else { break };
+            let facts = Facts::new(&page, alarms.clone(), scope).with_asks(&asks);
+            troubles.extend(page.groups.iter().filter_map(|row| Self::of(row, &facts, &alarms)));
+            // Troubled groups come first.
+            let last = page.groups.get(OVERVIEW_GROUPS - 1).filter(|_| only.is_none());
+            if !last.is_some_and(|it| it.unhealthy || it.switchover.is_some() || it.shift.is_some())
+            {
+                break;
+            }
+        }
+        troubles.sort_by(|one, other| one.group.cmp(&other.group));
+        Ok(troubles)
     }
 
     /// Fetches the problems of the cluster itself, formatted one per line.
@@ -212,110 +147,54 @@ pub(crate) fn text(troubles: &[Trouble]) -> String {
     text
 }
 
-/// Returns the safety rule that the reason for a held decision names first.
-fn holding_rule(because: &Reason) -> Option<String> {
-    let first_hold = because.field("reasons").and_then(|holds| holds.items().first());
-    first_hold.unwrap_or(because).field_of(ReasonKind::HoldRule, "rule")
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
 
-    fn group(decision: &str, east: &str, west: &str) -> GroupStatus {
-        let seen = |verdict: &str| json!({ "verdict": verdict, "reports": {} });
-        serde_json::from_value(json!({
-            "name": "shop", "plane": "east", "epoch": "1.1", "mode": "auto", "decision": decision,
-            "because": "both planes are bad: switching cannot help", "frozen": null, "switchover": null,
-            "services": [{ "name": "web", "critical": true, "planes": { "east": seen(east), "west": seen(west) } }],
+    fn trouble(verdict: &str) -> Option<Trouble> {
+        let health =
+            json!({ "verdict": verdict, "services": 1, "up": 0, "votes": 3, "worst": "web" });
+        let overview: Overview = serde_json::from_value(json!({
+            "cluster": "prod", "node": "a", "quorum": true, "config_version": 1,
+            "goals": biplane_kernel::controller::GoalsShown::default(),
+            "counts": biplane_kernel::controller::Counts::default(),
+            "planes": [], "warnings": [], "members": [], "gateways": [], "asks": [], "switchovers": [], "events": [],
+            "alarms": [{ "id": "a9-0", "kind": "held", "subject": "shop", "group": "shop", "text": "", "at": 1_797_854_592_000_u64 }],
+            "groups": [{
+                "name": "shop", "plane": "east", "epoch": "1.1", "share": 0, "mode": "auto", "exclusive": false,
+                "unhealthy": verdict != "up", "decision": "hold", "because": "both planes are bad",
+                "drill_overdue": false, "health": { "east": health, "west": health },
+            }],
         }))
-        .unwrap()
-    }
-
-    fn held(text: &str) -> AlarmStatus {
-        let alarm = json!({
-            "id": "a9-0", "kind": "held", "subject": "shop", "group": "shop", "text": text, "at": 1_797_854_592_000_u64,
-        });
-        serde_json::from_value(alarm).unwrap()
+        .unwrap();
+        let facts = Facts::new(&overview, overview.alarms.clone(), Scope::Cluster);
+        Trouble::of(&overview.groups[0], &facts, &overview.alarms)
     }
 
     #[test]
     fn blocked_failover_is_shown_with_cause_time_and_next_step() {
-        let trouble = Trouble::of(&group("hold", "down", "down"), &[held("")]).unwrap();
-        let output = text(&[trouble]);
+        let output = text(&[trouble("down").unwrap()]);
         for part in [
             "shop is unhealthy now: web is down on east, web is down on west (reported at 2026-12-21T",
             "Why there is no failover: both planes are bad",
-            "Next step: repair one of the planes.",
+            "Next step: a switch cannot help: repair one of the planes",
         ] {
             assert!(output.contains(part), "{part}: {output}");
         }
     }
 
     #[test]
-    fn next_step_names_the_command_an_operator_can_run() {
-        let next = |decision, alarm: &str| {
-            Trouble::of(&group(decision, "down", "up"), &[held(alarm)]).unwrap().next
-        };
-        let ask = AlarmStatus { kind: AlarmKind::Ask, ..held("") };
-        let asked = Trouble::of(&group("ask", "down", "up"), &[ask]).unwrap();
-        assert!(asked.next.starts_with("`biplane approve shop`"));
-        assert!(next("ask", "").starts_with("`biplane switch shop`"), "the request was denied");
-        let by_hand = "`biplane switch shop` moves it now";
-        assert_eq!(next("hold", &format!("shop is not moved: dwell; {by_hand}")), by_hand);
-        assert!(next("hold", "").starts_with("wait until this reason no longer applies"));
-    }
-
-    #[test]
-    fn next_step_of_a_frozen_group_is_to_thaw_it() {
-        let frozen = GroupStatus { frozen: Some(String::new()), ..group("hold", "down", "up") };
-        assert!(Trouble::of(&frozen, &[]).unwrap().next.starts_with("`biplane thaw shop`"));
-    }
-
-    #[test]
-    fn retry_is_suggested_only_for_a_stuck_switchover() {
-        let next = |text: &str| {
-            let alarm = AlarmStatus { kind: AlarmKind::Stuck, ..held(text) };
-            let moving = GroupStatus {
-                switchover: Some(serde_json::from_value(json!("s9-0")).unwrap()),
-                ..group("stay", "up", "up")
-            };
-            Trouble::of(&moving, &[alarm]).unwrap().next
-        };
-        assert!(next("s9-0 is stuck: not verified in time").contains("switchover retry s9-0"));
-        assert!(!next("an agent has not stopped yet").contains("retry"));
-    }
-
-    #[test]
     fn healthy_group_has_no_problem() {
-        assert_eq!(Trouble::of(&group("stay", "up", "down"), &[]), None);
-        assert_eq!(Trouble::of(&group("hold", "up", "up"), &[]), None, "a shift waits");
+        assert_eq!(trouble("up"), None);
     }
 
     #[test]
     fn problems_over_the_limit_are_only_counted() {
-        let trouble = Trouble::of(&group("hold", "down", "down"), &[]).unwrap();
-        assert_eq!(
-            sentences(&vec![trouble.clone(); MAX_PROBLEMS_SHOWN]).len(),
-            3 * MAX_PROBLEMS_SHOWN
-        );
-        let more = sentences(&vec![trouble; MAX_PROBLEMS_SHOWN + 1]);
+        let troubles = vec![trouble("down").unwrap(); MAX_PROBLEMS_SHOWN + 1];
+        assert_eq!(sentences(&troubles[1..]).len(), 3 * MAX_PROBLEMS_SHOWN);
+        let more = sentences(&troubles);
         assert!(more.last().unwrap().starts_with("1 more"), "{more:?}");
-    }
-
-    #[test]
-    fn rule_is_found_in_the_reason_that_controllers_give() {
-        use biplane_kernel::policy::Hold;
-        use biplane_model::{RuleName, reasons};
-
-        let rule = Hold::Rule(RuleName::new("small").unwrap(), "no room".into());
-        let frozen = Hold::Frozen("see rule `small`".into());
-        for (holds, expected) in [(vec![&rule, &frozen], Some("small")), (vec![&frozen], None)] {
-            let because = reasons::several(&holds);
-            assert_eq!(holding_rule(&because).as_deref(), expected);
-            assert_eq!(holding_rule(&because.legacy().into()).as_deref(), expected);
-        }
     }
 }

@@ -1,19 +1,24 @@
 //! `biplane pending | approve | deny | alarms | ack`: approval requests and alarms.
 
+mod several;
+
 use std::time::{Duration, Instant};
 
 use biplane_kernel::controller::{AlarmStatus, AskStatus};
 use biplane_kernel::ledger::{AlarmKind, ApprovalState};
 use biplane_model::{AlarmId, AskId, ShiftId, TeamName, nearest};
 
+use self::several::{Answer, Selection};
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
+use crate::inspect::summary;
 use crate::operate::follow::{self, WaitOutcome, is_transient};
-use crate::operate::team::{self, Answer};
 use crate::operate::{shift, switch};
 use crate::output::render::{millis, printable};
+use crate::output::show;
 use crate::output::show::comparison::{advice, labelled};
 use crate::output::table::Table;
+use crate::output::terminal::Terminal;
 use crate::team::TeamFilter;
 use crate::{Context, block_on, output, print, print_json, typed};
 
@@ -33,9 +38,12 @@ pub struct PendingArgs {
 /// Arguments of `approve`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ApproveArgs {
-    /// The request, for example p120-0, or its group
-    #[arg(value_name = "ASK|GROUP", required_unless_present = "team")]
-    which: Option<String>,
+    /// The requests, for example p120-0, or their groups
+    #[arg(value_name = "ASK|GROUP", required_unless_present_any = ["team", "all"])]
+    which: Vec<String>,
+    /// Approve all pending requests, except those that force a switchover, override a rule or confirm fencing
+    #[arg(long, conflicts_with_all = ["which", "team"])]
+    all: bool,
     /// Approve the pending requests of all groups of this team instead
     #[arg(long, value_name = "TEAM", value_parser = typed::name::<TeamName>, conflicts_with = "which")]
     team: Option<TeamName>,
@@ -67,6 +75,9 @@ pub struct DenyArgs {
 /// Arguments of `alarms`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AlarmsArgs {
+    /// List every alarm. Otherwise a terminal shows only the first few with the same cause and kind
+    #[arg(long)]
+    all: bool,
     #[command(flatten)]
     filter: TeamFilter,
 }
@@ -74,9 +85,12 @@ pub struct AlarmsArgs {
 /// Arguments of `ack`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AckArgs {
-    /// The alarm, for example a120-0
-    #[arg(value_name = "ALARM", required_unless_present = "team")]
-    alarm: Option<AlarmId>,
+    /// The alarms, for example a120-0
+    #[arg(value_name = "ALARM", required_unless_present_any = ["team", "all"])]
+    alarm: Vec<AlarmId>,
+    /// Acknowledge all open alarms, except `budget`, `unstable` and `restore`, for which that is a decision
+    #[arg(long, conflicts_with_all = ["alarm", "team"])]
+    all: bool,
     /// Acknowledge the open alarms of this team instead
     #[arg(long, value_name = "TEAM", value_parser = typed::name::<TeamName>, conflicts_with = "alarm")]
     team: Option<TeamName>,
@@ -128,8 +142,7 @@ fn ask_table(asks: &[AskStatus]) -> String {
 
 /// Finds an approval request by its id, or the pending request of a group. A fencing confirmation
 /// can only be found by its id, because a group name might refer to an older request.
-async fn find(reach: &Reach, which: &str) -> Result<AskStatus, Failure> {
-    let asks: Vec<AskStatus> = reach.client.get_json("/v1/asks").await?;
+fn find(asks: &[AskStatus], which: &str) -> Result<AskStatus, Failure> {
     let by_id = asks.iter().find(|ask| ask.id.to_string() == which);
     let moves = |ask: &&AskStatus| ask.left_ms.is_some() && ask.certifies.is_none();
     let mut of_group: Vec<_> = asks
@@ -154,15 +167,21 @@ async fn find(reach: &Reach, which: &str) -> Result<AskStatus, Failure> {
     })
 }
 
+async fn read_asks(reach: &Reach) -> Result<Vec<AskStatus>, Failure> {
+    Ok(reach.client.get_json("/v1/asks").await?)
+}
+
 pub(crate) fn approve(args: &ApproveArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     block_on(async {
-        if let Some(name) = &args.team {
+        let [which] = &args.which[..] else {
+            let selection = Selection::of(&args.which, args.team.as_ref(), args.all);
             let answer =
                 Answer::Approve { wait: (!args.no_wait).then(|| Duration::from_secs(args.wait)) };
-            return team::answer(&reach, name, answer, &args.reason, context.shared.json).await;
-        }
-        let ask = find(&reach, args.which.as_deref().unwrap_or_default()).await?;
+            return several::answer(&reach, selection, answer, &args.reason, context.shared.json)
+                .await;
+        };
+        let ask = find(&read_asks(&reach).await?, which)?;
         let path = format!("/v1/asks/{}/approve", ask.id);
         reach.order(&path, &args.reason, &check_with("pending --all")).await?;
         if args.no_wait {
@@ -241,11 +260,7 @@ pub(crate) async fn until_switched(
 }
 
 /// Waits until a request has started a switchover or a shift, or has ended without one.
-pub(super) async fn until_decided(
-    reach: &Reach,
-    id: AskId,
-    limit: Duration,
-) -> Result<AskStatus, Failure> {
+async fn until_decided(reach: &Reach, id: AskId, limit: Duration) -> Result<AskStatus, Failure> {
     let is_decided = |ask: &AskStatus| {
         ask.switchover.is_some()
             || ask.shift.is_some()
@@ -312,10 +327,11 @@ pub(crate) fn deny(args: &DenyArgs, context: &Context) -> Result<Exit, Failure> 
     let reach = Reach::open(&context.shared)?;
     block_on(async {
         if let Some(name) = &args.team {
-            return team::answer(&reach, name, Answer::Deny, &args.reason, context.shared.json)
+            let team = Selection::Team(name);
+            return several::answer(&reach, team, Answer::Deny, &args.reason, context.shared.json)
                 .await;
         }
-        let ask = find(&reach, args.which.as_deref().unwrap_or_default()).await?;
+        let ask = find(&read_asks(&reach).await?, args.which.as_deref().unwrap_or_default())?;
         let path = format!("/v1/asks/{}/deny", ask.id);
         reach.order(&path, &args.reason, &check_with("pending --all")).await?;
         print_decision(context, &ask, "denied")
@@ -341,26 +357,24 @@ pub(crate) fn alarms(args: &AlarmsArgs, context: &Context) -> Result<Exit, Failu
         }
         alarms.retain(|alarm| alarm.team.as_ref() == Some(team));
     }
-    output(context.shared.json, &alarms, || alarm_table(&alarms) + &footer)?;
+    output(context.shared.json, &alarms, || {
+        let found = summary::fetch(&reach, summary::scope(None, &args.filter), reach.is_stale());
+        let causes = found.map(|it| it.problems).unwrap_or_default();
+        show::alarms(&alarms, &causes, args.all || Terminal::of_stdout().is_none()) + &footer
+    })?;
     reach.shown()
-}
-
-fn alarm_table(alarms: &[AlarmStatus]) -> String {
-    let mut table = Table::new(&["ALARM", "KIND", "SINCE", "ACKNOWLEDGED BY", "WHAT"]);
-    for alarm in alarms {
-        let by = alarm.acknowledged.as_ref().map(|done| done.by.clone()).unwrap_or_default();
-        let id = alarm.id.to_string();
-        let at = alarm.at.to_string();
-        table.row([id, alarm.kind.as_str().to_owned(), at, by, alarm.text.clone()]);
-    }
-    table.render_or("no open alarms")
 }
 
 pub(crate) fn acknowledge(args: &AckArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
-    let Some(id) = args.alarm else {
-        let name = args.team.as_ref().expect("clap requires a team without an alarm");
-        return block_on(team::acknowledge(&reach, name, &args.reason, context.shared.json))?;
+    let [id] = args.alarm[..] else {
+        let selection = Selection::of(&args.alarm, args.team.as_ref(), args.all);
+        return block_on(several::acknowledge(
+            &reach,
+            selection,
+            &args.reason,
+            context.shared.json,
+        ))?;
     };
     let open: Vec<AlarmStatus> = block_on(reach.client.get_json("/v1/alarms"))??;
     let opens = open.iter().any(|alarm| alarm.id == id && alarm.kind == AlarmKind::Budget);
@@ -405,6 +419,5 @@ mod tests {
         let over = ask("over", serde_json::json!({ "why": "it has expired" }));
         assert!(ask_table(&[over]).contains("down on east; it has expired"));
         assert_eq!(ask_table(&[]), "no pending approval requests\n");
-        assert_eq!(alarm_table(&[]), "no open alarms\n");
     }
 }

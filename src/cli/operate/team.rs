@@ -1,17 +1,15 @@
-//! `switch`, `approve`, `deny`, `freeze`, `thaw` and `ack` with `--team`. Each group gets a request of
+//! `switch`, `freeze` and `thaw` with `--team`. Each group gets a request of
 //! its own, so that its conditions, its record and the caller's limits are those of the single command.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use biplane_api::{AcceptedBody, AskedBody, FreezeBody, SwitchBody};
-use biplane_kernel::controller::{AlarmStatus, AskStatus, GroupStatus, Plan, SwitchoverRecord};
-use biplane_kernel::ledger::{AlarmKind, ApprovalState};
-use biplane_kernel::switchover::Kind;
+use biplane_kernel::controller::{GroupStatus, Plan, SwitchoverRecord};
 use biplane_model::{GroupName, PlaneName, TeamName, VerificationResult};
 use futures_util::{StreamExt as _, stream};
 
-use super::approvals::{check_with, not_approved, not_yet, until_decided};
+use super::approvals::{check_with, not_yet};
 use super::follow::{self, WaitOutcome};
 use super::switch::{check_done, fresh_key};
 use crate::client::reach::Reach;
@@ -22,7 +20,7 @@ use crate::team::{ItemResult, Team, report};
 /// Most requests that run at once, and so most switchovers that one command starts at a time.
 const AT_ONCE: usize = 32;
 
-async fn for_each<T, F: Future<Output = ItemResult>>(
+pub(super) async fn for_each<T, F: Future<Output = ItemResult>>(
     items: impl IntoIterator<Item = T>,
     work: impl FnMut(T) -> F,
 ) -> Vec<ItemResult> {
@@ -139,7 +137,11 @@ async fn switch_one(reach: &Reach, group: &GroupStatus, wish: &TeamSwitch) -> It
     ItemResult::new(name, id, result)
 }
 
-async fn until_ended(reach: &Reach, id: &str, limit: Duration) -> Result<String, Failure> {
+pub(super) async fn until_ended(
+    reach: &Reach,
+    id: &str,
+    limit: Duration,
+) -> Result<String, Failure> {
     match follow::until_ended(&reach.client, id, limit, |_| {}).await? {
         WaitOutcome::Yes(record) => check_done(&record).map(|()| arrival(&record)),
         WaitOutcome::NotYet => Err(not_yet(id, limit)),
@@ -160,100 +162,6 @@ fn arrival(record: &SwitchoverRecord) -> String {
         record.handover.data.iter().map(|it| format!("; data lost: {}", show::database::loss(it))),
     );
     text
-}
-
-/// The answer to a team's approval requests.
-#[derive(Clone, Copy)]
-pub(super) enum Answer {
-    /// `wait` is how long each result is awaited.
-    Approve {
-        wait: Option<Duration>,
-    },
-    Deny,
-}
-
-pub(super) async fn answer(
-    reach: &Reach,
-    name: &TeamName,
-    answer: Answer,
-    reason: &str,
-    json: bool,
-) -> Result<Exit, Failure> {
-    let team = Team::read(reach, name).await?;
-    let mut asks: Vec<AskStatus> = reach.client.get_json("/v1/asks").await?;
-    asks.retain(|ask| ask.state == ApprovalState::Open && team.owns(&ask.group));
-    let if_none = format!("team {name} has no pending approval requests");
-    if asks.is_empty() {
-        return Err(Failure::failed(
-            if_none,
-            format!("`biplane status --team {name}` shows its groups"),
-        ));
-    }
-    // All answers go out before any result is awaited, so that no group waits for another.
-    let is_approval = matches!(answer, Answer::Approve { .. });
-    let sent = for_each(&asks, async |ask| {
-        let result = send_answer(reach, ask, is_approval, reason).await;
-        ItemResult::new(&ask.group, Some(ask.id.to_string()), result)
-    })
-    .await;
-    let Answer::Approve { wait: Some(limit) } = answer else { return report(sent, &if_none, json) };
-    let (approved, mut results): (Vec<_>, Vec<_>) = sent.into_iter().partition(|it| it.ok);
-    asks.retain(|ask| approved.iter().any(|it| it.id == Some(ask.id.to_string())));
-    let began = Instant::now();
-    let ended = for_each(&asks, async |ask| {
-        ItemResult::new(
-            &ask.group,
-            Some(ask.id.to_string()),
-            result_of(reach, ask, began, limit).await,
-        )
-    });
-    results.extend(ended.await);
-    report(results, &if_none, json)
-}
-
-async fn send_answer(
-    reach: &Reach,
-    ask: &AskStatus,
-    approves: bool,
-    reason: &str,
-) -> Result<String, Failure> {
-    if let Some(what) = needs_own_look(ask).filter(|_| approves) {
-        let next = format!("read it with `biplane pending`, then run `biplane approve {}`", ask.id);
-        return Err(Failure::failed(format!("left open, because it {what}"), next));
-    }
-    let (verb, done) = if approves { ("approve", "approved") } else { ("deny", "denied") };
-    reach
-        .order(&format!("/v1/asks/{}/{verb}", ask.id), reason, &check_with("pending --all"))
-        .await?;
-    Ok(done.to_owned())
-}
-
-/// Returns why a request must not be approved unseen among others.
-fn needs_own_look(ask: &AskStatus) -> Option<&'static str> {
-    if ask.certifies.is_some() {
-        return Some("confirms that a plane has stopped");
-    }
-    let proposal = ask.proposal.as_ref()?;
-    if proposal.kind == Kind::Forced.as_str() {
-        return Some("is for a forced switchover");
-    }
-    (!proposal.overrides.is_empty()).then_some("overrides a safety rule")
-}
-
-async fn result_of(
-    reach: &Reach,
-    ask: &AskStatus,
-    began: Instant,
-    limit: Duration,
-) -> Result<String, Failure> {
-    let ask = until_decided(reach, ask.id, limit).await?;
-    match (ask.shift, ask.switchover) {
-        (Some(shift), _) => Ok(format!("shift {shift} has started")),
-        (None, Some(id)) => {
-            until_ended(reach, &id.to_string(), limit.saturating_sub(began.elapsed())).await
-        }
-        (None, None) => Err(not_approved(ask, "see what prevents the switchover")),
-    }
 }
 
 /// Freezes or thaws a team's groups.
@@ -287,33 +195,4 @@ pub(super) async fn freeze(
         ItemResult::new(name, None, result.await)
     });
     report(results.await, "", json)
-}
-
-pub(super) async fn acknowledge(
-    reach: &Reach,
-    name: &TeamName,
-    reason: &str,
-    json: bool,
-) -> Result<Exit, Failure> {
-    Team::read(reach, name).await?;
-    let mut alarms: Vec<AlarmStatus> = reach.client.get_json("/v1/alarms").await?;
-    alarms.retain(|it| it.team.as_ref() == Some(name) && it.acknowledged.is_none());
-    let results = for_each(&alarms, async |AlarmStatus { id, kind, group, subject, .. }| {
-        let result = match kind {
-            AlarmKind::Budget | AlarmKind::Unstable => Err(Failure::failed(
-                format!("left open, because acknowledging `{kind}` allows failovers again"),
-                format!("if you want that, run `biplane ack {id}`"),
-            )),
-            _ => {
-                (reach.order(&format!("/v1/alarms/{id}/ack"), reason, &check_with("alarms")).await)
-                    .map(|()| format!("{kind} acknowledged"))
-            }
-        };
-        ItemResult::new(
-            &group.as_ref().map_or(subject.as_str(), GroupName::as_str),
-            Some(id.to_string()),
-            result,
-        )
-    });
-    report(results.await, &format!("team {name} has no unacknowledged alarms"), json)
 }

@@ -2,14 +2,17 @@
 
 use std::fmt::Write as _;
 
+mod alarms;
 pub(crate) mod comparison;
 pub(crate) mod database;
 mod explanation;
 mod leases;
 mod no_quorum;
 pub(crate) mod readiness;
+pub(crate) mod summary;
 mod switchover;
 
+pub(crate) use alarms::alarms;
 use biplane_kernel::controller::{
     GroupStatus, GuardStatus, LagStatus, MemberStatus, Plan, ServiceOnPlane, Status,
 };
@@ -23,7 +26,7 @@ pub(crate) use switchover::{not_updated, switchover, switchover_summary, switcho
 use crate::output::render::{millis, printable, yes_no};
 use crate::output::table::Table;
 
-/// Renders the output of `biplane status`.
+/// Renders the tables of `biplane status --all`.
 pub(crate) fn status(status: &Status) -> String {
     let mut text = quorum_and_groups(status);
     section(&mut text, &planes(status));
@@ -33,7 +36,7 @@ pub(crate) fn status(status: &Status) -> String {
     text + &comparison::findings(&status.groups)
 }
 
-/// Renders the output of `biplane status GROUP`.
+/// Renders the tables of `biplane status GROUP`.
 pub(crate) fn status_of_groups(status: &Status) -> String {
     let mut text = quorum_and_groups(status);
     if status.planes.iter().any(|plane| plane.drained.is_some()) {
@@ -43,38 +46,49 @@ pub(crate) fn status_of_groups(status: &Status) -> String {
     text + &comparison::findings(&status.groups)
 }
 
-fn quorum_and_groups(status: &Status) -> String {
-    let mut text = String::new();
+fn cluster_line(status: &Status) -> String {
     let leader = status.leader.as_ref().map_or("none", MemberName::as_str);
     let quorum = if status.quorum { "quorum" } else { "no quorum" };
     let cluster = if status.cluster.is_empty() { "not configured yet" } else { &status.cluster };
-    push(&mut text, &format!("cluster {cluster}: {quorum}, leader {leader}"));
+    format!("cluster {cluster}: {quorum}, leader {leader}\n")
+}
+
+/// Returns a line for each warning, except the one that [`no_quorum()`] says at length.
+fn warnings(status: &Status) -> Vec<String> {
+    let is_repeated = |warning: &Reason| !status.quorum && warning.is_kind(ReasonKind::NoQuorum);
+    let all = status.warnings.iter().zip(status.reasons.list("warnings", &status.warnings));
+    all.filter(|(_, reason)| !is_repeated(reason))
+        .map(|(warning, _)| format!("warning: {}\n", printable(warning)))
+        .collect()
+}
+
+fn quorum_and_groups(status: &Status) -> String {
+    let mut text = cluster_line(status);
     let Status { node, term, applied, config_version, .. } = status;
     push(
         &mut text,
         &format!("as seen by {node}: term {term}, log {applied}, configuration {config_version}"),
     );
-    let without = no_quorum(status);
-    without.iter().for_each(|line| push(&mut text, &printable(line)));
-    // The lines above already contain this warning.
-    let is_repeated =
-        |warning: &Reason| !without.is_empty() && warning.is_kind(ReasonKind::NoQuorum);
-    let warnings = status.warnings.iter().zip(status.reasons.list("warnings", &status.warnings));
-    for (warning, _) in warnings.filter(|(_, reason)| !is_repeated(reason)) {
-        push(&mut text, &format!("warning: {}", printable(warning)));
-    }
+    no_quorum(status).iter().for_each(|line| push(&mut text, &printable(line)));
+    text.extend(warnings(status));
     if status.quorum {
         text.push_str(&readiness::totals(&status.groups));
     }
     text.push_str(&comparison::totals(&status.groups));
     section(&mut text, &groups(&status.groups, status.quorum));
-    for group in &status.groups {
+    text += &databases(&status.groups);
+    section(&mut text, &services(&status.groups));
+    text
+}
+
+fn databases<'a>(groups: impl IntoIterator<Item = &'a GroupStatus>) -> String {
+    let mut text = String::new();
+    for group in groups {
         let Some(shown) = &group.database else { continue };
         text.push('\n');
         text.push_str(&database::summary(shown));
         text.extend(group.lease.iter().map(|it| database::item(&format!("lease: {}", it.words()))));
     }
-    section(&mut text, &services(&status.groups));
     text
 }
 
@@ -259,16 +273,19 @@ fn lag_words(lag: &LagStatus) -> String {
     format!("{} was {behind} behind at {at}", lag.plane)
 }
 
+/// The API keeps the old names.
+fn condition_name(condition: &GuardStatus) -> &str {
+    match condition.guard.as_str() {
+        "dwell" => "cooldown",
+        "drain" => "exclusion",
+        name => name,
+    }
+}
+
 fn guards<'a>(conditions: impl IntoIterator<Item = &'a GuardStatus>) -> Table {
     let mut table = Table::new(&["CONDITION", "MET", "VALUE"]);
     for condition in conditions {
-        // The API keeps the old names.
-        let name = match condition.guard.as_str() {
-            "dwell" => "cooldown",
-            "drain" => "exclusion",
-            name => name,
-        };
-        table.row([name, yes_no(condition.open), &condition.value]);
+        table.row([condition_name(condition), yes_no(condition.open), &condition.value]);
     }
     table
 }

@@ -20,14 +20,18 @@ const BAD: Style = AnsiColor::Red.on_default().bold();
 const HEADING: Style = Style::new().bold();
 
 /// The words with which a line may begin, after its indentation.
-const LABELS: [(&str, Style); 9] = [
+const LABELS: [(&str, Style); 13] = [
+    ("CRITICAL:", BAD),
+    ("WARNING:", DOUBTFUL),
+    ("OK:", GOOD),
+    ("cause:", HEADING),
     ("error:", BAD),
     ("no   ", BAD),
     ("NO QUORUM", BAD),
     ("not ready:", BAD),
     ("obstacle:", BAD),
     ("warning:", DOUBTFUL),
-    ("unproven:", DOUBTFUL),
+    ("not verified:", DOUBTFUL),
     ("Next step:", HEADING),
     ("next:", HEADING),
 ];
@@ -157,8 +161,10 @@ fn coloured(line: &str) -> String {
 fn style_of_state(cell: &str) -> Option<Style> {
     match cell {
         "up" | "ok" | "done" | "succeeded" => Some(GOOD),
-        "degraded" | "partial" | "unknown" | "unproven" | "hold" | "ask" | "open" => Some(DOUBTFUL),
-        "down" | "lost" | "failed" | "stuck" | "undone" | "refused" => Some(BAD),
+        "degraded" | "partial" | "unknown" | "not verified" | "cancelled" | "hold" | "ask"
+        | "open" => Some(DOUBTFUL),
+        "down" | "lost" | "failed" | "stuck" | "undone" | "needs attention" | "page"
+        | "refused" => Some(BAD),
         _ => None,
     }
 }

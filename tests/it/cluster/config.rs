@@ -85,7 +85,11 @@ fn running_cluster_applies_and_rolls_back_configuration() {
     let wanted = std::fs::read_to_string(&file).unwrap();
     until(LIMIT, || {
         let now = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
-        if now == wanted { Ok(()) } else { Err("no node has written its file anew".to_owned()) }
+        if now == wanted {
+            Ok(())
+        } else {
+            Err("no controller has written its file anew".to_owned())
+        }
     });
     let output = run_ok(&world, &apply);
     assert!(output.contains("configuration 2 is already active: nothing has changed"), "{output}");
@@ -153,7 +157,7 @@ fn invalid_configuration_is_refused_and_differing_file_only_warns() {
     world.kill_node(node);
     std::fs::copy(Path::new(&good), world.file("cluster.toml")).unwrap();
     world.start_node(node);
-    world.node_mut(node).wait_for_line("this node's cluster file differs", LIMIT);
+    world.node_mut(node).wait_for_line("this controller's cluster file differs", LIMIT);
     world.wait_until_healthy(EAST);
     let status = until(LIMIT, || world.api_of(node).get("/v1/status"));
     let warnings = status["warnings"].to_string();

@@ -21,7 +21,10 @@ fn node_with_full_disk_leaves_consensus_and_rejoins_after_restart() {
         if role == "apart" { Ok(()) } else { Err(format!("{} is {role}", NODES[full])) }
     });
     let output = world.node_mut(full).wait_for_line("has left consensus", LIMIT);
-    assert!(output.contains("make room") && output.contains("start the node again"), "{output}");
+    assert!(
+        output.contains("make room") && output.contains("start the controller again"),
+        "{output}"
+    );
     // The other nodes still carry out switchovers.
     let to = until(LIMIT, || {
         // The new leader may have carried out a request that was sent while the old one was

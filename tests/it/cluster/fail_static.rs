@@ -38,7 +38,7 @@ fn last_node_keeps_serving_dns_but_cannot_switch() {
 
 /// Checks the CLI's output when `c` is the only node left.
 fn assert_cli_reports_lost_quorum(world: &World) {
-    let output = until(LIMIT, || match world.biplane(&["status"]) {
+    let output = until(LIMIT, || match world.biplane(&["status", "--all"]) {
         // Retry, because a member is listed as missing only after a period of silence.
         (Some(1), output)
             if output.contains("missing:    a (site") && output.contains(", b (site") =>

@@ -81,7 +81,7 @@ fn gateway_agent_and_client_follow_moved_controllers_also_after_restart() {
         let text = read(&world, &file).replace("../cluster.toml", "cluster.toml");
         fs::write(world.file(&file), text).unwrap();
         world.start_node(node);
-        world.node_mut(node).wait_for_line("node started", LIMIT);
+        world.node_mut(node).wait_for_line("controller started", LIMIT);
     }
     alarms_show(
         &world,

@@ -17,6 +17,7 @@ mod fault_drills;
 mod gateway_lease;
 mod hooks;
 mod identity;
+mod incidents;
 mod journal;
 mod leader;
 mod load;
@@ -125,7 +126,7 @@ fn operator_freezes_drains_and_switches_with_the_cli() {
     for (command, shown) in guards {
         let (code, output) = biplane(command);
         assert_eq!(code, Some(0), "{output}");
-        let (_, output) = biplane(&["status"]);
+        let (_, output) = biplane(&["status", "--all"]);
         assert!(output.contains(shown), "{output}");
     }
     let (code, output) = biplane(&["switch", "shop", "--to", "west"]);
@@ -134,7 +135,7 @@ fn operator_freezes_drains_and_switches_with_the_cli() {
         let (code, output) = biplane(command);
         assert_eq!(code, Some(0), "{output}");
     }
-    let (_, output) = biplane(&["status"]);
+    let (_, output) = biplane(&["status", "--all"]);
     assert!(!output.contains("frozen") && !output.contains("works"), "{output}");
     let (code, output) = biplane(&["switch", "shop", "--dry-run"]);
     assert!(code == Some(0) && output.contains("from east to west"), "{output}");

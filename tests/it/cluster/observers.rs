@@ -57,12 +57,12 @@ fn wait_for_observer(world: &World, name: &str, role: &str, report: &str) {
 #[test]
 fn failover_quorum_forms_with_or_without_standalone_observers() {
     let mut world = watched();
-    assert!(run_ok(&world, &["status"]).contains("probe-1"));
+    assert!(run_ok(&world, &["status", "--all"]).contains("probe-1"));
     for name in OBSERVERS {
         world.observer(name).signal(Signal::STOP);
         wait_for_observer(&world, name, "lost", "unknown");
     }
-    let status = run_ok(&world, &["status"]);
+    let status = run_ok(&world, &["status", "--all"]);
     assert!(status.contains("standalone observer probe-1 is unreachable"), "{status}");
     // The three controllers alone form a quorum.
     world.kill_plane(EAST);
@@ -130,8 +130,8 @@ fn observer_needs_own_certificate_and_entry_in_configuration() {
     let output = world
         .observer("probe-2")
         .wait_for_line("not that of an observer of the configuration", LIMIT);
-    assert!(output.contains("refuses this member"), "{output}");
-    assert!(!run_ok(&world, &["status"]).contains("probe-2"));
+    assert!(output.contains("refuses this controller"), "{output}");
+    assert!(!run_ok(&world, &["status", "--all"]).contains("probe-2"));
     let file = written(&world, &with, &[]);
     run_ok(&world, &["config", "apply", &file]);
     wait_for_observer(&world, "probe-2", "observer", "up");

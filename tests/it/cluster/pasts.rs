@@ -27,10 +27,10 @@ fn node_refuses_to_start_if_cluster_file_lacks_members() {
     world.start_node(1);
     let output = world.node_refuses(1);
     assert!(
-        output.contains("names the members 2, but this cluster was created with 1, 2, 3"),
+        output.contains("names the controllers 2, but this cluster was created with 1, 2, 3"),
         "{output}"
     );
-    assert!(output.contains("Put the members back"), "{output}");
+    assert!(output.contains("Put the controllers back"), "{output}");
     fs::write(&file, whole.replacen("[planes.", "# Another text, the same meaning.\n[planes.", 1))
         .unwrap();
     world.start_node(1);

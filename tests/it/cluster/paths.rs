@@ -21,7 +21,7 @@ fn with_gateway_only() -> World {
 }
 
 /// Changes the host of the route's upstream for west in the active configuration.
-fn set_west_upstream(world: &World, host: &str) {
+pub(super) fn set_west_upstream(world: &World, host: &str) {
     let text = in_force(world);
     let line = text.lines().find(|line| line.starts_with("upstream")).unwrap();
     let (east, west) = line.split_once("west = \"").unwrap();
@@ -40,7 +40,7 @@ fn ready_says(world: &World, code: i32, words: &str) -> String {
     })
 }
 
-fn one_line(text: &str) -> String {
+pub(super) fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 

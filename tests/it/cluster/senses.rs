@@ -195,7 +195,7 @@ fn exercise_checks(with_prometheus: bool) {
     says(&world, 0, "missing", "down: wrong answer: NXDOMAIN for none.world.test A", "");
     says(&world, 0, "call", "up, ", "");
     says(&world, 0, "lag", "up, ", "");
-    let forbidden = "unknown: not probed: exec checks are not allowed on this node";
+    let forbidden = "unknown: not probed: exec checks are not allowed on this host";
     says(&world, STRICT, "lag", forbidden, "");
     says(&world, STRICT, "call", "up, ", "");
     if prometheus.is_some() {
@@ -227,7 +227,7 @@ fn exercise_checks(with_prometheus: bool) {
     let hanging = || fs::read_to_string(&file).unwrap_or_default();
     until(LIMIT, || match hanging() {
         noted if noted.split_whitespace().count() >= 4 => Ok(()),
-        noted => Err(format!("a program and its child on each of two nodes: {noted}")),
+        noted => Err(format!("a program and its child on each of two controllers: {noted}")),
     });
     for node in [0, 1] {
         world.signal_node(node, Signal::TERM);

@@ -8,10 +8,10 @@ use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, WEST, World};
 use super::config::run_ok;
 
-const COLUMNS: usize = 80;
+pub(super) const COLUMNS: usize = 80;
 
 /// Runs `biplane ARGS` on a terminal, after the shell assignments in `environment`.
-fn on_terminal(world: &World, environment: &str, args: &str) -> String {
+pub(super) fn on_terminal(world: &World, environment: &str, args: &str) -> String {
     let line = format!("stty cols {COLUMNS} rows 24; {environment} \"$BIPLANE\" {args}");
     let ended = Command::new("script")
         .args(["--quiet", "--command", &line, "/dev/null"])
@@ -45,6 +45,7 @@ fn output_during_an_outage_fits_a_terminal_and_stays_one_line_for_each_row_in_a_
     });
     let looks = [
         "status",
+        "status --all",
         "status shop",
         "ready",
         "alarms",

@@ -15,7 +15,7 @@ fn evacuation_moves_groups_and_records_author_and_reason() {
         "{output}"
     );
     world.wait_until_healthy(WEST);
-    let (_, output) = world.biplane(&["status"]);
+    let (_, output) = world.biplane(&["status", "--all"]);
     assert!(output.contains("fire by admin"), "{output}");
     let record = world.api().get("/v1/evacuations/last").unwrap();
     assert_eq!((&record["moved"][0], &record["reason"]), (&"shop".into(), &"fire".into()));
@@ -56,7 +56,7 @@ fn switch_that_breaks_safety_rule_requires_override() {
     assert_eq!(code, Some(0), "{output}");
     world.wait_for_users_on(WEST);
     assert_eq!(world.last_ended()["skipped"][0], "rule stays");
-    let (_, output) = world.biplane(&["status"]);
+    let (_, output) = world.biplane(&["status", "--all"]);
     assert!(output.contains("rule `stays` is broken"), "{output}");
 }
 

@@ -17,7 +17,7 @@ fn sleeping(hooks: &str, script: impl FnOnce(&World) -> String) -> World {
     let prepare = |world: &World| install(world, "hook.sh", &script(world));
     let mut world = World::steady_of_prepared(edit, prepare);
     world.kill_plane(WEST);
-    wait_for_words(&world, &["status"], "west is asleep");
+    wait_for_words(&world, &["status", "--all"], "west is asleep");
     world
 }
 
@@ -103,7 +103,7 @@ fn planned_moves_keep_users_on_the_active_plane_until_the_standby_is_awake() {
 
     // The operator scales the old plane down, and then undoes the move.
     world.kill_plane(EAST);
-    wait_for_words(&world, &["status"], "east is asleep");
+    wait_for_words(&world, &["status", "--all"], "east is asleep");
     world.biplane(&["switch", "shop", "--to", "east", "--no-wait"]);
     wait_for_hook(&world, "wake east planned 1.2");
     world.seen_on(WEST).unwrap();

@@ -33,7 +33,7 @@ fn cluster_with_witness_fails_over_even_after_losing_a_controller() {
     assert!(matches!(world.by_dns(WITNESS), UserOutcome::Fault(_)));
     let status = world.api().get("/v1/status").unwrap();
     assert_eq!(status["members"][WITNESS]["kind"], "witness", "{status:#}");
-    assert!(run_ok(&world, &["status"]).contains("witness"));
+    assert!(run_ok(&world, &["status", "--all"]).contains("witness"));
 
     world.kill_plane(EAST);
     world.wait_for_users_on(WEST);

@@ -223,11 +223,11 @@ fn check_secret_is_sent_but_never_shown_or_stored() {
         let _running = Running::biplane(&["node", &node]);
         until(LIMIT, || {
             let why = ask(&dir, &["explain", "shop"])?;
-            let reported = format!("this node cannot read {file}: there is no such file");
+            let reported = format!("this host cannot read {file}: there is no such file");
             if why.contains(&reported) { Ok(()) } else { Err(why) }
         });
         let reported = ask(&dir, &["config", "check", &node]).unwrap();
-        assert!(reported.contains(&format!("this node cannot read {file}")), "{reported}");
+        assert!(reported.contains(&format!("this host cannot read {file}")), "{reported}");
     });
 }
 
@@ -261,7 +261,7 @@ fn node_as_pid_1_reaps_timed_out_checks() {
         let node = until(LIMIT, || {
             let found = Command::new("pgrep").args(["-x", "biplane"]).output().unwrap();
             let found = String::from_utf8_lossy(&found.stdout).trim().to_owned();
-            if found.is_empty() { Err("no node".to_owned()) } else { Ok(found) }
+            if found.is_empty() { Err("no controller".to_owned()) } else { Ok(found) }
         });
         std::thread::sleep(Duration::from_secs(4));
         // One or two checks may have ended a moment ago.

@@ -59,7 +59,7 @@ fn controller_reachable_in_one_direction_only_raises_alarm() {
         )),
         "{text}"
     );
-    let (_, output) = world.biplane(&["status"]);
+    let (_, output) = world.biplane(&["status", "--all"]);
     assert!(output.contains("apart") && output.contains("cannot reach it at"), "{output}");
     world.kill_node(away);
     std::fs::write(world.file(&format!("{}/node.toml", NODES[away])), own).unwrap();
@@ -89,7 +89,7 @@ fn check_that_no_observer_can_run_raises_alarm() {
         let all = text.contains("no observer can run check `closed` of books on");
         if all { Ok(()) } else { Err(text) }
     });
-    let (_, output) = world.biplane(&["status"]);
+    let (_, output) = world.biplane(&["status", "--all"]);
     assert!(output.contains("check `closed` of books on"), "{output}");
     world.wait_for_users_on(EAST);
 }
@@ -140,7 +140,11 @@ fn node_exits_for_restart_once_full_disk_has_space() {
         // than nothing.
         std::thread::sleep(Duration::from_secs(11));
         assert!(
-            !world.node_mut(small).output_so_far().iter().any(|line| line.contains("node stopped"))
+            !world
+                .node_mut(small)
+                .output_so_far()
+                .iter()
+                .any(|line| line.contains("controller stopped"))
         );
         std::fs::remove_file(&filler).unwrap();
         let output = world.node_refuses(small);

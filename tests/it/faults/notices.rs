@@ -155,7 +155,7 @@ fn failover_notifies_start_and_end_and_chat_formats_are_accepted() {
         if first && output.contains("Outage of shop") { Ok(()) } else { Err(output) }
     });
     let (_, output) = world.biplane(&["explain", "last"]);
-    assert!(output.starts_with("shop is unhealthy now: "), "{output}");
+    assert!(output.starts_with("CRITICAL: shop is "), "{output}");
 }
 
 /// Returns the names of the active alerts in a real Alertmanager.

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use biplane_kernel::controller::{Explanation, GroupStatus, GuardStatus, SwitchoverRecord};
 use biplane_kernel::health::{CheckState, SampleSeen};
+use biplane_kernel::policy::DecisionKind;
 use biplane_model::{HealthState, PlaneName, ServiceName};
 
 use super::{
-    comparison, database, guards, lag_words, leases, line, push, section, services, shares,
-    switchover,
+    comparison, condition_name, database, guards, lag_words, leases, line, push, section, services,
+    shares, switchover,
 };
-use crate::output::render::{duration, millis, printable};
+use crate::output::render::{duration, listed, millis, printable};
 use crate::output::table::Table;
 
 /// Tabulates the reports of each observer, and whether they count.
@@ -100,9 +101,10 @@ fn sample(sample: &SampleSeen) -> String {
     }
 }
 
-/// Renders the output of `biplane explain GROUP`: the decision, and the evidence for it.
-pub(crate) fn explanation_summary(explanation: &Explanation) -> String {
-    let mut text = decision(explanation);
+/// Renders the output of `biplane explain GROUP`: the decision, and the evidence for it. It does not
+/// repeat a reason that is printed `above` it.
+pub(crate) fn explanation_summary(explanation: &Explanation, above: &str) -> String {
+    let mut text = decision(explanation, above);
     if let Some(compared) = &explanation.comparison {
         text += &comparison::brief(compared);
     }
@@ -114,8 +116,16 @@ pub(crate) fn explanation_summary(explanation: &Explanation) -> String {
         section(&mut text, &leases::unreturned(lease));
     }
     section(&mut text, &failing_checks(explanation));
-    text += &conditions(explanation, explanation.guards.iter().filter(|condition| !condition.open));
-    if let Some(last @ SwitchoverRecord { id, from, to, kind, state, .. }) = &explanation.last {
+    let unmet = explanation.guards.iter().filter(|condition| !condition.open);
+    // The reason for a hold has described these conditions already.
+    if explanation.group.decision == DecisionKind::Hold {
+        line(&mut text, "\nconditions not met", &listed(unmet.map(condition_name)));
+        text += &conditions(explanation, []);
+    } else {
+        text += &conditions(explanation, unmet);
+    }
+    if let Some(last @ SwitchoverRecord { id, from, to, kind, .. }) = &explanation.last {
+        let state = last.result();
         let at = switchover::decided_at(last).map(|at| format!(" at {at}")).unwrap_or_default();
         push(
             &mut text,
@@ -148,12 +158,15 @@ fn failing_checks(explanation: &Explanation) -> Table {
     table
 }
 
-fn decision(explanation: &Explanation) -> String {
+fn decision(explanation: &Explanation, above: &str) -> String {
     let mut text = String::new();
     let GroupStatus { name, plane, epoch, decision, because, .. } = &explanation.group;
     let plane = shares(&explanation.group).unwrap_or_else(|| plane.to_string());
     push(&mut text, &format!("{name} has been on {plane} since epoch {epoch}"));
-    push(&mut text, &format!("decision now: {decision}, because {}", printable(because)));
+    let because = printable(because);
+    if !above.contains(&because) {
+        push(&mut text, &format!("decision now: {decision}, because {because}"));
+    }
     let next = explanation.group.next_drill.as_ref().map(|next| next.local.clone());
     line(&mut text, "next drill", &next.unwrap_or_default());
     if let Some(shown) = &explanation.group.database {
@@ -170,8 +183,10 @@ fn conditions<'a>(
 ) -> String {
     let mut text = String::new();
     section(&mut text, &guards(shown));
-    if !explanation.would_switch_if.is_empty() {
-        push(&mut text, "\nthe group would switch if:");
+    match explanation.would_switch_if.len() {
+        0 => {}
+        1 => push(&mut text, "\nthe group would switch if:"),
+        _ => push(&mut text, "\nthe group would switch if all of these were true:"),
     }
     for condition in &explanation.would_switch_if {
         push(&mut text, &format!("  - {}", printable(condition)));
@@ -182,7 +197,7 @@ fn conditions<'a>(
 /// Renders the output of `biplane explain GROUP --details`. `all` includes the results of passing
 /// checks.
 pub(crate) fn explanation(explanation: &Explanation, all: bool) -> String {
-    let mut text = decision(explanation);
+    let mut text = decision(explanation, "");
     if let Some(compared) = &explanation.comparison {
         text.push('\n');
         text.push_str(&comparison::group(compared));

@@ -59,9 +59,7 @@ pub(super) fn no_quorum(status: &Status) -> Vec<String> {
             .to_owned(),
     ];
     lines.extend(stopping(status));
-    lines.push(
-        "              the tables below show the last state that this controller knew".to_owned(),
-    );
+    lines.push("              what follows is the last state that this controller knew".to_owned());
     if there >= needed {
         lines.extend(NO_LEADER.map(str::to_owned));
         return lines;

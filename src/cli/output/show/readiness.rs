@@ -1,19 +1,24 @@
 //! Pure functions that render readiness and verification for an 80-column terminal.
 
+use biplane_api::summary::{classes, is_same_finding};
 use biplane_kernel::controller::{GroupStatus, Readiness, ReadinessCheck, ReadinessResult};
 use biplane_model::Verification;
 
 use super::comparison::labelled;
+use super::summary::first_names;
 use crate::output::render::{printable, wrapped};
 
 /// Maximum number of groups that `status` names as not ready.
 const NOT_READY_SHOWN: usize = 5;
-/// The indentation of a check's text, which leaves room for its result.
-const INDENT: &str = "            ";
+/// Maximum number of groups that `ready` lists one by one. In a longer list, groups with like
+/// findings are shown together.
+const SINGLY_SHOWN: usize = 5;
+/// The usual width of the column of results.
+const RESULT_WIDTH: usize = 10;
 
 /// Renders the output of `biplane ready GROUP`.
 pub(crate) fn one(readiness: &Readiness) -> String {
-    headline(readiness) + &readiness.checks.iter().map(check).collect::<String>()
+    headline(readiness.group.as_str(), readiness) + &checks(&readiness.checks)
 }
 
 /// Renders the output of `biplane ready`. Groups that are not ready come last, so that they stay
@@ -24,10 +29,17 @@ pub(crate) fn all(groups: &[Readiness]) -> String {
     }
     let (ready, not_ready): (Vec<_>, Vec<_>) = groups.iter().partition(|it| it.ready);
     let mut text = String::new();
-    for readiness in ready.iter().chain(&not_ready) {
-        text.push_str(&headline(readiness));
-        let doubts = readiness.checks.iter().filter(|it| it.result <= ReadinessResult::Unproven);
-        text.extend(doubts.map(check));
+    let joins = groups.len() > SINGLY_SHOWN;
+    for alike in
+        classes(ready.iter().chain(&not_ready), |one, other| joins && are_alike(one, other))
+    {
+        let names: Vec<_> = alike.iter().map(|it| &it.group).collect();
+        let first = alike[0];
+        text.push_str(&headline(&first_names(&names), first));
+        if alike.len() > 1 && !doubts(first).is_empty() {
+            text.push_str(&format!("  for example, {}:\n", first.group));
+        }
+        text.push_str(&checks(doubts(first)));
     }
     text + &format!(
         "{} of {} groups are ready; `biplane ready GROUP` shows every check\n",
@@ -36,52 +48,76 @@ pub(crate) fn all(groups: &[Readiness]) -> String {
     )
 }
 
-fn headline(Readiness { group, active, standby, split, ready, .. }: &Readiness) -> String {
-    let answer = if *ready { "ready" } else { "NOT READY" };
-    let back = if *split { format!(", or from {standby} to {active}") } else { String::new() };
-    format!("{group}: {answer} to fail over from {active} to {standby}{back}\n")
+/// Returns the checks that fail or lack evidence. The worst results come first.
+fn doubts(Readiness { checks, .. }: &Readiness) -> &[ReadinessCheck] {
+    &checks[..checks.partition_point(|it| it.result <= ReadinessResult::Unproven)]
 }
 
-fn check(ReadinessCheck { result, text, next, .. }: &ReadinessCheck) -> String {
-    judged(result.as_str(), text, next)
+fn are_alike(one: &Readiness, other: &Readiness) -> bool {
+    let (ours, theirs) = (doubts(one), doubts(other));
+    (&one.active, one.split, ours.len()) == (&other.active, other.split, theirs.len())
+        && ours.iter().zip(theirs).all(|(our, their)| is_same_finding(our, their))
+}
+
+fn headline(groups: &str, Readiness { active, standby, split, ready, .. }: &Readiness) -> String {
+    let answer = if *ready { "ready" } else { "NOT READY" };
+    let back = if *split { format!(", or from {standby} to {active}") } else { String::new() };
+    format!("{groups}: {answer} to fail over from {active} to {standby}{back}\n")
+}
+
+fn checks(all: &[ReadinessCheck]) -> String {
+    let word = |check: &ReadinessCheck| match check.result {
+        ReadinessResult::Unproven => "not verified",
+        result => result.as_str(),
+    };
+    let width = all.iter().map(|it| word(it).len() + 2).fold(RESULT_WIDTH, usize::max);
+    all.iter().map(|it| judged(&format!("{:<width$}", word(it)), &it.text, &it.next)).collect()
 }
 
 /// Formats one check: its result, its text and the next step, if there is one.
 pub(crate) fn judged(result: &str, text: &str, next: &str) -> String {
+    let start = format!("  {result:<RESULT_WIDTH$}");
+    let indent = " ".repeat(start.len());
     // Pad with a dummy word, so that the first line wraps at the same column as the others.
     let paragraph = |text: &str| {
-        let padding = "_".repeat(INDENT.len() - 1);
-        wrapped(&format!("{padding} {}", printable(text)), INDENT).split_off(INDENT.len())
+        let padding = "_".repeat(indent.len() - 1);
+        wrapped(&format!("{padding} {}", printable(text)), &indent).split_off(indent.len())
     };
-    let mut lines = format!("  {result:<10}{}", paragraph(text));
+    let mut lines = start + &paragraph(text);
     if !next.is_empty() {
-        lines.push_str(&format!("{INDENT}{}", paragraph(&format!("next: {next}"))));
+        lines.push_str(&format!("{indent}{}", paragraph(&format!("next: {next}"))));
     }
     lines
 }
 
-/// Renders the readiness lines of `status`. Empty if the controller's version does not report
-/// readiness.
-pub(super) fn totals(groups: &[GroupStatus]) -> String {
-    let known = || groups.iter().filter_map(|group| Some((&group.name, group.readiness.as_ref()?)));
+/// Renders the line of `status` that counts the ready groups. Empty if the controller's version does
+/// not report readiness.
+pub(super) fn count(groups: &[GroupStatus]) -> String {
+    let known = || groups.iter().filter_map(|group| group.readiness.as_ref());
     let all = known().count();
-    let ready = known().filter(|(_, it)| it.ready).count();
+    let ready = known().filter(|it| it.ready).count();
     if all == 0 {
         return String::new();
     }
-    let unproven = known().filter(|(_, it)| it.ready && it.unproven > 0).count();
+    let unproven = known().filter(|it| it.ready && it.unproven > 0).count();
     let doubts =
-        if unproven > 0 { format!(", {unproven} with unproven paths") } else { String::new() };
+        if unproven > 0 { format!(", {unproven} not fully verified") } else { String::new() };
     let more = if ready < all || unproven > 0 { " (`biplane ready`)" } else { "" };
-    let mut text = format!("ready to fail over: {ready} of {all} groups{doubts}{more}\n");
-    let faults = known().filter_map(|(name, it)| Some(format!("{name}: {}", it.because.as_ref()?)));
-    text.extend(faults.take(NOT_READY_SHOWN).map(|fault| labelled("not ready", &fault)));
-    text
+    format!("ready to fail over: {ready} of {all} groups{doubts}{more}\n")
+}
+
+/// Like [`count`], with the reasons of the first groups that are not ready.
+pub(super) fn totals(groups: &[GroupStatus]) -> String {
+    let fault = |it: &GroupStatus| {
+        let because = it.readiness.as_ref()?.because.as_ref()?;
+        Some(labelled("not ready", &format!("{}: {because}", it.name)))
+    };
+    count(groups) + &groups.iter().filter_map(fault).take(NOT_READY_SHOWN).collect::<String>()
 }
 
 /// Renders the paths of a switchover that verification could not prove.
 pub(crate) fn unproven(verification: &Verification) -> String {
-    verification.unproven.iter().map(|it| labelled("unproven", &it.to_string())).collect()
+    verification.unproven.iter().map(|it| labelled("not verified", &it.to_string())).collect()
 }
 
 #[cfg(test)]

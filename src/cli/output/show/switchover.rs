@@ -13,7 +13,7 @@ pub(crate) fn switchovers(records: &[SwitchoverRecord]) -> String {
     let mut table =
         Table::new(&["SWITCHOVER", "DECIDED", "GROUP", "TO", "KIND", "STATE", "BECAUSE"]);
     for record in records {
-        let SwitchoverRecord { id, group, to, kind, state, by, cause, .. } = record;
+        let SwitchoverRecord { id, group, to, kind, by, cause, .. } = record;
         let decided = decided_at(record).map(|at| at.to_string()).unwrap_or_default();
         let because = match record.drill {
             Some(drill) => format!("drill {drill}"),
@@ -21,7 +21,7 @@ pub(crate) fn switchovers(records: &[SwitchoverRecord]) -> String {
             None if *kind == Kind::Automatic => cause.clone(),
             None => format!("{cause}, by {by}"),
         };
-        table.row([id, &decided, group.as_str(), to.as_str(), kind, state, &because]);
+        table.row([id, &decided, group.as_str(), to.as_str(), kind, record.result(), &because]);
     }
     table.render_or("no switchovers")
 }
@@ -34,13 +34,17 @@ pub(super) fn decided_at(record: &SwitchoverRecord) -> Option<WallTime> {
 /// Renders what a switchover did, why, and with which result.
 pub(crate) fn switchover_summary(record: &SwitchoverRecord) -> String {
     let mut text = String::new();
-    let SwitchoverRecord { id, group, from, to, kind, state, base, .. } = record;
+    let SwitchoverRecord { id, group, from, to, kind, base, .. } = record;
+    let state = record.result();
     push(&mut text, &format!("switchover {id}: {group} from {from} to {to}, {kind}: {state}"));
     let epoch = record.epoch.map_or_else(|| "not yet".to_owned(), |epoch| epoch.to_string());
     push(&mut text, &format!("epoch {base} → {epoch}, by {}", printable(&record.by)));
     if let [first, .., last] = &record.steps[..] {
         let took = duration(last.at.since(first.at));
-        push(&mut text, &format!("{} at {}; {} after {took}", first.step, first.wall, last.step));
+        push(
+            &mut text,
+            &format!("{} at {}; {} after {took}", first.word(), first.wall, last.word()),
+        );
     }
     let rehearsed =
         if *kind == Kind::Planned { "" } else { ": a simulated outage, no plane had failed" };
@@ -118,7 +122,7 @@ fn steps(steps: &[StepRecord]) -> Table {
             let after = step.at.since(before);
             format!("+{}", duration(after))
         });
-        table.row([step.step.clone(), after, step.wall.to_string()]);
+        table.row([step.word().to_owned(), after, step.wall.to_string()]);
         before = Some(step.at);
     }
     table

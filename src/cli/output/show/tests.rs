@@ -180,7 +180,7 @@ fn explanation_shows_conditions_checks_and_the_last_switchover() {
     // The summary has one row for a failure, however many observers see it.
     let same = explained.observers.values().next().expect("one was added").clone();
     explained.observers.insert(MemberName::new("one").expect("a name"), same);
-    let summary = explanation_summary(&explained);
+    let summary = explanation_summary(&explained, "");
     for part in
         ["web      east   port   one, two   refused\n", "cooldown   no", "last switchover: s9-0"]
     {

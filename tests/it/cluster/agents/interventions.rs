@@ -97,7 +97,7 @@ fn lagging_target_needs_accepted_loss_and_late_start_gets_the_users() {
     let (exit, output) = world.biplane(&["switch", "shop", "--to", "west"]);
     assert_eq!(exit, Some(1), "{output}");
     for words in [
-        "ended undone: replication lag: after 1s the target is not caught up: it is 2s behind; max_lag is 1s: routed back to east",
+        "cancelled: replication lag: after 1s the target is not caught up: it is 2s behind; max_lag is 1s: routed back to east",
         "biplane switch shop --to west --forced --accept-loss TIME",
     ] {
         assert!(output.contains(words), "{words} is not in\n{output}");

@@ -9,7 +9,7 @@ use super::{Storage, agent_file, exclusive, start, status};
 
 /// Waits until the output of `biplane status` contains `words`.
 fn status_says(world: &World, words: &str) {
-    until(LIMIT, || match world.biplane(&["status"]) {
+    until(LIMIT, || match world.biplane(&["status", "--all"]) {
         (Some(0), output) if output.contains(words) => Ok(()),
         (_, output) => Err(format!("{words} is not in\n{output}")),
     });
@@ -36,7 +36,7 @@ fn agent_setup_mistakes_are_reported_with_remedies() {
     let output = agent.wait_for_line("lost a controller: it answers 401", LIMIT);
     assert!(output.contains(&format!("{} (`token` in agent.toml)", bad.display())), "{output}");
     agent.kill();
-    let (exit, output) = Client::with_token(&world, "bp_mistaken").run(&["status"]);
+    let (exit, output) = Client::with_token(&world, "bp_mistaken").run(&["status", "--all"]);
     assert!(exit == Some(1) && output.contains("/mine (`token` in "), "{output}");
 
     // Configure an unknown group, and a service that fails to start.

@@ -18,7 +18,7 @@ fn renew_revives_running_cluster_after_all_certificates_expired() {
         install(&world, &format!("{name}/member"), &of_member(&ours, name, PAST));
         world.start_node(node);
         world.node_mut(node).wait_for_line("member.crt has expired", LIMIT);
-        world.node_mut(node).wait_for_line("node started", LIMIT);
+        world.node_mut(node).wait_for_line("controller started", LIMIT);
     }
     install(&world, "probe/observer", &ours.issue_observer("world", "probe", PAST).unwrap());
     world.start_observer("probe");

@@ -155,14 +155,14 @@ fn receiver_is_added_and_changes_its_authority_without_a_restart() {
     write(&world, "secret", "0123456789abcdef");
     let table = "[notify.pager]\nsecret = \"../secret\"\nca = \"../receiver-ca.crt\"\n";
     for (node, name) in NODES.iter().enumerate().take(2) {
-        append(&world, &format!("{name}/node.toml"), table);
-        world.node_mut(node).wait_for_line("[notify] tables of node.toml reloaded", LIMIT);
+        append(&world, &format!("{name}/controller.toml"), table);
+        world.node_mut(node).wait_for_line("[notify] tables of controller.toml reloaded", LIMIT);
     }
     let url = format!("https://{}/", start_receiver(&world));
     let text = read(&world, "cluster.toml") + &format!("[notify.pager]\nwebhook = \"{url}\"\n");
     write(&world, "next.toml", &text);
 
-    let lacks = "this node has no secret for `pager`";
+    let lacks = "this controller has no secret for `pager`";
     let output = done(&world, &["config", "apply", world.file("next.toml").to_str().unwrap()]);
     assert!(output.contains(lacks) || output.contains("still check the receivers"), "{output}");
     until(LIMIT, || {
@@ -173,7 +173,7 @@ fn receiver_is_added_and_changes_its_authority_without_a_restart() {
     let (code, output) = test();
     let lines = ["a: pager accepted", "b: pager accepted", lacks, "`pager` failed at c"];
     assert!(code == Some(1) && lines.iter().all(|line| output.contains(line)), "{output}");
-    append(&world, "c/node.toml", table);
+    append(&world, "c/controller.toml", table);
     until_exit(test, 0);
 
     install(&world, "receiver", &new.server("127.0.0.1", -1..90));
@@ -187,7 +187,7 @@ fn receiver_is_added_and_changes_its_authority_without_a_restart() {
     write(
         &world,
         "a/alone.toml",
-        &read(&world, "a/node.toml").replace("ca = \"../receiver-ca.crt\"", ""),
+        &read(&world, "a/controller.toml").replace("ca = \"../receiver-ca.crt\"", ""),
     );
     for (bundle, accepted) in [("receiver-ca.crt", true), ("ca.crt", false)] {
         let mut command = std::process::Command::new(BIPLANE);
@@ -214,7 +214,7 @@ fn expiring_authorities_raise_alarms(world: &World, lasting: &Company) {
         world.file("check-ca.crt").display()
     );
     append(world, "next.toml", &group);
-    let [next, node, driver] = ["next.toml", "a/node.toml", "driver.toml"]
+    let [next, node, driver] = ["next.toml", "a/controller.toml", "driver.toml"]
         .map(|file| world.file(file).display().to_string());
     done(world, &["config", "apply", &next]);
     let webhook = format!(

@@ -52,7 +52,7 @@ fn undo_of_a_removal_resumes_an_exclusive_group_on_its_last_plane() {
     });
     world.wait_for_users_on(WEST);
     assert_eq!(read(&world, "east.hooks").matches("activate").count(), 1, "{on_east}");
-    assert!(run_ok(&world, &["status"]).contains("a release"));
+    assert!(run_ok(&world, &["status", "--all"]).contains("a release"));
 }
 
 #[test]

@@ -110,7 +110,7 @@ fn example_scales_a_deployment_up_for_a_drill_and_down_after_it() {
         world.seen_on(EAST).unwrap();
         world.kill_plane(WEST);
         wait_for_words(&world, &["drill", "list"], "succeeded");
-        wait_for_words(&world, &["status"], "west is asleep");
+        wait_for_words(&world, &["status", "--all"], "west is asleep");
         assert_eq!(wait_for_words(&world, &["ready", "shop"], "waking of west took"), Some(0));
 
         world.kill_plane(EAST);

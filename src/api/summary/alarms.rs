@@ -1,0 +1,129 @@
+//! Relates each open alarm to its cause.
+
+use biplane_kernel::controller::AlarmStatus;
+use biplane_kernel::ledger::AlarmKind;
+
+use super::{AlarmLabel, CurrentProblem, DETAILS_SHOWN, Finding, Kind, Severity, classes};
+
+/// Adds each alarm to the finding that explains it. The others become findings, one for each kind.
+pub(super) fn assign(alarms: &[AlarmStatus], findings: &mut Vec<Finding>) {
+    let mut unexplained = Vec::new();
+    for alarm in alarms {
+        match findings.iter_mut().find(|it| explains(it, alarm)) {
+            Some(finding) => {
+                finding.problem.alarms.push(alarm.id);
+                finding.problem.severity = finding.problem.severity.min(severity(alarm));
+            }
+            None => unexplained.push(alarm),
+        }
+    }
+    unexplained.sort_by_key(|it| !it.kind.wakes());
+    let kinds = classes(unexplained, |one, other| one.kind == other.kind);
+    findings.extend(kinds.iter().map(|alike| of_kind(alike)));
+}
+
+fn explains(Finding { kind, subjects, problem, .. }: &Finding, alarm: &AlarmStatus) -> bool {
+    let is_about = |wanted| *kind == wanted && subjects.contains(&alarm.subject);
+    let has_group = || alarm.group.as_ref().is_some_and(|it| problem.groups.contains(it));
+    let is_outage = matches!(kind, Kind::Approval | Kind::DownOnBoth | Kind::Unhealthy);
+    let fits = match alarm.kind {
+        AlarmKind::SiteLost => return is_about(Kind::SiteLost),
+        AlarmKind::MemberLost | AlarmKind::DnsBehind => return is_about(Kind::Controller),
+        AlarmKind::GatewayLost | AlarmKind::GatewayBehind => return is_about(Kind::Gateway),
+        AlarmKind::Ask => matches!(kind, Kind::Approval | Kind::DownOnBoth),
+        AlarmKind::Stuck => *kind == Kind::Stuck,
+        AlarmKind::PathBroken => is_outage || *kind == Kind::PathBroken,
+        AlarmKind::Comparison => is_outage || matches!(kind, Kind::Slow | Kind::RequestsFail),
+        AlarmKind::Held | AlarmKind::UsersFail | AlarmKind::Failover | AlarmKind::Agent => {
+            is_outage || matches!(kind, Kind::Stuck | Kind::Moving | Kind::NoStandby)
+        }
+        AlarmKind::Standby | AlarmKind::NotReady | AlarmKind::Lag | AlarmKind::Database => {
+            matches!(kind, Kind::DownOnBoth | Kind::Forked | Kind::NoStandby | Kind::NotReady)
+        }
+        _ => false,
+    };
+    fits && has_group()
+}
+
+const fn severity(alarm: &AlarmStatus) -> Severity {
+    if alarm.kind.wakes() || alarm.acknowledged.is_none() {
+        Severity::Warning
+    } else {
+        Severity::Notice
+    }
+}
+
+fn of_kind(alike: &[&AlarmStatus]) -> Finding {
+    let first = alike[0];
+    let title = match alike.len() {
+        1 => format!("{}: {}", title(first.kind), first.subject),
+        number => format!("{}: {number} alarms", title(first.kind)),
+    };
+    let severity = match first.kind {
+        // The overview does not rank a group by its paths, so this one may be beyond the page.
+        AlarmKind::PathBroken => Severity::Critical,
+        _ => alike.iter().map(|it| severity(it)).min().unwrap_or(Severity::Warning),
+    };
+    let next = "`biplane alarms` shows the details; an alarm ends soon after its cause is gone";
+    let mut finding = Finding::new(Kind::Alarm, severity, title, next);
+    let CurrentProblem { details, groups, alarms, .. } = &mut finding.problem;
+    details.extend(alike.iter().take(DETAILS_SHOWN).map(|it| it.text.clone()));
+    alarms.extend(alike.iter().map(|it| it.id));
+    groups.extend(alike.iter().filter_map(|it| it.group.clone()));
+    groups.sort();
+    groups.dedup();
+    finding
+}
+
+pub(super) fn label(alarm: &AlarmStatus, problems: &[CurrentProblem]) -> AlarmLabel {
+    let title = title(alarm.kind).to_owned();
+    let cause = problems.iter().find(|it| it.alarms.contains(&alarm.id));
+    AlarmLabel {
+        id: alarm.id,
+        severity: alarm.kind.severity().to_string(),
+        cause: cause.map_or(&title, |it| &it.title).clone(),
+        title,
+    }
+}
+
+const fn title(kind: AlarmKind) -> &'static str {
+    match kind {
+        AlarmKind::Ask => "Approval needed",
+        AlarmKind::Held => "Failover blocked",
+        AlarmKind::Budget => "Failover budget used up",
+        AlarmKind::Unstable => "Plane flapping",
+        AlarmKind::Stuck => "Operator needed",
+        AlarmKind::MemberLost => "Controller or observer unreachable",
+        AlarmKind::MemberIsolated => "Controller or observer isolated",
+        AlarmKind::MemberApart => "Controller not in the quorum",
+        AlarmKind::Clock => "Clocks differ",
+        AlarmKind::Certificate => "Certificate or token needs attention",
+        AlarmKind::GatewayLost => "Gateway or driver silent",
+        AlarmKind::GatewayBehind => "Gateway or driver has an old route",
+        AlarmKind::Logins => "Requests with invalid tokens",
+        AlarmKind::Notify => "Notifications not delivered",
+        AlarmKind::DeviceFailed => "Fencing device failed",
+        AlarmKind::Lag => "Replication lag high or unknown",
+        AlarmKind::Drill => "Drill needs attention",
+        AlarmKind::Agent => "Agent needs attention",
+        AlarmKind::Standby => "Standby unhealthy",
+        AlarmKind::Failover => "Automatic switchover",
+        AlarmKind::Check => "Health check cannot run",
+        AlarmKind::DnsBehind => "DNS server has an old route",
+        AlarmKind::Ahead => "Gateway ahead of the cluster",
+        AlarmKind::Backup => "Backup failed or too old",
+        AlarmKind::Restore => "Restore needs a review",
+        AlarmKind::OldController => "Controller from before a restore",
+        AlarmKind::Upgrade => "Upgrade unfinished",
+        AlarmKind::Comparison => "Plane worse than usual",
+        AlarmKind::NotReady => "Not ready to fail over",
+        AlarmKind::PathBroken => "Path to the active plane broken",
+        AlarmKind::SiteLost => "Site unreachable",
+        AlarmKind::Duplicate => "Two processes with one name",
+        AlarmKind::Storage => "Controller's data missing or unusable",
+        AlarmKind::OutdatedFile => "Old controller addresses in a file",
+        AlarmKind::Database => "Database needs attention",
+        AlarmKind::UsersFail => "Users' requests fail",
+        AlarmKind::More => "Too many alarms to list",
+    }
+}

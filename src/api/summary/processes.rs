@@ -1,0 +1,77 @@
+//! Finds the problems of the quorum, of sites, and of controllers, observers and gateways.
+
+use biplane_kernel::controller::{ControllerState, GatewayRow, MemberStatus, ObserverKind};
+use biplane_kernel::ledger::AlarmKind;
+use biplane_model::SiteName;
+
+use super::{Facts, Finding, Kind, Severity, classes};
+
+pub(super) fn findings(facts: &Facts<'_>) -> Vec<Finding> {
+    let overview = facts.overview;
+    if !overview.quorum {
+        let title = "No quorum: nothing can be switched".to_owned();
+        let next =
+            "bring a majority of the controllers back; `biplane status` names the missing ones";
+        return vec![Finding::new(Kind::NoQuorum, Severity::Critical, title, next)];
+    }
+    let sites = facts.alarms.iter().filter(|it| it.kind == AlarmKind::SiteLost);
+    let sites = sites.filter_map(|alarm| SiteName::new(&alarm.subject).ok()).map(lost_site);
+    let controllers = overview.members.iter().filter(|it| it.role == ControllerState::Lost);
+    // A silent gateway that carries no group has no alarm, and is no problem.
+    let gateways = overview.gateways.iter().filter(|gateway| {
+        let mut lost = facts.alarms.iter().filter(|it| it.kind == AlarmKind::GatewayLost);
+        gateway.silent && lost.any(|it| it.subject == gateway.name.as_str())
+    });
+    let gateways =
+        classes(gateways, |one, other| one.site == other.site && one.driver == other.driver);
+    sites
+        .chain(controllers.map(lost_controller))
+        .chain(gateways.iter().map(|alike| silent_gateways(alike)))
+        .collect()
+}
+
+fn lost_site(site: SiteName) -> Finding {
+    let title = format!("Site {site} is unreachable");
+    let next = format!(
+        "check the power and the network of site {site}; when it is back, run `biplane ready`"
+    );
+    Finding {
+        subjects: vec![site.to_string()],
+        site: Some(site),
+        ..Finding::new(Kind::SiteLost, Severity::Critical, title, next)
+    }
+}
+
+fn lost_controller(MemberStatus { name, site, kind, .. }: &MemberStatus) -> Finding {
+    let what = if *kind == ObserverKind::Standalone { "Observer" } else { "Controller" };
+    let title = format!("{what} {name} is unreachable");
+    let next = format!(
+        "check that `biplane {}` runs on its host at site {site}, and read its log",
+        what.to_lowercase()
+    );
+    Finding {
+        site: Some(site.clone()),
+        subjects: vec![name.to_string()],
+        ..Finding::new(Kind::Controller, Severity::Warning, title, next)
+    }
+}
+
+fn silent_gateways(alike: &[&GatewayRow]) -> Finding {
+    let GatewayRow { name, driver, site, .. } = alike[0];
+    let subjects: Vec<String> = alike.iter().map(|it| it.name.to_string()).collect();
+    let (what, command) =
+        if *driver { ("Driver target", "driver") } else { ("Gateway", "gateway") };
+    let title = match &subjects[..] {
+        [only] => format!("{what} {only} has stopped reporting"),
+        all => format!("{what}s {} have stopped reporting", all.join(", ")),
+    };
+    let next = format!(
+        "check that `biplane {command}` runs and reaches the controllers; if it is gone for good, run \
+         `biplane gateway remove {name}`"
+    );
+    Finding {
+        site: site.clone(),
+        subjects,
+        ..Finding::new(Kind::Gateway, Severity::Warning, title, next)
+    }
+}

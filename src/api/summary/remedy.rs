@@ -1,0 +1,186 @@
+//! What an operator can do about the fault of a group.
+
+use biplane_kernel::controller::{AlarmStatus, GroupRow, ReadinessCheck};
+use biplane_kernel::ledger::Mode;
+use biplane_kernel::policy::DecisionKind;
+use biplane_kernel::switchover::Sleep;
+use biplane_model::{AskId, GroupName, PlaneName, Reason, ReasonKind, ServiceName};
+
+use super::fault::{Outage, fails};
+use super::is_same_finding;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Remedy {
+    ApproveFailover,
+    Answer(AskId),
+    Retry { switchover: String },
+    Resume { switchover: String },
+    Unblock,
+    AwaitFailover,
+    AwaitWaking,
+    Follow { switchover: String },
+    RepairEither,
+    Repair(PlaneName),
+    RepairPath,
+    AcceptLoss { from: PlaneName, to: PlaneName },
+    Switch { from: PlaneName },
+    Thaw,
+    Override { rule: String },
+    WaitOrSwitch,
+    ReadLogs(PlaneName),
+    Compare,
+    DecideOnFork { database: ServiceName },
+    PassCheck(Option<ReadinessCheck>),
+}
+
+impl Remedy {
+    /// Chooses the remedy for an unhealthy group that has no approval request and no switchover.
+    pub(super) fn of_outage(row: &GroupRow, outage: &Outage, held: Option<&AlarmStatus>) -> Self {
+        let held = held.map(|alarm| alarm.reasons.reason("text", &alarm.text));
+        let holds = held.as_ref().and_then(|it| it.field("why")).cloned();
+        let holds = holds.unwrap_or_else(|| row.because.clone().into());
+        let from = outage.plane.clone();
+        let other = row.health.keys().find(|it| **it != from);
+        let lacks_data = row.database.as_ref().is_some_and(|it| it.guarantee.is_none());
+        match DecisionKind::from_name(&row.decision) {
+            Some(DecisionKind::Switch) => Self::AwaitFailover,
+            Some(DecisionKind::Ask) => Self::Switch { from },
+            Some(DecisionKind::Stay) if outage.passes_checks() => Self::ReadLogs(from),
+            _ if row.health.values().any(|it| it.sleep == Some(Sleep::Waking)) => Self::AwaitWaking,
+            _ if row.health.values().all(|it| fails(it) && it.sleep.is_none()) => {
+                Self::RepairEither
+            }
+            _ if let Some(to) = other.filter(|_| lacks_data) => {
+                Self::AcceptLoss { from, to: to.clone() }
+            }
+            _ if held.is_some_and(|it| it.mentions(ReasonKind::GroupHeldByPolicy)) => {
+                Self::Switch { from }
+            }
+            _ if row.frozen.is_some() => Self::Thaw,
+            _ if let Some(rule) = holding_rule(&holds) => Self::Override { rule },
+            _ if row.mode == Mode::Observe => Self::Switch { from },
+            _ => Self::WaitOrSwitch,
+        }
+    }
+
+    /// Returns whether two remedies differ at most in the ids and names of their groups.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::PassCheck(Some(one)), Self::PassCheck(Some(other))) => {
+                is_same_finding(one, other)
+            }
+            (Self::Answer(_), Self::Answer(_))
+            | (Self::Retry { .. }, Self::Retry { .. })
+            | (Self::Resume { .. }, Self::Resume { .. })
+            | (Self::Follow { .. }, Self::Follow { .. }) => true,
+            _ => self == other,
+        }
+    }
+
+    /// Words the remedy for several groups, of which `first` serves as the example.
+    pub(super) fn for_many(&self, first: &GroupName) -> String {
+        match self {
+            Self::ApproveFailover => "`biplane pending` lists the requests; allow some with \
+                 `biplane approve GROUP...`, or all with `biplane approve --all`"
+                .to_owned(),
+            Self::Switch { from } => format!(
+                "`biplane switch {first}` moves one group, and `biplane evacuate {from}` every group on {from}"
+            ),
+            Self::Answer(_)
+            | Self::Retry { .. }
+            | Self::Resume { .. }
+            | Self::AcceptLoss { .. }
+            | Self::Thaw
+            | Self::Override { .. }
+            | Self::WaitOrSwitch => format!("{}; likewise for the others", self.for_one(first)),
+            _ => self.for_one(first),
+        }
+    }
+
+    pub(super) fn for_one(&self, name: &GroupName) -> String {
+        let by_hand = format!("`biplane switch {name}` moves it now");
+        let checks = format!("`biplane explain {name}` shows the failing checks");
+        match self {
+            Self::ApproveFailover => format!(
+                "`biplane approve {name}` allows the failover, `biplane deny {name}` refuses it"
+            ),
+            Self::Answer(id) => format!(
+                "read the request with `biplane pending`, then run `biplane approve {id}` or `biplane deny {id}`"
+            ),
+            Self::Retry { switchover } => {
+                format!("fix the cause, then run `biplane switchover retry {switchover}`")
+            }
+            Self::Resume { switchover } => format!(
+                "run `biplane switchover resume {switchover}` or `biplane switchover abort {switchover}`"
+            ),
+            Self::Unblock => {
+                format!("fix the cause; `biplane explain {name}` shows what the group waits for")
+            }
+            Self::AwaitFailover => {
+                "the failover is about to start; `biplane status --watch` follows it".to_owned()
+            }
+            Self::AwaitWaking => {
+                "wait until the standby is awake; `biplane status --watch` follows it".to_owned()
+            }
+            Self::Follow { switchover } => {
+                format!("`biplane explain {switchover}` shows how far it got")
+            }
+            Self::RepairEither => format!(
+                "a switch cannot help: repair one of the planes, starting with what both use; {checks}"
+            ),
+            Self::Repair(plane) => format!("repair {plane}; {checks}"),
+            Self::RepairPath => format!(
+                "check the firewall and the address on that path. If `biplane ready {name}` finds the other plane \
+                 ready, `biplane switch {name}` moves the users there"
+            ),
+            Self::AcceptLoss { from, to } => format!(
+                "repair {from}, or accept the loss of data: `biplane switch {name} --to {to} --forced --accept-loss any`"
+            ),
+            Self::Switch { .. } => by_hand,
+            Self::Thaw => format!("`biplane thaw {name}` ends the freeze, or {by_hand}"),
+            Self::Override { rule } => format!(
+                "wait until the rule allows it, or switch against it: `biplane switch {name} --override {rule}`"
+            ),
+            Self::WaitOrSwitch => format!(
+                "wait until this reason no longer applies, or switch manually: `biplane switch {name}`, with --forced \
+                 --to PLANE if the other plane is not known to be healthy"
+            ),
+            Self::ReadLogs(plane) => format!(
+                "read the logs on {plane}; `biplane switch {name} --dry-run` shows whether the group could move"
+            ),
+            Self::Compare => format!("`biplane compare {name}` shows whether a switch would help"),
+            Self::DecideOnFork { database } => format!(
+                "save the transactions that you need; `biplane database rejoin {database}` says where they are, and asks before it discards them"
+            ),
+            Self::PassCheck(Some(check)) if !check.next.is_empty() => {
+                format!("{}; `biplane ready {name}` shows every check", check.next)
+            }
+            Self::PassCheck(_) => format!("`biplane ready {name}` shows every check"),
+        }
+    }
+}
+
+/// Returns the safety rule that the reason for a held decision names first.
+fn holding_rule(because: &Reason) -> Option<String> {
+    let first_hold = because.field("reasons").and_then(|holds| holds.items().first());
+    first_hold.unwrap_or(because).field_of(ReasonKind::HoldRule, "rule")
+}
+
+#[cfg(test)]
+mod tests {
+    use biplane_kernel::policy::Hold;
+    use biplane_model::{RuleName, reasons};
+
+    use super::*;
+
+    #[test]
+    fn rule_is_found_in_the_reason_that_controllers_give() {
+        let rule = Hold::Rule(RuleName::new("small").unwrap(), "no room".into());
+        let frozen = Hold::Frozen("see rule `small`".into());
+        for (holds, expected) in [(vec![&rule, &frozen], Some("small")), (vec![&frozen], None)] {
+            let because = reasons::several(&holds);
+            assert_eq!(holding_rule(&because).as_deref(), expected);
+            assert_eq!(holding_rule(&because.legacy().into()).as_deref(), expected);
+        }
+    }
+}

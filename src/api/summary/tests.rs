@@ -1,0 +1,146 @@
+//! Tests of the summary in states that are slow or hard to reach with real processes.
+
+use biplane_kernel::controller::{Counts, GoalsShown};
+use serde_json::{Value, json};
+
+use super::*;
+
+fn row(name: &str, east: &str, west: &str) -> Value {
+    let health = |verdict| json!({ "verdict": verdict, "services": 1, "up": 0, "votes": 0 });
+    json!({
+        "name": name, "plane": "east", "epoch": "1.1", "share": 0, "mode": "auto", "exclusive": false,
+        "unhealthy": east != "up", "decision": if east == "up" { "stay" } else { "hold" }, "because": "a reason",
+        "drill_overdue": false, "health": { "east": health(east), "west": health(west) },
+    })
+}
+
+fn with(mut row: Value, field: &str, value: impl Into<Value>) -> Value {
+    row[field] = value.into();
+    row
+}
+
+fn overview(rows: &[Value]) -> Overview {
+    let unhealthy = rows.iter().filter(|it| it["unhealthy"] == true).count();
+    let counts =
+        Counts { groups: rows.len(), matching: rows.len(), unhealthy, ..Counts::default() };
+    serde_json::from_value(json!({
+        "cluster": "prod", "node": "a", "quorum": true, "config_version": 1, "goals": GoalsShown::default(),
+        "planes": [{ "name": "east", "site": "paris" }, { "name": "west", "site": "rome" }],
+        "warnings": [], "members": [], "gateways": [], "asks": [], "alarms": [], "switchovers": [], "events": [],
+        "counts": counts, "groups": rows,
+    }))
+    .unwrap()
+}
+
+fn alarm(kind: AlarmKind, subject: &str, text: &str) -> AlarmStatus {
+    let group = (kind != AlarmKind::SiteLost).then_some(subject);
+    let id = format!("a9-{}", kind as u8);
+    let alarm = json!({ "id": id, "kind": kind, "subject": subject, "group": group, "text": text, "at": 1 });
+    serde_json::from_value(alarm).unwrap()
+}
+
+fn summary(overview: &Overview, alarms: &[AlarmStatus]) -> Summary {
+    Summary::of(&Facts::new(overview, alarms.to_vec(), Scope::Cluster))
+}
+
+fn next(row: Value, alarms: &[AlarmStatus]) -> String {
+    summary(&overview(&[row]), alarms).problems.remove(0).next
+}
+
+fn titles(summary: &Summary) -> Vec<&str> {
+    summary.problems.iter().map(|it| it.title.as_str()).collect()
+}
+
+#[test]
+fn next_step_names_the_command_an_operator_can_run() {
+    let down = || row("shop", "down", "up");
+    let by_hand = "`biplane switch shop` moves it now";
+    let held = alarm(AlarmKind::Held, "shop", &format!("shop is not moved: dwell; {by_hand}"));
+    assert_eq!(next(down(), &[held]), by_hand);
+    assert_eq!(next(with(down(), "decision", "ask"), &[]), by_hand, "the request was denied");
+    assert_eq!(next(with(down(), "mode", "observe"), &[]), by_hand);
+    assert!(next(with(down(), "frozen", ""), &[]).starts_with("`biplane thaw shop`"));
+    assert!(next(down(), &[]).starts_with("wait until this reason no longer applies"));
+    assert!(next(row("shop", "down", "degraded"), &[]).contains("repair one of the planes"));
+}
+
+#[test]
+fn retry_is_suggested_only_for_a_stuck_switchover() {
+    let moving = || with(row("shop", "up", "up"), "switchover", "s9-0");
+    let stuck = [alarm(AlarmKind::Stuck, "shop", "s9-0 is stuck: not verified in time")];
+    assert!(next(moving(), &stuck).contains("switchover retry s9-0"));
+    assert!(!next(row("shop", "up", "up"), &stuck).contains("retry"), "it has ended");
+    let fencing = [alarm(AlarmKind::Stuck, "shop", "an agent has not stopped yet")];
+    assert!(!next(moving(), &fencing).contains("retry"));
+}
+
+#[test]
+fn sleeping_standby_and_waiting_shift_are_no_problem() {
+    let mut sleeps = row("shop", "up", "down");
+    sleeps["health"]["west"]["sleep"] = "asleep".into();
+    let waits = with(row("pay", "up", "up"), "decision", "hold");
+    let found = summary(&overview(&[sleeps, waits]), &[]);
+    assert_eq!((found.severity, &*found.headline), (Severity::Ok, "All 2 groups are healthy"));
+}
+
+#[test]
+fn lost_site_explains_only_the_faults_of_its_own_plane() {
+    let rows = [row("shop", "down", "up"), row("pay", "up", "down")];
+    let alarms = [alarm(AlarmKind::SiteLost, "paris", ""), alarm(AlarmKind::Held, "shop", "")];
+    let found = summary(&overview(&rows), &alarms);
+    assert_eq!(titles(&found), ["Site paris is unreachable", "pay has no healthy standby"]);
+    assert_eq!(found.headline, "Site paris is unreachable: shop is down on east");
+    assert_eq!(found.problems[0].alarms, alarms.map(|it| it.id));
+}
+
+#[test]
+fn groups_that_need_different_commands_are_not_joined() {
+    let [one, two, three] = ["a", "b", "c"].map(|name| row(name, "down", "up"));
+    let found = summary(&overview(&[one, with(two, "frozen", ""), three]), &[]);
+    assert_eq!(titles(&found), ["2 groups are down on east", "b is down on east"]);
+}
+
+#[test]
+fn full_page_of_troubled_groups_is_a_lower_bound() {
+    let mut page = overview(&[row("a", "down", "up"), row("b", "down", "up")]);
+    page.counts = Counts { groups: 900, matching: 900, unhealthy: 700, ..page.counts };
+    let found = summary(&page, &[]);
+    assert_eq!(found.headline, "2 or more groups are down on east");
+    assert!(found.users.starts_with("700 of 900 groups may be without service."), "{found:?}");
+}
+
+#[test]
+fn no_open_alarm_leaves_the_headline_healthy() {
+    let healthy = overview(&[row("shop", "up", "up")]);
+    for kind in AlarmKind::ALL {
+        let found = summary(&healthy, &[alarm(kind, "shop", "")]);
+        assert!(found.severity <= Severity::Warning, "{found:?}");
+        assert_eq!(found.problems[0].alarms.len(), 1, "{found:?}");
+    }
+    let all = summary(&healthy, &AlarmKind::ALL.map(|kind| alarm(kind, "shop", "")));
+    assert!(all.problems.len() == PROBLEMS_SHOWN && all.more_problems > 0);
+}
+
+#[test]
+fn users_are_described_only_on_evidence() {
+    let rates = json!({ "per_minute": 600, "failed_per_minute": 150, "saved_per_minute": 1 });
+    let mut page = overview(&[with(row("shop", "up", "up"), "users", rates)]);
+    assert!(summary(&page, &[]).users.ends_with("what users get is unknown."));
+    page.users.insert(page.groups[0].plane.clone(), page.groups[0].users.unwrap());
+    let found = summary(&page, &[]);
+    assert_eq!(found.headline, "Requests of shop are failing");
+    assert!(found.users.ends_with("10 requests/s, 25 % failing, under 1 % saved by retries."));
+    page.quorum = false;
+    let found = summary(&page, &[]);
+    assert_eq!(titles(&found), ["No quorum: nothing can be switched"]);
+    assert!(found.users.starts_with("What users get is unknown"));
+}
+
+#[test]
+fn summary_of_one_group_leaves_out_the_others() {
+    let page = overview(&[row("shop", "up", "up"), row("shop-2", "down", "up")]);
+    let alarms = vec![alarm(AlarmKind::Held, "shop-2", "")];
+    let found = Summary::of(&Facts::new(&page, alarms, Scope::Group(&page.groups[0].name)));
+    assert_eq!((found.severity, &*found.headline), (Severity::Ok, "shop is healthy"));
+    assert!(!found.users.contains("without service"), "{found:?}");
+}

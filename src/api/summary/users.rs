@@ -1,0 +1,98 @@
+//! Says what users get. A route and a passing check prove nothing about that: only gateways count
+//! requests.
+
+use biplane_kernel::controller::{GroupRow, UserRates};
+
+use super::{Facts, Scope, counted};
+
+/// The failures in a minute below which a high share may be chance.
+const FEW_FAILURES: u64 = 30;
+
+/// Returns whether more than a few requests, and a twentieth of all, fail. That is known sooner
+/// than an outage.
+pub(super) fn are_failing(rates: &UserRates) -> bool {
+    rates.failed_per_minute >= FEW_FAILURES.max(rates.per_minute / 20)
+}
+
+/// Returns `30 requests/s, 2 % failing`.
+pub(super) fn rate_words(rates: &UserRates) -> String {
+    let UserRates { per_minute: all, failed_per_minute: failed, saved_per_minute: saved } = *rates;
+    let share = |part: u64| match part.saturating_mul(100) / all.max(1) {
+        _ if part == 0 => "none".to_owned(),
+        0 => "under 1 %".to_owned(),
+        percent => format!("{} %", percent.min(100)),
+    };
+    let rate = match all {
+        1 => "1 request/min".to_owned(),
+        0 | 2..120 => format!("{all} requests/min"),
+        _ => format!("{} requests/s", all.saturating_add(30) / 60),
+    };
+    let retries = (saved > 0).then(|| format!(", {} saved by retries", share(saved)));
+    format!("{rate}, {} failing{}", share(failed), retries.unwrap_or_default())
+}
+
+pub(super) fn describe(facts: &Facts<'_>) -> String {
+    let overview = facts.overview;
+    if !overview.quorum {
+        return "What users get is unknown. DNS and gateways keep the last routes.".to_owned();
+    }
+    let cut_off = facts.unhealthy().filter(|row| !row.unhealthy).count();
+    let mut sentences = Vec::new();
+    match (facts.scope, &facts.groups[..]) {
+        (Scope::Group(_), [only]) => {
+            let is_hit = only.row.unhealthy || cut_off > 0;
+            sentences.extend(is_hit.then(|| "Users may be without service.".to_owned()));
+            sentences.push(route(only.row));
+            sentences.push(requests(only.row.users.iter()));
+        }
+        _ => {
+            sentences.extend(match (overview.counts.unhealthy + cut_off, overview.counts.groups) {
+                (0, _) => None,
+                (_, 1) => Some("Users may be without service.".to_owned()),
+                (hit, all) => Some(format!("{hit} of {all} groups may be without service.")),
+            });
+            sentences.extend(routes(facts));
+            sentences.push(requests(overview.users.values()));
+        }
+    }
+    let is_counted = overview.users.values().any(|it| it.per_minute > 0);
+    if is_counted && overview.gateways.iter().any(|it| it.silent && !it.driver) {
+        sentences.push("What users get at a silent gateway is unknown.".to_owned());
+    }
+    sentences.join(" ")
+}
+
+fn route(GroupRow { plane, share, health, .. }: &GroupRow) -> String {
+    match health.keys().find(|other| *other != plane).filter(|_| *share > 0) {
+        Some(other) => format!("{share} % are sent to {other}, and the others to {plane}."),
+        None => format!("All users are sent to {plane}."),
+    }
+}
+
+fn routes(facts: &Facts<'_>) -> Option<String> {
+    if let [only] = &facts.groups[..] {
+        return Some(route(only.row));
+    }
+    let planes = facts.overview.planes.iter().map(|it| &it.name);
+    let mut used = planes.zip(&facts.routed).filter(|(_, groups)| **groups > 0);
+    let (plane, groups) = used.next()?;
+    Some(match used.next() {
+        None => format!("All users are sent to {plane}."),
+        Some((other, more)) => format!(
+            "Users of {} are sent to {plane}, and those of {more} to {other}.",
+            counted(*groups, "group")
+        ),
+    })
+}
+
+fn requests<'a>(rates: impl Iterator<Item = &'a UserRates>) -> String {
+    let sum = rates.fold(UserRates::default(), |sum, it| UserRates {
+        per_minute: sum.per_minute.saturating_add(it.per_minute),
+        failed_per_minute: sum.failed_per_minute.saturating_add(it.failed_per_minute),
+        saved_per_minute: sum.saved_per_minute.saturating_add(it.saved_per_minute),
+    });
+    if sum.per_minute == 0 {
+        return "No gateway counts requests, so what users get is unknown.".to_owned();
+    }
+    format!("Gateways count {}.", rate_words(&sum))
+}
