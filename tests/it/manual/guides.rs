@@ -111,7 +111,7 @@ const OUTAGE: &[Step] = &[
     Run("freeze --all"),
     Do("rm east/healthz"),
     Replace("release 7", "database upgrade"),
-    Await("CONDITION"),
+    Await("conditions not met"),
     Page("alerting"),
     Await("$ biplane alarms"),
     Replace("ack a203-0", "ack $(biplane alarms | awk '$2 == \"ask\" { print $1 }')"),
