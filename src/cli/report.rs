@@ -119,8 +119,7 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
     }
     let goals = goals.unwrap_or_else(|| configured(&reach));
     let record = block_on(find(&reach, &which))?;
-    // The report begins with current problems: those of all groups for `last`, otherwise those of
-    // the record's group.
+    // For `last`, JSON has the current problems of all groups.
     let last = which == "last";
     let only = record.as_ref().ok().map(Record::group).filter(|_| !last);
     let now = Trouble::now(&reach, only)?;
@@ -146,6 +145,9 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
     // The group may have been removed since, so an error is ignored.
     let group = block_on(reach.show::<GroupStatus>(&format!("/v1/groups/{}", incident.group)))?;
     incident.summary.extend(group.ok().as_ref().and_then(data::exposure));
+    if format != Format::Json {
+        incident.leave_out_other_groups();
+    }
     match format {
         Format::Text => print(&(Trouble::of_cluster(&reach)? + &write::text(&incident))),
         Format::Md => crate::print_unwrapped(&write::markdown(&incident)),

@@ -96,7 +96,8 @@ impl Summary {
         if let GreenOutage { outage_ms: Some(ms), orders_lost } = self.checks_green {
             let _ = writeln!(
                 text,
-                "  users failed behind green checks: {orders_lost} orders failed in {ms} ms"
+                "  users failed behind green checks: {} failed in {ms} ms",
+                counted(orders_lost, "order")
             );
         }
         let _ = writeln!(text, "  requests through the gateway: {sent} sent, {failed} failed");
@@ -109,17 +110,23 @@ fn outage(text: &mut String, what: &str, timing: &Timing) {
     let format_ms = |ms: Option<u64>| ms.map_or_else(|| "?".to_owned(), |ms| format!("{ms} ms"));
     let Timing { outage_ms, requests_lost, stages } = timing;
     let Stages { detection_ms, decision_ms, routing_ms, verification_ms } = stages;
+    // Only the sum is shown. The API does not answer during an election, so the client may see
+    // a stage later than the DNS answers that follow from it.
+    let verified = [*detection_ms, *decision_ms, *routing_ms, *verification_ms].into_iter().sum();
     let _ = writeln!(
         text,
-        "  {what}: {requests_lost} requests failed; gateway unavailable for {}, all DNS servers updated after {}\n    \
-         detection {}, decision {}, routing {}, verification {}",
+        "  {what}: {} failed in {}\n    \
+         all DNS servers updated after {}, reported as done after {}",
+        counted(*requests_lost, "request"),
         format_ms(outage_ms.gateway),
         format_ms(outage_ms.dns),
-        format_ms(*detection_ms),
-        format_ms(*decision_ms),
-        format_ms(*routing_ms),
-        format_ms(*verification_ms),
+        format_ms(verified),
     );
+}
+
+/// Returns `1 request` or `2 requests`.
+fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]
@@ -147,5 +154,19 @@ mod tests {
         assert!(!succeeded(&[]));
         let step = |ok| Step { name: "steady", ok, ms: 7, missing: None };
         assert!(!succeeded(&[step(true), step(false)]));
+    }
+
+    #[test]
+    fn outage_counts_in_the_singular_and_shows_no_detection_after_the_dns_change() {
+        let [detection_ms, decision_ms, routing_ms, verification_ms] = [1922, 0, 0, 8].map(Some);
+        let timing = Timing {
+            outage_ms: Outage { gateway: Some(20), dns: Some(1726) },
+            requests_lost: 1,
+            stages: Stages { detection_ms, decision_ms, routing_ms, verification_ms },
+        };
+        let mut text = String::new();
+        outage(&mut text, "east failed", &timing);
+        assert!(text.contains("1 request failed in 20 ms"), "{text}");
+        assert!(text.ends_with("after 1726 ms, reported as done after 1930 ms\n"), "{text}");
     }
 }

@@ -538,19 +538,21 @@ fn whole(report: &DrillReport) -> String {
     text
 }
 
+/// Formats a time briefly enough for a list of drills to fit 80 columns.
+fn minute(at: biplane_model::WallTime) -> String {
+    at.to_string().chars().take("YYYY-MM-DDThh:mm".len()).collect()
+}
+
 fn table(drills: &[Drill]) -> String {
-    let mut table =
-        Table::new(&["DRILL", "KIND", "GROUP", "BEGAN", "BY", "TOOK", "GOAL", "VERDICT", "WHY"]);
+    let mut table = Table::new(&["DRILL", "KIND", "GROUP", "BEGAN (UTC)", "TOOK", "RESULT", "WHY"]);
     for drill in drills {
         let word = drill.result();
         table.row([
             drill.id.to_string(),
             drill.kind.to_string(),
             drill.group.to_string(),
-            drill.began.wall.to_string(),
-            drill.by.clone(),
+            minute(drill.began.wall),
             drill.took_ms.map(millis).unwrap_or_default(),
-            drill.goal_ms.map(millis).unwrap_or_default(),
             word.to_owned(),
             drill.why.to_string(),
         ]);
@@ -592,5 +594,11 @@ mod tests {
     fn unknown_drill_kind_error_lists_the_valid_kinds() {
         assert_eq!(kind("outage"), Ok(DrillKind::Outage));
         assert!(kind("x").unwrap_err().contains("dry-run"));
+    }
+
+    #[test]
+    fn list_fits_80_columns() {
+        let text = table(&[drill("interrupted")]);
+        assert!(text.lines().all(|line| line.len() <= 80), "{text}");
     }
 }

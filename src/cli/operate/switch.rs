@@ -385,7 +385,9 @@ fn stale_route_warnings(record: &SwitchoverRecord) -> Vec<String> {
     let done = record.state == State::Done;
     let late = converging.iter().zip(record.reasons.list("converging", converging));
     let late = late.filter(|_| done).map(|(who, reason)| {
-        let (what, alarm) = if reason.is_kind(ReasonKind::Member) {
+        let controller = reason.field_of(ReasonKind::Member, "name");
+        let who = controller.as_ref().map_or_else(|| who.clone(), |name| format!("controller {name}"));
+        let (what, alarm) = if controller.is_some() {
             ("its DNS server may still send users to", "dns-behind")
         } else {
             ("its users may still be on", "gateway-behind or gateway-lost")
@@ -432,7 +434,7 @@ pub(crate) fn news(record: &SwitchoverRecord, printed_steps: &mut usize) -> Stri
     let started = record.steps.first().map(|step| step.at).unwrap_or_default();
     for step in record.steps.iter().skip(*printed_steps) {
         let after = render::duration(step.at.since(started));
-        text.push_str(&format!("  {:<12} +{after}\n", render::printable(&step.step)));
+        text.push_str(&format!("  {:<12} +{after}\n", render::printable(step.word())));
     }
     *printed_steps = record.steps.len();
     text
@@ -463,12 +465,15 @@ pub(super) fn check_done(record: &SwitchoverRecord) -> Result<(), Failure> {
     let SwitchoverRecord { id, state, outcome, group, to, .. } = record;
     let outcome = render::printable(outcome);
     if *state != State::Done {
-        let what = format!("switchover {id} ended {state}: {outcome}");
+        let what = format!("switchover {id} {}: {outcome}", record.result());
         return Err(Failure::failed(what, advice_after_failure(record)));
     }
     if record.impact.verification.as_ref().is_some_and(|it| it.is_broken()) {
         let next = format!("the route stays on {to}; `biplane ready {group}` says what to repair");
-        return Err(Failure::failed(format!("switchover {id}: {outcome}"), next));
+        return Err(Failure::failed(
+            format!("switchover {id} {}: {outcome}", record.result()),
+            next,
+        ));
     }
     Ok(())
 }
@@ -586,5 +591,31 @@ mod tests {
             assert_eq!(advice_after_failure(&of_older), advice);
         }
         assert!(!advice_after_failure(&record("undone", 1)).contains("--forced"));
+    }
+
+    #[test]
+    fn endings_that_call_for_the_same_action_have_one_word() {
+        use VerificationResult::{Broken, Unverified, Verified};
+
+        for (state, result, step, word) in [
+            ("done", Unverified, "unverified", "not verified"),
+            ("done", Verified, "accepted", "not verified"),
+            ("done", Broken, "broken", "needs attention"),
+            ("stuck", Unverified, "stuck", "needs attention"),
+            ("undone", Broken, "undone", "cancelled"),
+            ("overtaken", Unverified, "overtaken", "cancelled"),
+        ] {
+            let mut record = record(state, 1);
+            record.steps[0].step = step.into();
+            record.impact.verification.get_or_insert_default().result = result;
+            assert_eq!([record.result(), record.steps[0].word()], [word; 2]);
+        }
+        assert_eq!(record("done", 3).result(), "done");
+    }
+
+    #[test]
+    fn late_controller_is_called_a_controller() {
+        let late = SwitchoverRecord { converging: vec!["member a".into()], ..record("done", 3) };
+        assert!(stale_route_warnings(&late)[0].starts_with("controller a does not use west yet"));
     }
 }

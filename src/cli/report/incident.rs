@@ -100,6 +100,16 @@ impl Incident {
         incident
     }
 
+    /// Replaces the current problems of other groups, which would precede the report, with one
+    /// sentence at its end.
+    pub(super) fn leave_out_other_groups(&mut self) {
+        let all = self.now.len();
+        self.now.retain(|it| it.group.as_str() == self.group);
+        if self.now.len() < all {
+            self.summary.push("Other groups have problems now: see `biplane status`.".to_owned());
+        }
+    }
+
     /// Returns the milliseconds from the fault to the named stage.
     pub(super) fn took(&self, stage: &str) -> Option<u64> {
         self.stages.iter().find(|known| known.stage == stage).map(|known| known.after_ms)

@@ -53,12 +53,23 @@ pub(super) fn text(incident: &Incident) -> String {
     text
 }
 
-/// Escapes a text for Markdown.
+/// Escapes a text for Markdown. Commands and names in backticks stay code.
 pub(super) fn escape_markdown(words: &str) -> String {
-    let special = |c: char| "\\`*_{}[]<>()#+!|~".contains(c);
+    let words = printable(words);
     let mut text = String::new();
-    for c in printable(words).chars() {
-        if special(c) {
+    let mut rest = words.chars();
+    while let Some(c) = rest.next() {
+        // Code must not end a table's cell, or be markup where a renderer pairs backticks otherwise.
+        if c == '`'
+            && let Some((code, after)) = rest.as_str().split_once('`')
+            && !code.is_empty()
+            && !code.contains(['|', '<', '(', '\\'])
+        {
+            text.extend(["`", code, "`"]);
+            rest = after.chars();
+            continue;
+        }
+        if "\\`*_{}[]<>#+!|~".contains(c) {
             text.push('\\');
         }
         text.push(c);
@@ -318,5 +329,24 @@ mod tests {
         let page = html(&incident, "");
         assert!(!page.contains("<script") && page.contains("&lt;script"));
         assert!(markdown(&incident).contains("\\*now\\*") && !markdown(&incident).contains(" | x"));
+    }
+
+    #[test]
+    fn markdown_keeps_code_and_parentheses_but_makes_no_link_or_cell() {
+        let plain = "see `biplane ready shop` (and `max_lag`)";
+        assert_eq!(escape_markdown(plain), plain);
+        assert_eq!(escape_markdown("[a](b) `c|d`"), r"\[a\](b) \`c\|d\`");
+    }
+
+    #[test]
+    fn problems_of_other_groups_are_one_sentence_after_the_summary() {
+        let of = |group| serde_json::json!({ "group": group, "what": "", "why": "", "next": "" });
+        let now = ["mail", "shop"].map(|group| serde_json::from_value(of(group)).unwrap()).into();
+        let mut incident =
+            Incident { now, ..Incident::of(&record(4, &serde_json::json!({})), &GOALS) };
+        incident.leave_out_other_groups();
+        let output = text(&incident);
+        assert!(!output.contains("mail") && output.contains("Other groups"), "{output}");
+        assert_eq!(incident.now.len(), 1);
     }
 }

@@ -86,7 +86,7 @@ fn parts(drill: &Drill, there: &SwitchoverRecord) -> Vec<(String, Duration)> {
     let mut parts = Vec::new();
     for step in there.steps.iter().filter(|step| end.is_none_or(|end| step.at <= end)) {
         if step.at > from {
-            parts.push((format!("until {}", step.step), step.at.since(from)));
+            parts.push((format!("until {}", step.word()), step.at.since(from)));
             from = step.at;
         }
     }
@@ -148,7 +148,7 @@ fn timeline(report: &DrillReport) -> String {
                 duration(step.at.since(began)),
                 step.wall,
                 text(&record.id),
-                text(&step.step),
+                text(step.word()),
             );
         }
     }

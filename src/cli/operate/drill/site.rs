@@ -304,14 +304,13 @@ pub(super) fn page(drill: &SiteDrill) -> String {
 }
 
 pub(super) fn table(drills: &[SiteDrill]) -> String {
-    let mut table = Table::new(&["DRILL", "KIND", "PLANE", "BEGAN", "BY", "VERDICT", "WHY"]);
+    let mut table = Table::new(&["DRILL", "KIND", "PLANE", "BEGAN (UTC)", "RESULT", "WHY"]);
     for it in drills {
         table.row([
             it.id.to_string(),
             it.kind.to_string(),
             it.plane.to_string(),
-            it.began.wall.to_string(),
-            it.by.clone(),
+            super::minute(it.began.wall),
             it.result().to_owned(),
             it.why.to_string(),
         ]);
