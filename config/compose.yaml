@@ -63,14 +63,14 @@ services:
         mv new trial
   a:
     <<: *process
-    command: [controller, trial/a/node.toml]
+    command: [controller, trial/a/controller.toml]
     ports: ["127.0.0.1:7400:7400"]
   b:
     <<: *process
-    command: [controller, trial/b/node.toml]
+    command: [controller, trial/b/controller.toml]
   c:
     <<: *process
-    command: [controller, trial/c/node.toml]
+    command: [controller, trial/c/controller.toml]
   gateway:
     <<: *process
     command: [gateway, trial/gateway.toml]

@@ -1,6 +1,6 @@
 #!/bin/sh
 # A fencing device: stops a virtual machine by its hypervisor's API, here that of Proxmox VE, and ends well only when the API, asked
-# afterwards, says that it is stopped. In node.toml of every member:
+# afterwards, says that it is stopped. In controller.toml of every controller:
 #
 #   [devices.hypervisor]
 #   program = ["/usr/local/sbin/fence-hypervisor.sh", "/etc/biplane/machines", "/etc/biplane/hypervisor.curl"]

@@ -1,6 +1,6 @@
 #!/bin/sh
 # A fencing device: switches a host off by its management controller (IPMI), and ends well only when that controller, asked
-# afterwards, says that the power is off. In node.toml of every member:
+# afterwards, says that the power is off. In controller.toml of every controller:
 #
 #   [devices.ipmi]
 #   program = ["/usr/local/sbin/fence-ipmi.sh", "/etc/biplane/ipmi-hosts"]

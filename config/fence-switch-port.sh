@@ -1,6 +1,6 @@
 #!/bin/sh
 # A fencing device: closes the port of a switch by RESTCONF (RFC 8040, ietf-interfaces), and ends well only when the switch, asked
-# afterwards, says that it is disabled and down. In node.toml of every member:
+# afterwards, says that it is disabled and down. In controller.toml of every controller:
 #
 #   [devices.port]
 #   program = ["/usr/local/sbin/fence-switch-port.sh", "/etc/biplane/ports", "/etc/biplane/switch.curl"]

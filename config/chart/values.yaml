@@ -18,7 +18,7 @@ examplePlanes: false
 # The processes of this site, each under its name. Each takes the keys of `defaults`, and those shown here.
 controllers: {}
 #  a:                       # its name under [controllers] of the cluster file
-#    settings: |            # more lines for node.toml
+#    settings: |            # more lines for controller.toml
 #      [notify.pager]
 #      secret = "/etc/biplane/mounts/pager/key"
 #    tlsSecret: ""          # with tls.crt and tls.key; default: biplane-NAME-tls

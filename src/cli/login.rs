@@ -52,7 +52,7 @@ async fn device_flow(client: &ApiClient) -> Result<(String, Whoami), Failure> {
             return Err(Failure::failed(why, "use a token until all controllers are upgraded"));
         }
         Err(error) if error.status() == Some(404) => {
-            let why = "at least one controller has no [oidc] in its node.toml";
+            let why = "at least one controller has no [oidc] in its controller.toml";
             let next = "add it to every controller, or use a token; if another controller was \
                         asked first, its log says why it failed";
             return Err(Failure::failed(why, next));

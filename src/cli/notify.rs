@@ -21,10 +21,9 @@ use crate::exit::{Exit, Failure};
 use crate::output::render::printable;
 use crate::serve::node::read_cluster;
 use crate::setup::config::text_of;
+use crate::setup::controller_file;
 use crate::{Context, block_on, eprint_line, print, print_json};
 
-/// The configuration file of a controller that runs from the systemd unit.
-const INSTALLED: &str = "/etc/biplane/node.toml";
 /// Longest wait of `config apply` for the controllers' checks of the receivers.
 const LONGEST_CHECK: Duration = Duration::from_secs(3);
 /// Time between two requests for those checks.
@@ -44,7 +43,7 @@ pub struct TestArgs {
     #[arg(value_name = "NAME", value_parser = named)]
     name: NotifyName,
     /// Send from this host instead, with the secrets and the cluster file that this controller's file names
-    #[arg(long, value_name = "node.toml")]
+    #[arg(long = "controller", alias = "node", value_name = "controller.toml")]
     node: Option<PathBuf>,
 }
 
@@ -129,15 +128,17 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
         Ok(dir) => block_on(ask_all(&Reach::in_directory(&dir)?, name))?,
         Err(failure) => Err(Untested::NoAccess(failure)),
     };
+    let installed = controller_file::installed();
     let Tested { format, chat, controllers } = match asked {
         Ok(tested) => tested,
         // Scripts run this command on a controller's host, which usually has no client directory.
-        Err(Untested::NoAccess(failure)) if Path::new(INSTALLED).exists() => {
+        Err(Untested::NoAccess(failure)) if installed.exists() => {
             eprint_line(&format!(
-                "note: testing only from this host, with {INSTALLED}: {}",
+                "note: testing only from this host, with {}: {}",
+                installed.display(),
                 failure.what
             ));
-            return test_here(name, Path::new(INSTALLED), context);
+            return test_here(name, &installed, context);
         }
         Err(Untested::NoAccess(failure) | Untested::Failed(failure)) => return Err(failure),
     };
@@ -152,9 +153,8 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
         let outcome = match fault {
             Some(why) => printable(why),
             None if *tested => accepted(name, format),
-            None => {
-                "not tested, because a witness has no API: run this there with --node".to_owned()
-            }
+            None => "not tested, because a witness has no API: run this there with --controller"
+                .to_owned(),
         };
         print(&format!("{controller}: {outcome}\n"));
     }
@@ -172,7 +172,7 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
 fn advice(name: &NotifyName) -> String {
     format!(
         "check that the controller can reach the receiver, and correct [notify.{name}]: the URL and the format are in \
-         the cluster file; the token, secret, `ca`, program and proxy are in node.toml. Then test again, without a restart"
+         the cluster file; the token, secret, `ca`, program and proxy are in controller.toml. Then test again, without a restart"
     )
 }
 
@@ -224,6 +224,7 @@ async fn ask(
 }
 
 fn test_here(name: &NotifyName, node: &Path, context: &Context) -> Result<Exit, Failure> {
+    let node = &controller_file::find(node);
     let settings = parse_node(node, &reach::read(node)?)?;
     let (cluster, _) = read_cluster(&settings.cluster)?;
     let notify = receiver(&cluster, name, &settings.cluster.display().to_string())?;

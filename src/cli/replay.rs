@@ -66,14 +66,14 @@ pub(super) fn run(args: &ReplayArgs, context: &Context) -> Result<Exit, Failure>
 fn unreadable(dir: &Path, error: &io::Error) -> Failure {
     Failure::failed(
         format!("{}: {error}", dir.display()),
-        "name a controller's data directory (`data_dir` in node.toml), as a user who may read it",
+        "name a controller's data directory (`data_dir` in controller.toml), as a user who may read it",
     )
 }
 
 fn no_journal(dir: &Path) -> Failure {
     Failure::failed(
         format!("there is no journal in {}", dir.display()),
-        "name a controller's data directory; it has no journal if `journal_mib` in node.toml is 0",
+        "name a controller's data directory; it has no journal if `journal_mib` in controller.toml is 0",
     )
 }
 
@@ -91,7 +91,7 @@ fn event_line(replayed: &ReplayedEvent<'_>) -> String {
     let ReplayedEvent { member, at, input, event } = replayed;
     let group = event.group.as_ref().map_or_else(String::new, |group| format!("{group}: "));
     let text = printable(&event.text);
-    format!("{at}  member {member}  input {input:<8}  {:<10}  {group}{text}\n", event.kind)
+    format!("{at}  controller {member}  input {input:<8}  {:<10}  {group}{text}\n", event.kind)
 }
 
 fn event_json(replayed: &ReplayedEvent<'_>) -> Value {

@@ -18,7 +18,7 @@ pub(crate) const DRILL_REQUIREMENT: RenamedKey = renamed("drill_requirement", "l
 pub(crate) const PREFERRED_PLANE: RenamedKey = renamed("preferred_plane", "home");
 pub(crate) const PUBLIC_ENDPOINT: RenamedKey = renamed("public_endpoint", "front_door");
 
-// Keys of `node.toml`.
+// Keys of `controller.toml`.
 pub const CONTROLLER: RenamedKey = renamed("controller", "member");
 pub const PEER_LISTEN: RenamedKey = renamed("peer_listen", "member_listen");
 

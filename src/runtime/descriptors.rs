@@ -41,7 +41,7 @@ mod tests {
         if std::env::var_os(CHILD).is_some() {
             let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
             setrlimit(Resource::Nofile, Rlimit { current: Some(64), maximum }).unwrap();
-            raise_limit("this node", DESCRIPTORS);
+            raise_limit("this controller", DESCRIPTORS);
             let most = maximum.map_or(DESCRIPTORS, |maximum| maximum.min(DESCRIPTORS));
             assert_eq!(getrlimit(Resource::Nofile).current, Some(most));
             return;

@@ -96,30 +96,30 @@ use crate::service;
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
     /// The controller is not in the cluster file.
-    #[error("the cluster file has no controller `{0}`: check `controller` in node.toml")]
+    #[error("the cluster file has no controller `{0}`: check `controller` in controller.toml")]
     NoMember(MemberName),
-    /// `node.toml` configures a server, but the cluster file makes this member a witness.
+    /// `controller.toml` configures a server, but the cluster file makes this member a witness.
     #[error(
-        "node.toml has `{key}`, and member `{member}` is a witness, which serves neither DNS nor the API: remove it"
+        "controller.toml has `{key}`, and controller `{member}` is a witness, which serves neither DNS nor the API: remove it"
     )]
     Witness {
         member: MemberName,
-        /// The offending key of `node.toml`.
+        /// The offending key of `controller.toml`.
         key: &'static str,
     },
     /// A certificate, key or token file cannot be used.
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// A password or a header for a receiver of alarms cannot be used.
-    #[error("[notify.{name}] in node.toml: {error}")]
+    #[error("[notify.{name}] in controller.toml: {error}")]
     Receiver { name: NotifyName, error: HeaderError },
     /// The token or the authority of a receiver of alarms cannot be used.
     #[error(
-        "{why}: put what the receiver has issued into that file, or correct `{key}` in [notify.{name}] of node.toml"
+        "{why}: put what the receiver has issued into that file, or correct `{key}` in [notify.{name}] of controller.toml"
     )]
     ReceiverFile { name: NotifyName, key: &'static str, why: String },
     /// The proxy's password cannot be used.
-    #[error("`basic_auth` in [proxy] of node.toml: {0}")]
+    #[error("`basic_auth` in [proxy] of controller.toml: {0}")]
     Proxy(HeaderError),
     /// The console's certificate cannot be used.
     #[error("{0}")]
@@ -132,7 +132,7 @@ pub enum NodeError {
     Store(#[from] StoreError),
     /// The disk was full and has space again, which needs a restart.
     #[error(
-        "the disk was full and has free space again: this process exits, so that its supervisor restarts it. Without a supervisor, start the node again"
+        "the disk was full and has free space again: this process exits, so that its supervisor restarts it. Without a supervisor, start the controller again"
     )]
     RoomAgain,
     /// The controller has been removed from the cluster.
@@ -213,7 +213,7 @@ async fn run_until_stopped(
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> Result<(), NodeError> {
-    descriptors::raise_limit("this node", DESCRIPTORS);
+    descriptors::raise_limit("this controller", DESCRIPTORS);
     if roster::was_replaced(&settings.data_dir) {
         return Err(NodeError::Replaced);
     }
@@ -382,7 +382,7 @@ impl Node {
             dns_at = self.dns.as_ref().map(|dns| tracing::field::display(dns.local_addr())),
             api_at = self.api.as_ref().map(|api| tracing::field::display(api.address)),
             role = controller.role.as_str(),
-            "node started"
+            "controller started"
         );
     }
 
@@ -418,7 +418,7 @@ impl Node {
         }
         shell.stop().await;
         stop_dns(dns).await;
-        tracing::info!("node stopped");
+        tracing::info!("controller stopped");
     }
 }
 

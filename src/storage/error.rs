@@ -12,18 +12,18 @@ pub enum StoreError {
     /// The directory has neither a store nor a birth token, so this disk may not use the
     /// controller's id.
     #[error(
-        "{0} holds neither a store nor a birth token, so it has no controller data. Check data_dir in node.toml first. If the disk was lost, leave this controller stopped, and do not start it from a copy: it must not vote again under its old id. Two of three controllers keep the cluster running; to have three again, run `biplane controller replace`"
+        "{0} holds neither a store nor a birth token, so it has no controller data. Check data_dir in controller.toml first. If the disk was lost, leave this controller stopped, and do not start it from a copy: it must not vote again under its old id. Two of three controllers keep the cluster running; to have three again, run `biplane controller replace`"
     )]
     NoBirth(PathBuf),
     /// The birth token does not list the controllers.
     #[error(
         "the birth token in {0} was not made by `biplane init`: put back the one that init made for this \
-         member, or make a new cluster with `biplane init` in another directory"
+         controller, or make a new cluster with `biplane init` in another directory"
     )]
     NoToken(PathBuf),
     /// The controllers in the cluster file differ from the founding controllers.
     #[error(
-        "the cluster file names the members {file}, but this cluster was created with {born}: a node with other members could elect a second leader. Put the members back into the cluster file as they were"
+        "the cluster file names the controllers {file}, but this cluster was created with {born}: a controller with other controllers could elect a second leader. Put the controllers back into the cluster file as they were"
     )]
     OtherMembers {
         /// The ids in the store or its birth token.
@@ -33,7 +33,7 @@ pub enum StoreError {
     },
     /// The join token and the cluster file give this controller different ids.
     #[error(
-        "the birth token is for member {token}, but the cluster file gives this controller id {file}: use the cluster.toml that `biplane controller replace` wrote"
+        "the birth token is for controller {token}, but the cluster file gives this controller id {file}: use the cluster.toml that `biplane controller replace` wrote"
     )]
     OtherJoiner {
         /// The id in the token.
@@ -43,7 +43,7 @@ pub enum StoreError {
     },
     /// The file belongs to another cluster or controller.
     #[error(
-        "the store belongs to {found}, but this node is {wanted}: check `data_dir` and `cluster` in node.toml. After `biplane recover`, `restore` or `controller replace`, a controller needs both the data directory and the cluster.toml that the command wrote"
+        "the store belongs to {found}, but this controller is {wanted}: check `data_dir` and `cluster` in controller.toml. After `biplane recover`, `restore` or `controller replace`, a controller needs both the data directory and the cluster.toml that the command wrote"
     )]
     Foreign {
         /// The owner that the file records.
@@ -53,7 +53,7 @@ pub enum StoreError {
     },
     /// The birth token differs from the one that created this store.
     #[error(
-        "{0} holds a store and the birth token of another cluster: `biplane init` ran again over an existing member. To keep the old store, remove the file birth-token; to start over, create all members again in empty directories"
+        "{0} holds a store and the birth token of another cluster: `biplane init` ran again over an existing controller. To keep the old store, remove the file birth-token; to start over, create all controllers again in empty directories"
     )]
     OtherBirth(PathBuf),
     /// `biplane recover` has replaced the store's cluster with this generation.
@@ -66,7 +66,7 @@ pub enum StoreError {
     Newer(u64),
     /// The store's content is damaged or inconsistent.
     #[error(
-        "the store is corrupt: {0}. Leave this member stopped and keep the file for analysis; the other two continue without it. Do not put an older copy in its place: it lacks this member's latest votes, so the member could vote twice. To have three members again, run `biplane controller replace`"
+        "the store is corrupt: {0}. Leave this controller stopped and keep the file for analysis; the other two continue without it. Do not put an older copy in its place: it lacks this controller's latest votes, so the controller could vote twice. To have three controllers again, run `biplane controller replace`"
     )]
     Corrupt(String),
     /// A standalone observer's incarnation file is damaged.
@@ -76,11 +76,11 @@ pub enum StoreError {
     )]
     Observer(String),
     /// Another process has locked the store.
-    #[error("the store is in use by another process: is this node running already?")]
+    #[error("the store is in use by another process: is this controller running already?")]
     InUse,
     /// The disk is full, or a quota or file size limit was reached.
     #[error(
-        "the disk is full: {0}. Please make room: a running node then exits, so that its supervisor restarts it. Without a supervisor, start the node again"
+        "the disk is full: {0}. Please make room: a running controller then exits, so that its supervisor restarts it. Without a supervisor, start the controller again"
     )]
     Full(String),
     /// This user may not use the store or its directory.
@@ -103,7 +103,7 @@ pub enum StoreError {
     Exhausted(String),
     /// An I/O operation failed for another reason.
     #[error(
-        "reading or writing failed: {0}. Check the disk and the kernel's log, and start the node again"
+        "reading or writing failed: {0}. Check the disk and the kernel's log, and start the controller again"
     )]
     Failed(String),
     /// Another error, with the path that it concerns.

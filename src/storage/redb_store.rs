@@ -62,7 +62,7 @@ impl Identity {
     }
 
     fn words(&self) -> String {
-        format!("member {} of cluster {}", self.member, self.cluster)
+        format!("controller {} of cluster {}", self.member, self.cluster)
     }
 }
 
@@ -231,7 +231,7 @@ impl RedbStore {
             }
             (None, IfEmpty::Refuse) => {
                 return Err(StoreError::Corrupt(
-                    "it does not name its cluster and member".to_owned(),
+                    "it does not name its cluster and controller".to_owned(),
                 ));
             }
         }

@@ -225,27 +225,32 @@ fn unrunnable_controller_programs_produce_warnings_with_line_numbers() {
         1,
     ) + "\n[groups.shop.replication]\nprogram = [\"/bin/true\"]\n";
     let line = cluster.lines().count();
-    let node = include_str!("../../config/node.toml").to_owned()
+    let node = include_str!("../../config/controller.toml").to_owned()
         + "\n[devices.ipmi]\nprogram = [\"DIR/nowhere\"]\n[notify.pager]\nprogram = [\"DIR\"]\n";
     let at = node.lines().count();
-    let (dir, output) = warned(&[("cluster.toml", &cluster), ("node.toml", &node)], "node.toml");
+    let (dir, output) =
+        warned(&[("cluster.toml", &cluster), ("controller.toml", &node)], "controller.toml");
     for words in [
-        format!("{dir}/node.toml:{}: `devices.ipmi.program`: {dir}/nowhere does not exist", at - 2),
-        format!("{dir}/node.toml:{at}: `notify.pager.program`: {dir} is not a program"),
+        format!(
+            "{dir}/controller.toml:{}: `devices.ipmi.program`: {dir}/nowhere does not exist",
+            at - 2
+        ),
+        format!("{dir}/controller.toml:{at}: `notify.pager.program`: {dir} is not a program"),
         format!(
             "{dir}/cluster.toml:{line}: `groups.shop.replication.program`: this controller may not run /bin/true: add its \
-             directory to `exec` in {dir}/node.toml"
+             directory to `exec` in {dir}/controller.toml"
         ),
     ] {
         assert!(output.contains(&words), "{words} is not in\n{output}");
     }
-    let allowed = format!("exec = [\"/bin\"]\n{}", include_str!("../../config/node.toml"));
-    let (_, output) = warned(&[("cluster.toml", &cluster), ("node.toml", &allowed)], "node.toml");
-    assert!(output.ends_with("node.toml: ok\n"), "{output}");
+    let allowed = format!("exec = [\"/bin\"]\n{}", include_str!("../../config/controller.toml"));
+    let (_, output) =
+        warned(&[("cluster.toml", &cluster), ("controller.toml", &allowed)], "controller.toml");
+    assert!(output.ends_with("controller.toml: ok\n"), "{output}");
     // With only the cluster file, the output says where the program can be checked.
     let (_, output) = warned(&[("cluster.toml", &cluster)], "cluster.toml");
     assert!(
-        output.contains("`biplane config check node.toml` on that host says whether it can"),
+        output.contains("`biplane config check controller.toml` on that host says whether it can"),
         "{output}"
     );
 }

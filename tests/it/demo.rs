@@ -56,8 +56,8 @@ fn story(args: &[&str]) -> Value {
 
 /// Asserts that the journals of all nodes replay.
 fn replays(kept: &std::path::Path) {
-    for node in 1..=3 {
-        let data = kept.join(format!("cluster/node-{node}/data"));
+    for name in ["a", "b", "c"] {
+        let data = kept.join(format!("cluster/{name}/data"));
         let replay = Command::new(BIPLANE).arg("replay").arg(data).output().unwrap();
         assert!(replay.status.success(), "{replay:?}");
     }

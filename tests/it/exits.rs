@@ -135,7 +135,7 @@ fn missing_or_mismatched_init_files_are_explained() {
             std::fs::copy(dir.join("b").join(file), dir.join("a").join(file)).unwrap();
         }
     };
-    refused_with(swap, node, "is not the certificate of member a");
+    refused_with(swap, node, "is not the certificate of controller a");
     for file in ["ca.crt", "member.crt", "member.key", "tokens"] {
         let gone = |dir: &Path| std::fs::remove_file(dir.join("a").join(file)).unwrap();
         refused_with(gone, node, "`biplane init` makes this file");

@@ -53,7 +53,7 @@ health() {
 run_container() {
     local command
     command=$(block packages 'podman run' | sed -n '/^podman run/,$p')
-    [ "$1" = node ] || command=$(sed "s|/srv/biplane|/srv/$1|g; s|node|$1|g; s|biplane controller|biplane $1|; s|--cap-add [a-z_]*||" <<<"$command")
+    [ "$1" = node ] || command=$(sed "s|/srv/biplane|/srv/$1|g; s|node|$1|g; s|controller|$1|g; s|--cap-add [a-z_]*||" <<<"$command")
     quietly on_engine "$command"
 }
 

@@ -264,7 +264,7 @@ def alarming_lines(cluster):
         # It sends no heartbeats before that, and first applies its log, which can take any time.
         starts, joined = 0, None
         for line in log.read_text().splitlines():
-            if "node started" in line:
+            if "controller started" in line or "node started" in line:
                 starts, joined = starts + 1, None
             if joined is None and 'kind="leader"' in line:
                 joined = at(line)

@@ -187,7 +187,7 @@ fn cluster_file(block: &Block, profile: Profile) -> String {
 
 /// Returns the arguments that start a controller.
 pub(super) fn node_args(dir: &Path, name: &str) -> Vec<OsString> {
-    args([&"node", &dir.join(CLIENT).join(name).join("node.toml")])
+    args([&"controller", &dir.join(CLIENT).join(name).join("controller.toml")])
 }
 
 /// Returns the arguments that start the gateway.

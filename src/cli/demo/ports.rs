@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use crate::exit::Failure;
 
 /// The controllers, in order.
-pub(super) const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];
+pub(super) const NODES: [&str; 3] = ["a", "b", "c"];
 /// The planes, in the order of the cluster file. The first is the preferred plane.
 pub(super) const PLANES: [&str; 2] = ["east", "west"];
 /// The services of each plane, in the order of their ports.
@@ -83,7 +83,7 @@ impl Block {
     }
 
     fn of_node(&self, ten: u16, node: usize) -> SocketAddr {
-        let node = u16::try_from(node).expect("there are three nodes");
+        let node = u16::try_from(node).expect("there are three controllers");
         SocketAddr::new(LOCALHOST, self.base + ten + 1 + node)
     }
 

@@ -103,7 +103,7 @@ impl ClusterSnapshot {
 
 /// Returns the name of a controller's DNS server for the timeline.
 pub(super) fn dns_word(node: usize) -> String {
-    format!("the DNS server of {}", NODES[node])
+    format!("the DNS server of controller {}", NODES[node])
 }
 
 #[cfg(test)]
@@ -115,12 +115,12 @@ mod tests {
             "name": "shop", "plane": "east", "epoch": "1.1", "mode": "auto", "decision": "stay",
             "because": "well", "frozen": null, "switchover": null, "services": [{
                 "name": "web", "critical": true,
-                "planes": {"east": {"verdict": "up", "reports": {"node-1": "up", "node-2": "up"}}}}],
+                "planes": {"east": {"verdict": "up", "reports": {"a": "up", "b": "up"}}}}],
         });
         let status = serde_json::json!({
-            "cluster": "demo", "node": "node-1", "leader": "node-1", "quorum": true, "term": 1,
+            "cluster": "demo", "node": "a", "leader": "a", "quorum": true, "term": 1,
             "applied": 1, "ledger_time": 0, "config_version": 1, "warnings": [], "planes": [],
-            "members": [{"id": 1, "name": "node-1", "site": "a", "role": "leader", "isolated": false}],
+            "members": [{"id": 1, "name": "a", "site": "a", "role": "leader", "isolated": false}],
             "groups": [group], "gateways": [],
         });
         let explained = serde_json::json!({
@@ -147,7 +147,7 @@ mod tests {
     fn failed_checks_name_their_cause() {
         let mut bad = look();
         bad.status.members[0].role = "lost".to_owned();
-        assert!(bad.all_controllers_are_there(1).unwrap_err().contains("node-1 is lost"));
+        assert!(bad.all_controllers_are_there(1).unwrap_err().contains("a is lost"));
         bad.status.quorum = false;
         assert!(bad.all_controllers_are_there(1).is_err());
         bad.group.guards[1].open = false;

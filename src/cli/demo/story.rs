@@ -220,7 +220,7 @@ impl Story {
         let Self { world, log, fault, .. } = self;
         let made = world.break_plane(HOME, *fault, node, || log.now()).await?;
         let with = node.map_or_else(String::new, |node| {
-            format!(", and the leader {} killed with it", NODES[node])
+            format!(", and the leader, controller {}, killed with it", NODES[node])
         });
         let description = format!("{} is {}{with}", PLANES[HOME], fault.words());
         log.record_fault(made, &description);
@@ -249,7 +249,10 @@ impl Story {
         self.world.start_node(node)?;
         self.world.mend_plane(HOME, self.fault).await?;
         self.wait_until_healthy(AWAY).await?;
-        Ok(format!("{} and {} are running again and up to date", PLANES[HOME], NODES[node]))
+        Ok(format!(
+            "{} and controller {} are running again and up to date",
+            PLANES[HOME], NODES[node]
+        ))
     }
 
     /// Switches the group back to the preferred plane, as an operator would.

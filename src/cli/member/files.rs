@@ -16,6 +16,7 @@ use crate::client::client_dir::DirSources;
 use crate::client::reach;
 use crate::client::reach::Reach;
 use crate::exit::Failure;
+use crate::setup::controller_file;
 use crate::setup::init::{NO_TOKENS, hosts_of, node_toml};
 use crate::setup::new_cluster::entropy;
 use crate::token::{day_of, in_days};
@@ -165,7 +166,7 @@ impl FileArgs {
         ))
     }
 
-    /// Writes the extra files that a new controller needs: `node.toml`, `tokens`, and the token
+    /// Writes the extra files that a new controller needs: `controller.toml`, `tokens`, and the token
     /// that permits its first start.
     pub(super) fn write_new(
         &self,
@@ -177,8 +178,14 @@ impl FileArgs {
         let node = node_toml(&controller.name, "cluster.toml", cluster_text);
         authority_dir::replace(
             &self.out,
-            &[("node.toml", &node, PUBLIC), ("tokens", tokens, SECRET)],
+            &[(controller_file::NAME, &node, PUBLIC), ("tokens", tokens, SECRET)],
         )?;
+        controller_file::link_old_name(&self.out).map_err(|error| {
+            Failure::failed(
+                format!("{}: {error}", self.out.display()),
+                "name a new directory with --out",
+            )
+        })?;
         let token = with_lineage(&join_token(&entropy(16)[..16], controller.id), lineage) + "\n";
         authority_dir::replace(&self.out.join("data"), &[(BIRTH_TOKEN_FILE, &token, SECRET)])
     }
@@ -187,8 +194,15 @@ impl FileArgs {
     /// the key and the signed certificate, stay, because this command cannot create them again.
     pub(super) fn remove(&self) {
         let data = self.out.join("data");
-        let names =
-            ["cluster.toml", BUNDLE, CONTROLLER_KEY, CONTROLLER_CERTIFICATE, "node.toml", "tokens"];
+        let names = [
+            "cluster.toml",
+            BUNDLE,
+            CONTROLLER_KEY,
+            CONTROLLER_CERTIFICATE,
+            controller_file::OLD_NAME,
+            controller_file::NAME,
+            "tokens",
+        ];
         for file in
             names.map(|name| self.out.join(name)).into_iter().chain([data.join(BIRTH_TOKEN_FILE)])
         {

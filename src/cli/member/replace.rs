@@ -263,7 +263,7 @@ pub(super) async fn replace(
     request(reach, CHANGES, &body, &files).await?;
     if !context.shared.json {
         print(&format!(
-            "{described}wrote {out}. Copy it to {}, add your own settings to its\nnode.toml, and start it there:\n  biplane controller {out}/node.toml\n\
+            "{described}wrote {out}. Copy it to {}, add your own settings to its\ncontroller.toml, and start it there:\n  biplane controller {out}/controller.toml\n\
              The replacement then goes on by itself, with or without this command.\n",
             new.member_address.endpoint().host,
             out = files.out.display(),

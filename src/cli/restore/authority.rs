@@ -9,9 +9,7 @@ use biplane_net::identity::Trust;
 use biplane_runtime::config::parse_node;
 
 use crate::client::reach;
-
-/// The configuration file of a controller that runs from the systemd unit.
-const INSTALLED: &str = "/etc/biplane/node.toml";
+use crate::setup::controller_file;
 
 /// Returns a warning if the cluster file in `dir` has a different name from the backup's, or shares
 /// no controller address with it.
@@ -33,11 +31,14 @@ pub(super) fn of_another_cluster(dir: &Path, backup: &Ledger) -> Option<String> 
 }
 
 /// Returns a warning if `ca.crt` in `dir` differs from that of the controller whose data is in
-/// `survivor`. That controller's `node.toml` is searched for where `biplane init` and the systemd
+/// `survivor`. That controller's `controller.toml` is searched for where `biplane init` and the systemd
 /// unit put it; if there is none, there is no warning.
 pub(super) fn differs_from_survivor(dir: &Path, survivor: &Path) -> Option<String> {
     let survivor = survivor.canonicalize().ok()?;
-    let files = [survivor.with_file_name("node.toml"), INSTALLED.into()];
+    let files = [
+        controller_file::find(&survivor.with_file_name(controller_file::OLD_NAME)),
+        controller_file::installed(),
+    ];
     let mut nodes = files.iter().filter_map(|file| parse_node(file, &reach::read(file).ok()?).ok());
     let node = nodes.find(|node| node.data_dir.canonicalize().is_ok_and(|dir| dir == survivor))?;
     let file = dir.join("ca.crt");

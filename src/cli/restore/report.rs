@@ -85,7 +85,7 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
     // Without `--dir`, a command meant for this isolated test copy would go to the real cluster.
     let biplane = if plan.isolated { format!("biplane --dir {out}") } else { "biplane".to_owned() };
     if plan.isolated {
-        next.push(format!("start each controller: biplane controller {out}/NAME/node.toml"));
+        next.push(format!("start each controller: biplane controller {out}/NAME/controller.toml"));
     } else {
         let authority = plan.new.authority.display();
         if plan.new.kubernetes {
@@ -103,7 +103,7 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
         } else {
             next.extend([
                 format!(
-                    "add your own settings to each {out}/NAME/node.toml that you install:\n     \
+                    "add your own settings to each {out}/NAME/controller.toml that you install:\n     \
                      permitted programs, secrets, notifications, fencing devices, [backup]"
                 ),
                 format!(

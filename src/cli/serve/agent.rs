@@ -41,7 +41,8 @@ pub(crate) fn run(args: AgentArgs, context: &Context) -> Result<Exit, Failure> {
 
 fn serve(file: &Path) -> Result<Exit, Failure> {
     let text = super::read_file(file)?;
-    let settings = parse_agent(file, &text)?;
+    let settings =
+        parse_agent(file, &text).map_err(|faults| super::refusal("agent", file, &text, faults))?;
     start_log(&settings.log)?;
     for warning in programs::of_agent(file, &text, &settings) {
         tracing::warn!("{warning}");

@@ -40,7 +40,9 @@ struct TargetCheck<'a> {
 }
 
 pub(crate) fn run(args: &DriverArgs, context: &Context) -> Result<Exit, Failure> {
-    let settings = parse_driver(&args.file, &super::read_file(&args.file)?)?;
+    let text = super::read_file(&args.file)?;
+    let settings = parse_driver(&args.file, &text)
+        .map_err(|faults| super::refusal("driver", &args.file, &text, faults))?;
     if args.check {
         return check(&settings, context);
     }

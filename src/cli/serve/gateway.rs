@@ -40,7 +40,8 @@ pub(crate) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
     super::use_small_pages();
     let file = args.file.as_deref().unwrap_or_else(|| Path::new("gateway.toml"));
     let text = super::read_file(file)?;
-    let settings = parse_gateway(file, &text)?;
+    let settings = parse_gateway(file, &text)
+        .map_err(|faults| super::refusal("gateway", file, &text, faults))?;
     start_log(&settings.log)?;
     let metrics = Metrics::install().map_err(|error| Failure::failed(error.to_string(), ""))?;
     let begin = GatewayStartOptions { file: file.to_owned(), takeover: args.takeover, given };

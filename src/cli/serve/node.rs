@@ -14,15 +14,17 @@ use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 use crate::Context;
 use crate::exit::{Exit, Failure};
 use crate::member::{self, MemberCommand};
-use crate::setup::programs;
+use crate::setup::{controller_file, programs};
 
 /// Arguments of `biplane controller`.
 #[derive(Debug, clap::Args)]
 #[command(subcommand_negates_reqs = true)]
-#[command(override_usage = "biplane controller <node.toml>\n       biplane controller <COMMAND>")]
+#[command(
+    override_usage = "biplane controller <controller.toml>\n       biplane controller <COMMAND>"
+)]
 pub struct NodeArgs {
     /// Configuration file of the controller
-    #[arg(value_name = "node.toml", required = true)]
+    #[arg(value_name = "controller.toml", required = true)]
     file: Option<PathBuf>,
     /// Another command on controllers.
     #[command(subcommand)]
@@ -31,7 +33,7 @@ pub struct NodeArgs {
 
 pub(crate) fn run(args: NodeArgs, context: &Context) -> Result<Exit, Failure> {
     match (args.file, args.command) {
-        (Some(file), None) => serve(&file),
+        (Some(file), None) => serve(&controller_file::find(&file)),
         (None, Some(command)) => member::run(command, context),
         _ => Err(super::file_or_command("controller")),
     }
@@ -40,9 +42,11 @@ pub(crate) fn run(args: NodeArgs, context: &Context) -> Result<Exit, Failure> {
 fn serve(file: &Path) -> Result<Exit, Failure> {
     super::use_small_pages();
     let text = super::read_file(file)?;
-    let settings = parse_node(file, &text)?;
+    let settings = parse_node(file, &text)
+        .map_err(|faults| super::refusal("controller", file, &text, faults))?;
     start_log(&settings.log)?;
-    for warning in programs::of_node(file, &text, &settings) {
+    let copy = controller_file::differing_copy(file, &text);
+    for warning in programs::of_node(file, &text, &settings).into_iter().chain(copy) {
         tracing::warn!("{warning}");
     }
     let (cluster, text) = read_cluster(&settings.cluster)?;

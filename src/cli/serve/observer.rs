@@ -20,7 +20,8 @@ pub struct ObserverArgs {
 
 pub(crate) fn run(args: &ObserverArgs) -> Result<Exit, Failure> {
     let text = super::read_file(&args.file)?;
-    let settings = parse_observer(&args.file, &text)?;
+    let settings = parse_observer(&args.file, &text)
+        .map_err(|faults| super::refusal("observer", &args.file, &text, faults))?;
     start_log(&settings.log)?;
     let (cluster, text) = read_cluster(&settings.cluster)?;
     for warning in check_files::missing(&text, &cluster, &settings.secrets, &settings.secret_hosts)

@@ -96,21 +96,23 @@ fn obstacle(
 ) -> Option<String> {
     let real = match fs::File::open(path).and_then(|_| fs::canonicalize(path)) {
         Ok(real) => real,
-        Err(error) => return Some(format!("this node cannot read {path}: {error}")),
+        Err(error) => return Some(format!("this host cannot read {path}: {error}")),
     };
     let holds = |dir: &PathBuf| fs::canonicalize(dir).is_ok_and(|dir| real.starts_with(dir));
     let elsewhere = *secret && !secrets.iter().any(holds);
     elsewhere.then(|| {
-        format!("this node may not send {path}: add its directory to `secrets` in the node's file")
+        format!(
+            "this host may not send {path}: add its directory to `secrets` in the controller's file"
+        )
     })
 }
 
 fn unlisted(named: &ReferencedFile, hosts: &SecretHosts) -> Option<String> {
     let why = named.endpoints.iter().find_map(|endpoint| hosts.check(endpoint).err())?;
-    named.secret.then(|| format!("{why}: {} in the node's file", UnlistedHost::ADVICE))
+    named.secret.then(|| format!("{why}: {} in the controller's file", UnlistedHost::ADVICE))
 }
 
-/// Returns a hint if checks refer to files, which cannot be verified without `node.toml`.
+/// Returns a hint if checks refer to files, which cannot be verified without `controller.toml`.
 pub(crate) fn of_nodes(cluster: &Cluster) -> Option<String> {
     let named = named_by(cluster);
     let ReferencedFile { keys, path, .. } = named.first()?;
@@ -119,7 +121,7 @@ pub(crate) fn of_nodes(cluster: &Cluster) -> Option<String> {
         more => format!(", and {more} more"),
     };
     Some(format!(
-        "`{}` reads {path} on every node{more}: `biplane config check node.toml` on that host says whether it can",
+        "`{}` reads {path} on every controller{more}: `biplane config check controller.toml` on that host says whether it can",
         keys.join(".")
     ))
 }

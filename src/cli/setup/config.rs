@@ -26,7 +26,7 @@ use crate::{Context, block_on, eprint_line, output, print, print_exactly, print_
 pub enum ConfigCommand {
     /// Check files and show each error with its position. The name of a file tells its kind
     Check {
-        /// cluster.toml, node.toml, observer.toml, gateway.toml, agent.toml, driver.toml or client.toml. If the name
+        /// cluster.toml, controller.toml, observer.toml, gateway.toml, agent.toml, driver.toml or client.toml. If the name
         /// begins like none of them, the contents tell the kind. A directory is a cluster file in parts, and one of its
         /// files is checked together with the others
         #[arg(required = true, value_name = "FILE")]

@@ -18,7 +18,7 @@ use crate::output::render::printable;
 use crate::serve::driver;
 use crate::setup::programs::{self, Source};
 use crate::setup::start_check::{self, Findings};
-use crate::setup::{check_files, tls_files};
+use crate::setup::{check_files, controller_file, tls_files};
 use crate::{Context, eprint_line, print};
 
 /// The finding for a file whose credentials are all missing.
@@ -57,7 +57,7 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
     let mut reports = Vec::new();
     let mut words = String::new();
     for file in files {
-        let (report, text) = check(file, strict);
+        let (report, text) = check(&controller_file::find(file), strict);
         words.push_str(&text);
         reports.push(report);
     }
@@ -78,7 +78,7 @@ pub(crate) fn run(files: &[PathBuf], strict: bool, context: &Context) -> Result<
 /// Judges a file as its process would. Returns warnings about keys without effect, which the
 /// process accepts, or else the faults as text.
 pub(crate) fn accepted(file: &Path) -> Result<Vec<String>, String> {
-    let found = findings_alone(file).map_err(|error| match error {
+    let found = findings_alone(&controller_file::find(file)).map_err(|error| match error {
         ReadError::Invalid(faults) => format!("{faults}\n"),
         unreadable => format!("{}\n", Failure::from(unreadable)),
     })?;
@@ -98,9 +98,10 @@ pub(crate) fn idle_warnings(idle: Option<&Faults>) -> Vec<String> {
 /// Checks the certificates that a valid file names. Returns the reason why its process could not
 /// start or would be rejected by its peers.
 pub(crate) fn tls_fault_of(file: &Path) -> Option<String> {
+    let file = &controller_file::find(file);
     let text = reach::read(file).ok()?;
     let fault = match kind_of(file, &text) {
-        "node" => tls_files::of_node(&parse_node(file, &text).ok()?),
+        "controller" => tls_files::of_node(&parse_node(file, &text).ok()?),
         "observer" => tls_files::of_observer(&parse_observer(file, &text).ok()?),
         "gateway" => tls_files::of_ca(&parse_gateway(file, &text).ok()?.ca),
         "agent" => tls_files::of_ca(&parse_agent(file, &text).ok()?.ca),
@@ -169,21 +170,24 @@ fn of_fault(name: &str, faults: &Faults, fault: &Fault) -> FaultReport {
 
 /// Detects the kind of a file from the start of its name, or else from its contents.
 fn kind_of(file: &Path, text: &str) -> &'static str {
-    const KINDS: [&str; 7] =
-        ["cluster", "node", "gateway", "agent", "client", "observer", "driver"];
+    const KINDS: [&str; 6] = ["cluster", "gateway", "agent", "client", "observer", "driver"];
     let name = file.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     if let Some(kind) = KINDS.iter().find(|kind| name.starts_with(*kind)) {
         return kind;
+    }
+    if name.starts_with("node") {
+        return "controller";
     }
     let text = text.trim_start_matches('\u{feff}');
     let has = |key: &str| text.lines().any(|line| line.trim_start().starts_with(key));
     match () {
         () if has("[planes") || has("[controllers") || has("[members") => "cluster",
+        () if name == controller_file::NAME && has("cluster") => "controller",
         () if has("[[listen]]") => "gateway",
         () if has("[targets") => "driver",
         () if has("data_dir") && has("plane") => "agent",
         () if has("data_dir") && has("observer") => "observer",
-        () if has("data_dir") => "node",
+        () if has("data_dir") => "controller",
         // A cluster file with dotted keys has `controllers.NAME`, and a client's file has a list.
         () if has("controllers")
             && !has("controllers.")
@@ -193,6 +197,13 @@ fn kind_of(file: &Path, text: &str) -> &'static str {
         }
         () => "cluster",
     }
+}
+
+/// Returns the kind of a file if there is no doubt: its name and contents agree, or it is valid.
+pub(crate) fn certain_kind(file: &Path, text: &str) -> Option<&'static str> {
+    let kind = kind_of(file, text);
+    let agree = file.file_stem()? == kind && kind_of(Path::new(""), text) == kind;
+    (agree || of_file(file, text).is_ok()).then_some(kind)
 }
 
 /// Returns the findings or errors of a file or a directory, as a process would read it.
@@ -281,8 +292,12 @@ fn of_cluster(source: &ClusterText, checked: Checked) -> Findings {
 fn of_file(file: &Path, text: &str) -> Result<Findings, Faults> {
     let source = &Source { file, text };
     match kind_of(file, text) {
-        "node" => parse_node(file, text).map(|node| {
-            start_check::of_node(source, &node).and(programs::of_node(file, text, &node))
+        "controller" => parse_node(file, text).map(|node| {
+            let mut found =
+                start_check::of_node(source, &node).and(programs::of_node(file, text, &node));
+            // Only a note: a script that runs `sed -i` on the link must still pass `--strict`.
+            found.notes.extend(controller_file::differing_copy(file, text));
+            found
         }),
         "observer" => parse_observer(file, text).map(|it| start_check::of_observer(source, &it)),
         "gateway" => parse_gateway(file, text).map(|it| start_check::of_gateway(source, &it)),
@@ -306,11 +321,11 @@ mod tests {
     #[test]
     fn file_kind_is_detected_from_name_or_contents() {
         let kind = |name: &str, text: &str| kind_of(Path::new(name), text);
-        assert_eq!(kind("a/node-1.toml", "[planes.east]"), "node");
+        assert_eq!(kind("a/node-1.toml", "[planes.east]"), "controller");
         let gateway = "name = \"x\"\ncontrollers = []\ndata_dir = \"data\"\n[[listen]]\n";
         assert_eq!(kind("edge.toml", gateway), "gateway");
         assert_eq!(kind("mine.toml", "controllers = []\n"), "client");
-        assert_eq!(kind("mine.toml", " data_dir = \"data\"\n"), "node");
+        assert_eq!(kind("mine.toml", " data_dir = \"data\"\n"), "controller");
         assert_eq!(kind("mine.toml", "observer = \"x\"\ndata_dir = \"data\"\n"), "observer");
         assert_eq!(kind("mine.toml", "cluster = \"x\"\n[planes.east]"), "cluster");
         assert_eq!(kind("mine.toml", "data_dir = \"data\"\n[targets.dns]"), "driver");

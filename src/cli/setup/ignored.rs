@@ -1,5 +1,5 @@
-//! Finds settings in `node.toml` and `gateway.toml` that are valid but have no effect. Also finds
-//! settings that the cluster file requires of a controller and that its `node.toml` lacks.
+//! Finds settings in `controller.toml` and `gateway.toml` that are valid but have no effect. Also finds
+//! settings that the cluster file requires of a controller and that its `controller.toml` lacks.
 
 use biplane_gateway::Listen;
 use biplane_kernel::ledger::{Chat, ChatService, Cluster, Format, Notify, NotifyKind};
@@ -12,7 +12,7 @@ use super::programs::Source;
 /// The placeholder for a receiver's token in its URL or template.
 const TOKEN: &str = "${token}";
 
-/// Compares `node.toml` with its certificates, its tokens and its cluster file.
+/// Compares `controller.toml` with its certificates, its tokens and its cluster file.
 pub(crate) fn of_node(
     source: &Source<'_>,
     settings: &NodeSettings,
@@ -63,7 +63,7 @@ pub(crate) fn of_node(
     warnings
 }
 
-/// Returns each key of a receiver's table in `node.toml` that is missing or has no effect, with the
+/// Returns each key of a receiver's table in `controller.toml` that is missing or has no effect, with the
 /// text of its warning.
 fn receiver_keys(
     name: &NotifyName,

@@ -20,6 +20,8 @@ use biplane_runtime::clock::Clock;
 use biplane_storage::{BIRTH_TOKEN_FILE, birth_token};
 use toml::de::DeTable;
 
+use crate::setup::controller_file;
+
 /// A controller of the new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewMember {
@@ -196,10 +198,12 @@ pub(crate) fn write_controller(
     writer.secret(&format!("{name}/data/{BIRTH_TOKEN_FILE}"), &format!("{birth}\n"))?;
     let node =
         node_toml(name, "../cluster.toml", options.cluster_toml.as_deref().unwrap_or_default());
-    writer.public(&format!("{name}/node.toml"), &node)
+    writer.public(&format!("{name}/{}", controller_file::NAME), &node)?;
+    let dir = writer.dir.join(name.as_str());
+    controller_file::link_old_name(&dir).map_err(|error| writer.fault(dir, error))
 }
 
-/// Returns the `node.toml` of a controller whose files are in the same directory.
+/// Returns the `controller.toml` of a controller whose files are in the same directory.
 pub(crate) fn node_toml(name: &MemberName, cluster_file: &str, cluster_text: &str) -> String {
     // A cluster whose file has the old names may still have to run the previous release.
     let top = DeTable::parse(cluster_text.trim_start_matches('\u{feff}'));
@@ -289,10 +293,10 @@ fn next_commands(options: &InitOptions, cluster: &Cluster) -> Vec<String> {
     let mut next = vec![
         format!("biplane config check {dir}/cluster.toml"),
         if others.is_empty() {
-            format!("biplane controller {dir}/{first}/node.toml")
+            format!("biplane controller {dir}/{first}/controller.toml")
         } else {
             let others = others.join(", ");
-            format!("biplane controller {dir}/{first}/node.toml   # also {others}")
+            format!("biplane controller {dir}/{first}/controller.toml   # also {others}")
         },
         format!("biplane --dir {dir} status"),
     ];
@@ -493,8 +497,9 @@ mod tests {
         assert_eq!(report.next.len(), 3);
         let read = |name: &str| fs::read_to_string(dir.join(name)).unwrap();
         for name in ["a", "b", "c"] {
-            let file = dir.join(name).join("node.toml");
-            let node = parse_node(&file, &read(&format!("{name}/node.toml"))).unwrap();
+            let file = dir.join(name).join("controller.toml");
+            let node = parse_node(&file, &read(&format!("{name}/controller.toml"))).unwrap();
+            assert_eq!(read(&format!("{name}/node.toml")), fs::read_to_string(&file).unwrap());
             assert!(node.certificate.exists() && node.key.exists() && node.tokens.exists());
             assert!(node.data_dir.join(BIRTH_TOKEN_FILE).exists());
         }

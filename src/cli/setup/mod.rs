@@ -4,6 +4,7 @@ pub(crate) mod check_files;
 pub(crate) mod config;
 pub(crate) mod config_check;
 mod config_endpoints;
+pub(crate) mod controller_file;
 pub(crate) mod ignored;
 pub mod init;
 pub(crate) mod kubernetes;

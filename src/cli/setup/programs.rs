@@ -88,7 +88,7 @@ pub(crate) fn of_agent(file: &Path, text: &str, settings: &AgentSettings) -> Vec
     warnings
 }
 
-/// Returns warnings about the programs and files named in `node.toml` and in its cluster file.
+/// Returns warnings about the programs and files named in `controller.toml` and in its cluster file.
 pub(crate) fn of_node(file: &Path, text: &str, settings: &NodeSettings) -> Vec<String> {
     let source = Source { file, text };
     let devices =
@@ -177,7 +177,7 @@ fn named_by(cluster: &Cluster) -> Vec<(Vec<String>, String)> {
     named
 }
 
-/// Returns a hint if the cluster file names programs, which cannot be verified without `node.toml`.
+/// Returns a hint if the cluster file names programs, which cannot be verified without `controller.toml`.
 pub(crate) fn of_members(cluster: &Cluster) -> Option<String> {
     let named = named_by(cluster);
     let (keys, program) = named.first()?;
@@ -186,7 +186,7 @@ pub(crate) fn of_members(cluster: &Cluster) -> Option<String> {
         more => format!(", and {more} more"),
     };
     Some(format!(
-        "`{}` runs {program} on every controller{more}: `biplane config check node.toml` on that host says whether it can",
+        "`{}` runs {program} on every controller{more}: `biplane config check controller.toml` on that host says whether it can",
         keys.join(".")
     ))
 }

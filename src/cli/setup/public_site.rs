@@ -13,6 +13,7 @@ use biplane_runtime::clock::Clock;
 
 use super::init::{InitError, InitOptions, InitReport, NewMember, Writer};
 use super::init::{controller_tables, init_with_tokens};
+use crate::setup::controller_file;
 
 /// The name of a public site, such as `www.example.com`.
 #[derive(Clone, Debug)]
@@ -290,10 +291,12 @@ unit = "postgresql@{version}-main"
     }
 }
 
-/// Points a controller's `node.toml` to where the guide installs its files.
+/// Points a controller's `controller.toml` to where the guide installs its files.
 fn use_installed_paths(writer: &Writer<'_>, controller: &NewMember) -> Result<(), InitError> {
-    let path = writer.dir.join(controller.name.as_str()).join("node.toml");
+    let path = writer.dir.join(controller.name.as_str()).join(controller_file::NAME);
     let edited = fs::read_to_string(&path).and_then(|text| {
+        // No script of an earlier release uses this layout.
+        fs::remove_file(path.with_file_name(controller_file::OLD_NAME))?;
         let text = text.replace("\"../cluster.toml\"", "\"cluster.toml\"");
         fs::write(&path, text.replace("data_dir = \"data\"", "data_dir = \"/var/lib/biplane\""))
     });

@@ -17,7 +17,7 @@ use crate::{Context, backup, block_on, print, print_json};
 pub enum UpgradeCommand {
     /// Run this with the new program: check that it can join the cluster, and show which controller is next
     Check {
-        /// Local files that the new program must accept, such as node.toml
+        /// Local files that the new program must accept, such as controller.toml
         #[arg(value_name = "FILE")]
         files: Vec<PathBuf>,
         /// Check that the quorum can spare this controller now, even if it is upgraded or not the next one. Others

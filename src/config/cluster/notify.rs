@@ -29,7 +29,7 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<NotifyName, N
                 } else {
                     "has neither a webhook nor a program"
                 };
-                let write = "write webhook = \"https://…\", or program = true and the program in each node.toml";
+                let write = "write webhook = \"https://…\", or program = true and the program in each controller.toml";
                 section.fault(&name.place, "", what.to_owned(), write);
                 None
             }
@@ -133,7 +133,7 @@ pub(super) fn notes(cluster: &Cluster) -> Vec<String> {
         {
             notes.push(format!(
                 "notify.{name}.webhook holds the key of a {service} webhook, which every reader \
-                 of the API can see: write ${{token}} in its place, and set `token` in node.toml"
+                 of the API can see: write ${{token}} in its place, and set `token` in controller.toml"
             ));
         }
         let Some(chat) = notify.chat() else { continue };

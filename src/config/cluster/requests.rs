@@ -339,8 +339,8 @@ mod tests {
     use super::*;
 
     fn receiver(text: &str) -> Result<RequestFields, String> {
-        let file = Path::new("/etc/biplane/node.toml");
-        Reader::read("node.toml", text, |top| Some(read_of_receiver(file, top)))
+        let file = Path::new("/etc/biplane/controller.toml");
+        Reader::read("controller.toml", text, |top| Some(read_of_receiver(file, top)))
             .map_err(|faults| faults.to_string())
     }
 

@@ -1,4 +1,4 @@
-//! Tests for fencing devices, in the cluster file and in `node.toml`.
+//! Tests for fencing devices, in the cluster file and in `controller.toml`.
 
 use biplane_model::{DeviceName, GroupName};
 

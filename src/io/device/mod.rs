@@ -40,7 +40,7 @@ pub struct Devices {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DeviceError {
     #[error(
-        "this node has no program for it: write [devices.{0}] program = [\"/PATH\"] in its node.toml"
+        "this controller has no program for it: write [devices.{0}] program = [\"/PATH\"] in its controller.toml"
     )]
     NoProgram(DeviceName),
     /// The program did not start, failed or timed out. The text ends with the tail of its output.

@@ -22,7 +22,7 @@ pub enum QueryError {
     BadName { name: String, why: String },
     #[error("a query of one name is too long")]
     TooLong,
-    #[error("nothing listens at {server}: is the node running?")]
+    #[error("nothing listens at {server}: is the controller running?")]
     NothingListens { server: SocketAddr },
     #[error("{server} cannot be asked: {error}")]
     Io { server: SocketAddr, error: io::Error },

@@ -115,14 +115,14 @@ impl Local {
     ) -> Result<Url, String> {
         let lacks = |key: &str| {
             format!(
-                "this node has no {key} for `{target}`: write [notify.{target}] {key} = \"FILE\" in its node.toml"
+                "this controller has no {key} for `{target}`: write [notify.{target}] {key} = \"FILE\" in its controller.toml"
             )
         };
         let format = settings.wording(target).format;
         if self.secret.is_none() && format == Format::Biplane {
             if settings.is_workflow() && settings.format.is_none() {
                 return Err(format!(
-                    "`{target}` is a workflow: for Teams, write format = \"teams\" in the cluster file; for Biplane's JSON, write its `secret` in node.toml"
+                    "`{target}` is a workflow: for Teams, write format = \"teams\" in the cluster file; for Biplane's JSON, write its `secret` in controller.toml"
                 ));
             }
             return Err(lacks("secret"));
@@ -132,10 +132,10 @@ impl Local {
         }
         // The parse error would quote the URL, and with it the token.
         let address = Url::parse(&url.replace(TOKEN, self.token.as_deref().unwrap_or_default())).map_err(|_| {
-            format!("the webhook of `{target}` is no URL with this node's token: percent-encode the token in its file")
+            format!("the webhook of `{target}` is no URL with this controller's token: percent-encode the token in its file")
         })?;
         if self.secret.is_some() || self.token.is_some() || !self.headers.is_empty() {
-            let unlisted = |why| format!("{why}: {} in node.toml", UnlistedHost::ADVICE);
+            let unlisted = |why| format!("{why}: {} in controller.toml", UnlistedHost::ADVICE);
             self.hosts.check(&address.endpoint()).map_err(unlisted)?;
         }
         Ok(address)
@@ -154,7 +154,7 @@ impl Local {
     fn program_for(&self, target: &NotifyName) -> Result<&[String], String> {
         if self.program.is_empty() {
             return Err(format!(
-                "this node has no program for `{target}`: write [notify.{target}] program = [\"/PATH\"] in its node.toml"
+                "this controller has no program for `{target}`: write [notify.{target}] program = [\"/PATH\"] in its controller.toml"
             ));
         }
         Ok(&self.program)

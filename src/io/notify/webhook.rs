@@ -79,7 +79,7 @@ pub(super) async fn post(
 pub(super) fn unconnected(url: &Url, error: &ConnectError) -> String {
     match error {
         ConnectError::NoAuthorities => {
-            "this node trusts no certificate authority: install ca-certificates, set SSL_CERT_FILE \
+            "this controller trusts no certificate authority: install ca-certificates, set SSL_CERT_FILE \
              to a readable file of certificates, or write `ca` in its [notify] table"
                 .to_owned()
         }

@@ -19,7 +19,7 @@ pub(super) fn judge(stream: &TlsStream<TcpStream>, probe: &TlsProbe) -> Result<(
     let Some(own) = own else { return Err(ProbeFault::Tls("no certificate came".to_owned())) };
     let now = SystemTime::now()
         .duration_since(UNIX_EPOCH)
-        .map_err(|_| ProbeFault::NotProbed("this node's wall clock is before 1970".to_owned()))?;
+        .map_err(|_| ProbeFault::NotProbed("this host's wall clock is before 1970".to_owned()))?;
     judge_times(own, i64::try_from(now.as_secs()).unwrap_or(i64::MAX), probe.days)
 }
 

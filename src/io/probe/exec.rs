@@ -45,11 +45,11 @@ impl Programs {
         timeout: Duration,
     ) -> Result<(), ProbeFault> {
         if self.dirs.is_empty() {
-            let why = "exec checks are not allowed on this node: its node.toml has no exec = [\"DIRECTORY\"]";
+            let why = "exec checks are not allowed on this host: its controller.toml has no exec = [\"DIRECTORY\"]";
             return Err(ProbeFault::NotProbed(why.to_owned()));
         }
         let Ok(room) = Arc::clone(&self.room).try_acquire_owned() else {
-            let why = format!("{} programs run on this node already", limits::PROGRAMS);
+            let why = format!("{} programs run on this host already", limits::PROGRAMS);
             return Err(ProbeFault::NotProbed(why));
         };
         let environment = vec![
@@ -75,12 +75,11 @@ impl Programs {
             return Err(HookError::NotRun("there is no program".to_owned()));
         };
         if self.dirs.is_empty() {
-            let why =
-                "no program may run on this node: its node.toml has no exec = [\"DIRECTORY\"]";
+            let why = "no program may run on this host: its controller.toml has no exec = [\"DIRECTORY\"]";
             return Err(HookError::NotRun(why.to_owned()));
         }
         let Ok(room) = Arc::clone(&self.room).acquire_owned().await else {
-            return Err(HookError::NotRun("this node ends".to_owned()));
+            return Err(HookError::NotRun("this process is stopping".to_owned()));
         };
         let words = (path.clone(), arguments.to_vec());
         let started = self.start(words, environment, room).await?;
@@ -133,7 +132,7 @@ impl From<ProbeFault> for HookError {
 /// resolved before the check.
 fn allowed(dirs: &[PathBuf], program: &str) -> Result<PathBuf, ProbeFault> {
     let real = fs::canonicalize(program).map_err(|error| {
-        ProbeFault::NotProbed(short(format_args!("cannot run {program} on this node: {error}")))
+        ProbeFault::NotProbed(short(format_args!("cannot run {program} on this host: {error}")))
     })?;
     let holds = |dir: &PathBuf| fs::canonicalize(dir).is_ok_and(|dir| real.starts_with(dir));
     if dirs.iter().any(holds) {
@@ -141,7 +140,7 @@ fn allowed(dirs: &[PathBuf], program: &str) -> Result<PathBuf, ProbeFault> {
     }
     let real = real.display();
     let why = format_args!(
-        "{real} may not run on this node: it is in no directory of `exec` in its node.toml"
+        "{real} may not run on this host: it is in no directory of `exec` in its controller.toml"
     );
     Err(ProbeFault::NotProbed(short(why)))
 }
@@ -167,7 +166,7 @@ impl Running {
 }
 
 fn cannot_run(program: &str, error: &io::Error) -> ProbeFault {
-    ProbeFault::NotProbed(short(format_args!("cannot run {program} on this node: {error}")))
+    ProbeFault::NotProbed(short(format_args!("cannot run {program} on this host: {error}")))
 }
 
 /// An output pipe of a program, with the first bytes read from it.

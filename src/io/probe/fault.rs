@@ -33,10 +33,10 @@ pub(super) fn of_name(fault: NameFault) -> ProbeFault {
 pub(super) fn of_socket(error: &io::Error) -> ProbeFault {
     match error.raw_os_error() {
         Some(code) if code == Errno::AFNOSUPPORT.raw_os_error() => ProbeFault::NotProbed(short(
-            format_args!("this node does not support the address family: {error}"),
+            format_args!("this host does not support the address family: {error}"),
         )),
         _ if names::own_fault(error) => {
-            ProbeFault::NotProbed(short(format_args!("this node cannot open a socket: {error}")))
+            ProbeFault::NotProbed(short(format_args!("this host cannot open a socket: {error}")))
         }
         _ => match error.kind() {
             io::ErrorKind::ConnectionRefused => ProbeFault::Refused,

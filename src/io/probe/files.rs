@@ -90,7 +90,7 @@ impl Files {
         match &known.content {
             Some(Ok(content)) => Ok(Arc::clone(content)),
             Some(Err(why)) => Err(ProbeFault::NotProbed(short(format_args!(
-                "this node cannot read {path}: {why}"
+                "this host cannot read {path}: {why}"
             )))),
             None => Err(ProbeFault::NotProbed(short(format_args!("{path} was not read")))),
         }
@@ -153,7 +153,7 @@ fn may_be_sent(dirs: &[PathBuf], path: &Path) -> Result<PathBuf, String> {
     if dirs.iter().any(holds) {
         Ok(real)
     } else {
-        Err("it is in no directory of `secrets` in this node's file".to_owned())
+        Err("it is in no directory of `secrets` in this controller's file".to_owned())
     }
 }
 

@@ -94,15 +94,15 @@ impl Progress {
         let timeout = target.timeout + self.travel.allowance();
         if took > timeout + limits::PAUSED {
             let late = took.saturating_sub(timeout).as_millis();
-            return ProbeFault::NotProbed(format!("this node did not run for {late} ms"));
+            return ProbeFault::NotProbed(format!("this host did not run for {late} ms"));
         }
         match self.stage {
             Stage::Files => ProbeFault::NotProbed(
-                "a file that the check names was not read in time on this node".to_owned(),
+                "a file that the check names was not read in time on this host".to_owned(),
             ),
             Stage::Names => {
                 let host = &target.endpoint.host;
-                let what = format_args!("no name server of this node resolved {host} in time");
+                let what = format_args!("no name server of this host resolved {host} in time");
                 ProbeFault::NotProbed(short(what))
             }
             Stage::Target => ProbeFault::TimedOut,

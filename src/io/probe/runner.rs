@@ -139,11 +139,11 @@ impl ProbeRunner {
     /// the result channel is full or the runner is overloaded.
     pub fn start(&self, order: ProbeOrder) {
         let Ok(permit) = Arc::clone(&self.world.room).try_acquire_owned() else {
-            return self.refuse(&order, "too many probes in flight on this node");
+            return self.refuse(&order, "too many probes in flight on this host");
         };
         let ordered = (self.world.senses.now)();
         if !self.world.rate.try_admit(ordered) {
-            return self.refuse(&order, "too many probes in a second on this node");
+            return self.refuse(&order, "too many probes in a second on this host");
         }
         // Fails only while the runtime shuts down.
         let _ = self.queue.send(Queued { order, ordered, _permit: permit });
@@ -256,7 +256,7 @@ impl Checks {
         let endpoint = &target.endpoint;
         tracing::warn!(
             %endpoint,
-            "this node cannot run the configured check of the public endpoint, so it checks only the connection: {why}"
+            "this host cannot run the configured check of the public endpoint, so it checks only the connection: {why}"
         );
         let deadline = Instant::now() + target.timeout;
         let connected = self.0.names.connect(endpoint, deadline).await;

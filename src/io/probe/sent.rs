@@ -20,7 +20,7 @@ pub(super) async fn headers(
     if fields.secret_files().next().is_some() {
         hosts.check(&target.endpoint).map_err(|why| {
             let advice = UnlistedHost::ADVICE;
-            ProbeFault::NotProbed(short(format_args!("{why}: {advice} in this node's file")))
+            ProbeFault::NotProbed(short(format_args!("{why}: {advice} in this controller's file")))
         })?;
     }
     let mut contents = BTreeMap::new();

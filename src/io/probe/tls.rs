@@ -195,7 +195,7 @@ async fn system_roots(files: &Files) -> Result<Arc<[u8]>, ProbeFault> {
         }
     }
     let what =
-        format_args!("no trusted certificates on this node: none of {SYSTEM_ROOTS:?} holds any");
+        format_args!("no trusted certificates on this host: none of {SYSTEM_ROOTS:?} holds any");
     Err(ProbeFault::NotProbed(short(what)))
 }
 

@@ -59,9 +59,9 @@ metrics_table! {
     ALARMS = "biplane_alarms", Gauge, "alarms", "kind",
         "Open alarms of each kind.";
     CERTIFICATE_DAYS = "biplane_certificate_days", Gauge, "days", "member",
-        "Whole days until a member's certificate expires; negative after that.";
+        "Whole days until a controller's certificate expires; negative after that.";
     CLOCK_DIFFERENCE = "biplane_clock_difference_seconds", Gauge, "seconds", "member",
-        "By how much another member's wall clock is ahead of this node's.";
+        "By how much another controller's wall clock is ahead of this controller's.";
     COMPARISON_CAPACITY = "biplane_comparison_capacity_per_second", Gauge, "requests a second", "group, plane",
         "The highest load that the plane has served well; connections, if there is no query for requests.";
     COMPARISON_CULPRIT = "biplane_comparison_culprit", Gauge, "rank", "service",
@@ -85,9 +85,9 @@ metrics_table! {
     APPLIED_INDEX = "biplane_applied_index", Gauge, "entries", "",
         "Raft index of the last applied entry.";
     APPLY_SECONDS = "biplane_apply_seconds", Histogram, "seconds", "",
-        "Time from when a node learns that an entry is committed until it has applied it, including its own write.";
+        "Time from when a controller learns that an entry is committed until it has applied it, including its own write.";
     BACKUP_AGE = "biplane_backup_age_seconds", Gauge, "seconds", "",
-        "Age of this node's newest scheduled backup; absent while it has none.";
+        "Age of this controller's newest scheduled backup; absent while it has none.";
     BACKUP_FAILURES = "biplane_backup_failures_total", Counter, "backups", "",
         "Scheduled backups that could not be written.";
     BUILD_INFO = "biplane_build_info", Gauge, "bool", "version",
@@ -95,7 +95,7 @@ metrics_table! {
     COMMIT_SECONDS = "biplane_commit_seconds", Histogram, "seconds", "",
         "Time from a leader's proposal until its entry was committed and applied there.";
     CONSOLES = "biplane_consoles", Gauge, "consoles", "",
-        "Open consoles that this node serves.";
+        "Open consoles that this controller serves.";
     DNS_ANSWERS = "biplane_dns_answers_total", Counter, "answers", "rcode",
         "Answers that the DNS server gave.";
     DNS_DROPPED = "biplane_dns_dropped_total", Counter, "messages", "",
@@ -113,9 +113,9 @@ metrics_table! {
     EVENTS = "biplane_events_total", Counter, "events", "kind, level",
         "Events that the controller reported.";
     FRAMES_DROPPED = "biplane_frames_dropped_total", Counter, "frames", "peer",
-        "Frames to other members that were dropped because a queue was full or the member was not connected.";
+        "Frames to other controllers that were dropped because a queue was full or the controller was not connected.";
     FRAMES_SENT = "biplane_frames_sent_total", Counter, "frames", "peer",
-        "Frames sent to other members.";
+        "Frames sent to other controllers.";
     GATEWAY_CONNECTIONS = "biplane_gateway_connections_total", Counter, "connections", "route, plane, result",
         "Connections of a gateway that ended: carried, broken, cut, not-connected, no-lease.";
     GATEWAY_REFUSED = "biplane_gateway_clients_refused_total", Counter, "connections", "route, why",
@@ -171,7 +171,7 @@ metrics_table! {
     RULESET = "biplane_ruleset", Gauge, "ruleset", "",
         "The ruleset in force.";
     RULESET_KNOWN = "biplane_ruleset_known", Gauge, "ruleset", "",
-        "The newest ruleset of this node's version; above the one in force during an upgrade.";
+        "The newest ruleset of this controller's version; above the one in force during an upgrade.";
     TRIED = "biplane_trial_timestamp_seconds", Gauge, "seconds", "group, well",
         "When a trial last sent real users to the other plane of a group, in seconds since 1970; `well` says whether that plane served them as well as the active one.";
     REPLICATION_LAG = "biplane_replication_lag_seconds", Gauge, "seconds", "group, plane",
@@ -181,7 +181,7 @@ metrics_table! {
     DATABASE_GUARANTEE = "biplane_database_guarantee", Gauge, "bool", "group",
         "1 while a failover of the group's database would lose at most `max_loss`.";
     LAG = "biplane_member_lag_entries", Gauge, "entries", "member",
-        "Entries of this node's log that another member had not applied by its last report.";
+        "Entries of this controller's log that another controller had not applied by its last report.";
     JOURNAL_BYTES = "biplane_journal_bytes", Gauge, "bytes", "",
         "Size of the replay journal on the disk.";
     JOURNAL_GAPS = "biplane_journal_gaps_total", Counter, "gaps", "",
@@ -191,11 +191,11 @@ metrics_table! {
     KERNEL_GATE_OPEN = "biplane_kernel_gate_open", Gauge, "bool", "group, plane",
         "1 while the packet-filter fence of an agent or a gateway lets packets of the group pass on the plane.";
     LEADER = "biplane_leader", Gauge, "bool", "",
-        "1 while this node is the leader.";
+        "1 while this controller is the leader.";
     MEMBER_REFUSALS = "biplane_member_refusals_total", Counter, "connections", "",
-        "Connections of other members that were refused: wrong certificate, cluster or protocol.";
+        "Connections of other controllers that were refused: wrong certificate, cluster or protocol.";
     MEMBERS_CONNECTED = "biplane_members_connected", Gauge, "members", "",
-        "Other members that this node is connected to.";
+        "Other controllers that this controller is connected to.";
     OPEN_QUESTIONS = "biplane_open_questions", Gauge, "questions", "",
         "Confirmation rounds that are open.";
     OVERLOADED = "biplane_overloaded", Gauge, "bool", "",
@@ -221,7 +221,7 @@ metrics_table! {
     QUEUE_DROPPED = "biplane_queue_dropped_total", Counter, "items", "queue",
         "Items that found a queue full and were dropped or refused: effects, events, audit, requests, hints, gateways.";
     QUORUM = "biplane_quorum", Gauge, "bool", "",
-        "1 while this node is connected to a quorum.";
+        "1 while this controller is connected to a quorum.";
     REPORT = "biplane_report", Gauge, "verdict", "observer, service, plane",
         "Health reported by one observer: 0 unknown, 1 down, 3 degraded, 4 up.";
     ROUTE_EPOCH = "biplane_route_epoch", Gauge, "epoch counter", "group",
@@ -239,7 +239,7 @@ metrics_table! {
     VERDICT = "biplane_verdict", Gauge, "verdict", "service, plane",
         "Health confirmed by the quorum: 0 no-data, 1 down, 2 partial, 3 degraded, 4 up. The service `(others)` is the worst one of the groups after the first 500.";
     WATCHERS = "biplane_watchers", Gauge, "watchers", "",
-        "Watchers of the route table that this node serves.";
+        "Watchers of the route table that this controller serves.";
 }
 
 /// Registers each metric's help text with the installed recorder.

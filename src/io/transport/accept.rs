@@ -86,7 +86,7 @@ async fn receive(
         Ok(Ok(guest)) => guest,
         Ok(Err(RefusedHandshake { why, .. })) if why.is_empty() => return,
         Ok(Err(RefusedHandshake { who, why })) => {
-            let who = who.map_or_else(|| address.to_string(), |id| format!("member {id}"));
+            let who = who.map_or_else(|| address.to_string(), |id| format!("controller {id}"));
             return shared.refusals.refused(&who, &why);
         }
         Err(_) => {

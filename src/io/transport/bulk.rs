@@ -84,7 +84,7 @@ async fn deliver(
                 return false;
             }
             Err(DialError::Refused(why)) => {
-                shared.refusals.refused(&format!("member {}", link.id), &why);
+                shared.refusals.refused(&format!("controller {}", link.id), &why);
                 return false;
             }
         },

@@ -108,18 +108,22 @@ async fn greet(
             theirs.accept(&settings.cluster, wanted)?
         }
         HelloReply::Elsewhere(other) => {
-            return Err(DialError::Unreachable(format!("member {other} listens at its address")));
+            return Err(DialError::Unreachable(format!(
+                "controller {other} listens at its address"
+            )));
         }
         HelloReply::Replaced => {
             shared.replaced.cancel();
-            return Err(DialError::Unreachable("it says that this member was replaced".to_owned()));
+            return Err(DialError::Unreachable(
+                "it says that this controller was replaced".to_owned(),
+            ));
         }
         HelloReply::Refused(why) => {
             if let Err(mismatch) = lineage::of_refusal(&answer, settings.lineage) {
                 lineage::yield_to_restore(&mismatch, shared);
             }
             let why: String = why.chars().filter(|c| !c.is_control()).collect();
-            return Err(DialError::Refused(format!("it refuses this member: {why}")));
+            return Err(DialError::Refused(format!("it refuses this controller: {why}")));
         }
     };
     Ok(connection)

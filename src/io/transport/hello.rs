@@ -107,19 +107,21 @@ pub(super) enum HelloReply {
 /// The reason why a peer is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Mismatch {
-    #[error("it does not speak Biplane's member protocol")]
+    #[error("it does not speak Biplane's peer protocol")]
     NotAHello,
     #[error(
-        "it speaks protocols {0} to {1}, this member {PROTOCOL_MIN} to {PROTOCOL_MAX}: upgrade the older one first"
+        "it speaks protocols {0} to {1}, this controller {PROTOCOL_MIN} to {PROTOCOL_MAX}: upgrade the older one first"
     )]
     Protocol(u16, u16),
-    #[error("it belongs to cluster `{theirs}`, this member to `{ours}`: check the cluster files")]
+    #[error(
+        "it belongs to cluster `{theirs}`, this controller to `{ours}`: check the cluster files"
+    )]
     Cluster { theirs: String, ours: String },
     #[error(
-        "it says that it is member {claimed}, but its certificate is that of member {shown}: check the node files. If it was replaced, stop it"
+        "it says that it is controller {claimed}, but its certificate is that of controller {shown}: check the controller files. If it was replaced, stop it"
     )]
     Name { claimed: MemberId, shown: MemberId },
-    #[error("its certificate is not that of a member of this cluster")]
+    #[error("its certificate is not that of a controller of this cluster")]
     Stranger,
     #[error(
         "its certificate is not that of an observer of the configuration in force: see [observers] there \
@@ -128,16 +130,18 @@ pub(super) enum Mismatch {
     NoObserver,
     #[error("it was replaced, or its admission was cancelled")]
     Replaced,
-    #[error("it wants member {wanted}, and member {here} listens here")]
+    #[error("it wants controller {wanted}, and controller {here} listens here")]
     Elsewhere { wanted: MemberId, here: MemberId },
-    #[error("it claims to be this member itself ({0}): was a data directory or node file copied?")]
+    #[error(
+        "it claims to be this controller itself ({0}): was a data directory or controller file copied?"
+    )]
     Myself(MemberId),
     #[error(
         "it belongs to generation {0}, which a restore has replaced by generation {1}: stop it, and remove its data directory"
     )]
     BeforeRestore(u32, u32),
     #[error(
-        "it belongs to generation {0}, which a restore has made of this member's generation {1}: stop this member, and \
+        "it belongs to generation {0}, which a restore has made of this controller's generation {1}: stop this controller, and \
          remove its data directory"
     )]
     Restored(u32, u32),

@@ -135,7 +135,7 @@ impl Link {
                     member = %self.id,
                     bytes = frame.len(),
                     at_most = self.longest,
-                    "frames that exceed the member's size limit are not sent: this is a bug, \
+                    "frames that exceed the controller's size limit are not sent: this is a bug, \
                      please report it"
                 );
             }
@@ -242,7 +242,7 @@ impl Link {
                 }
                 Err(DialError::Unreachable(why)) => self.log_loss(&why, true),
                 Err(DialError::Refused(why)) => {
-                    shared.refusals.refused(&format!("member {}", self.id), &why);
+                    shared.refusals.refused(&format!("controller {}", self.id), &why);
                 }
             }
             // Retry when the delay ends or the peer connects to us.
@@ -349,7 +349,7 @@ impl Link {
         normal.loss_logged = false;
         drop(normal);
         if news {
-            tracing::info!(member = %self.id, address = %self.peer.address, "connected to a member");
+            tracing::info!(member = %self.id, address = %self.peer.address, "connected to a controller");
         }
     }
 

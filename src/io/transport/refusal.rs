@@ -27,7 +27,7 @@ impl RefusalLog {
         if self.should_log(who, reason, Instant::now()) {
             tracing::warn!(
                 peer = who,
-                "connection between members refused: {reason} (logged at most every 10 minutes)"
+                "connection between controllers refused: {reason} (logged at most every 10 minutes)"
             );
         }
     }

@@ -51,7 +51,7 @@ impl Renewal {
         match dial::reconnect(link, shared).await {
             Ok(connection) => return Some(Ok(connection)),
             Err(DialError::Refused(why)) => {
-                shared.refusals.refused(&format!("member {}", link.id), &why);
+                shared.refusals.refused(&format!("controller {}", link.id), &why);
             }
             Err(DialError::Unreachable(why)) => {
                 tracing::debug!(member = %link.id, "no connection with the new certificates: {why}");

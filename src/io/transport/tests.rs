@@ -175,7 +175,7 @@ async fn another_ca_is_refused() {
 
 #[tokio::test]
 async fn other_lineage_is_refused_in_both_directions() {
-    let wanted = ["a restore has replaced by generation 2", "stop this member"];
+    let wanted = ["a restore has replaced by generation 2", "stop this controller"];
     refused(&wanted, |_, restored| restored.lineage = Lineage::new(2, [1; 12])).await;
 }
 
@@ -217,13 +217,13 @@ async fn member_stops_only_for_later_generation_shown_by_member() {
 #[tokio::test]
 async fn other_cluster_is_refused_with_reason() {
     let wanted =
-        ["belongs to cluster `prod`", "belongs to cluster `demo`", "it refuses this member"];
+        ["belongs to cluster `prod`", "belongs to cluster `demo`", "it refuses this controller"];
     refused(&wanted, |_, wrong| "prod".clone_into(&mut wrong.cluster)).await;
 }
 
 #[tokio::test]
 async fn certificate_of_another_member_is_refused() {
-    let wanted = ["says that it is member 2, but its certificate is that of member 3"];
+    let wanted = ["says that it is controller 2, but its certificate is that of controller 3"];
     refused(&wanted, |ca, wrong| {
         wrong.tls = ca.tls(&name_of(3));
     })
@@ -232,7 +232,7 @@ async fn certificate_of_another_member_is_refused() {
 
 #[tokio::test]
 async fn non_member_certificate_is_refused() {
-    refused(&["not that of a member"], |ca, wrong| {
+    refused(&["not that of a controller"], |ca, wrong| {
         wrong.tls = ca.tls("gateway-1");
     })
     .await;
@@ -477,7 +477,7 @@ async fn observer_connection_is_two_way_until_observer_is_removed() {
 
 #[tokio::test]
 async fn observer_with_member_or_other_observer_certificate_is_refused() {
-    for (shows, why) in [("node-2", "not that of an observer"), ("probe-2", "of member 102")] {
+    for (shows, why) in [("node-2", "not that of an observer"), ("probe-2", "of controller 102")] {
         let (node, visits, _incoming) =
             member_and_observer(shows, Arc::new(AtomicBool::new(true))).await;
         let refusals = &node.transport.shared.refusals;

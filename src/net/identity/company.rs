@@ -13,7 +13,7 @@ use super::sites::dns_names;
 use super::tls::{ApiTls, provider};
 use super::{IdentityError, OwnCertificate, ServedChain};
 
-/// `[console]` of `node.toml`, or one of the `certificates` of a listener in `gateway.toml`.
+/// `[console]` of `controller.toml`, or one of the `certificates` of a listener in `gateway.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompanyFiles {
     /// The certificate, followed by its intermediates.
@@ -39,10 +39,10 @@ impl PartialEq for CompanyTls {
 /// The reason why the console's certificate cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CompanyError {
-    #[error("{}: correct [console] in node.toml", .0.without_advice())]
+    #[error("{}: correct [console] in controller.toml", .0.without_advice())]
     Unreadable(IdentityError),
     #[error(
-        "{} cannot be used with {} ({error}): correct [console] in node.toml",
+        "{} cannot be used with {} ({error}): correct [console] in controller.toml",
         files.key.display(), files.certificate.display()
     )]
     Unusable { files: CompanyFiles, error: rustls::Error },

@@ -51,12 +51,12 @@ pub use tsig::{TsigError, TsigKey};
 pub enum IdentityError {
     /// A file is missing or cannot be read.
     #[error(
-        "{file}: {why}. `biplane init` makes this file; node.toml, gateway.toml or client.toml says where it is"
+        "{file}: {why}. `biplane init` makes this file; controller.toml, gateway.toml or client.toml says where it is"
     )]
     File { file: String, why: String },
     /// A secret cannot be used.
     #[error(
-        "the secret in {file}: {why}. Create one with `head -c 32 /dev/urandom | base64 > FILE`, copy it to each member, and give it to the receiver that checks the signatures"
+        "the secret in {file}: {why}. Create one with `head -c 32 /dev/urandom | base64 > FILE`, copy it to each controller, and give it to the receiver that checks the signatures"
     )]
     Secret { file: String, why: String },
     /// The certificates and keys do not match.
@@ -66,7 +66,7 @@ pub enum IdentityError {
     Tls(String),
     /// The certificate is another controller's, or another cluster's.
     #[error(
-        "{file} is not the certificate of member {member} of cluster {cluster}: the other members would reject this node. In node.toml, name the certificate and key that `biplane init` made for this member"
+        "{file} is not the certificate of controller {member} of cluster {cluster}: the other controllers would reject this controller. In controller.toml, name the certificate and key that `biplane init` made for this controller"
     )]
     NotMine {
         file: String,
@@ -77,7 +77,7 @@ pub enum IdentityError {
     },
     /// The certificate does not belong to the observer that uses it.
     #[error(
-        "{file} is not the certificate of observer {observer} of cluster {cluster}: the members would reject it. In observer.toml, name the one that `biplane init`, or `biplane certificate {observer} --observer`, made"
+        "{file} is not the certificate of observer {observer} of cluster {cluster}: the controllers would reject it. In observer.toml, name the one that `biplane init`, or `biplane certificate {observer} --observer`, made"
     )]
     NotObserver {
         file: String,

@@ -51,7 +51,9 @@ pub enum TokenFileError {
     Line { line: usize, why: String },
     #[error("more than {TOKENS_MAX} tokens")]
     TooMany,
-    #[error("it holds no token, so no client could use this node's API: write NAME admin SHA256")]
+    #[error(
+        "it holds no token, so no client could use this controller's API: write NAME admin SHA256"
+    )]
     Empty,
 }
 

@@ -25,7 +25,7 @@ pub enum NameFault {
     #[error("{0}")]
     None(String),
     /// No name server gave a usable answer, which says nothing about the name.
-    #[error("no name server of this node could resolve {name}: {why}")]
+    #[error("no name server of this host could resolve {name}: {why}")]
     Unknown {
         /// The name that was looked up.
         name: String,
@@ -236,7 +236,7 @@ impl Names {
             let until = if last.is_some() { called + time_limit / 4 } else { deadline };
             let outcome = match timeout_at(until, awaited.wait_for(Option::is_some)).await {
                 Ok(Ok(outcome)) => outcome.clone(),
-                Ok(Err(_)) => return or_last(last, "this node is stopping".to_owned()),
+                Ok(Err(_)) => return or_last(last, "this process is stopping".to_owned()),
                 Err(_) => return or_last(last, "none answered in time".to_owned()),
             };
             let Some(Outcome { asked, answer }) = outcome else { continue };

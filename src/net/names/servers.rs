@@ -68,8 +68,10 @@ impl Servers {
                 drop(place);
                 reply
             });
-            let lost =
-                || ServerReply::Unknown { silent: false, why: "this node is stopping".to_owned() };
+            let lost = || ServerReply::Unknown {
+                silent: false,
+                why: "this process is stopping".to_owned(),
+            };
             async move { (rank, asked.await.unwrap_or_else(|_| lost())) }.boxed()
         };
         let mut round = Round::new(self.in_order(), record == RecordType::A);

@@ -1,4 +1,4 @@
-//! Parses `[console]` in `node.toml`.
+//! Parses `[console]` in `controller.toml`.
 
 use std::path::Path;
 

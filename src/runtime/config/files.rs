@@ -1,4 +1,4 @@
-//! Parses the local files `node.toml`, `observer.toml` and `gateway.toml`. Relative paths are
+//! Parses the local files `controller.toml`, `observer.toml` and `gateway.toml`. Relative paths are
 //! resolved against the file's directory.
 
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ pub struct LogSettings {
     pub filter: String,
 }
 
-/// The settings in `node.toml`.
+/// The settings in `controller.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeSettings {
     /// This controller's name in the cluster file.
@@ -182,7 +182,7 @@ const SECRETS: &str = "/etc/biplane/secrets";
 /// The default admin address of a gateway.
 const GATEWAY_ADMIN: SocketAddr = SocketAddr::new(IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 7460);
 
-/// Parses `node.toml`. `file` names it in errors, and relative paths are resolved against its
+/// Parses `controller.toml`. `file` names it in errors, and relative paths are resolved against its
 /// directory.
 pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
     let at = |section: &Section<'_>, key, write| path(file, section, key, write);

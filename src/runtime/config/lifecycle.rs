@@ -1,4 +1,4 @@
-//! Parses `[backup]` and `[upgrade]` in `node.toml`.
+//! Parses `[backup]` and `[upgrade]` in `controller.toml`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Parses the local files of processes, such as `node.toml` and `gateway.toml`.
+//! Parses the local files of processes, such as `controller.toml` and `gateway.toml`.
 
 mod agent;
 mod client;

@@ -1,4 +1,4 @@
-//! Parses `[oidc]` in `node.toml`.
+//! Parses `[oidc]` in `controller.toml`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -147,8 +147,8 @@ mod tests {
                         roles = { sre = 'admin', shop = { role = 'operator', groups = ['shop'] } }\n";
 
     fn read(keys: &str) -> Result<Arc<OidcSettings>, String> {
-        let text = format!("{}[oidc]\n{keys}", include_str!("../../../config/node.toml"));
-        let node = parse_node(Path::new("/etc/biplane/node.toml"), &text);
+        let text = format!("{}[oidc]\n{keys}", include_str!("../../../config/controller.toml"));
+        let node = parse_node(Path::new("/etc/biplane/controller.toml"), &text);
         node.map(|node| node.oidc.unwrap()).map_err(|faults| faults.list()[0].what.clone())
     }
 

@@ -1,4 +1,4 @@
-//! Parses `[proxy]` in `node.toml` and `driver.toml`.
+//! Parses `[proxy]` in `controller.toml` and `driver.toml`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -48,8 +48,8 @@ mod tests {
     use crate::config::parse_node;
 
     fn read(keys: &str) -> Result<Arc<Proxy>, String> {
-        let text = format!("{}[proxy]\n{keys}", include_str!("../../../config/node.toml"));
-        let node = parse_node(Path::new("/etc/biplane/node.toml"), &text);
+        let text = format!("{}[proxy]\n{keys}", include_str!("../../../config/controller.toml"));
+        let node = parse_node(Path::new("/etc/biplane/controller.toml"), &text);
         node.map(|node| node.proxy.unwrap()).map_err(|faults| faults.list()[0].what.clone())
     }
 

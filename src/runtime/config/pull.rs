@@ -1,4 +1,4 @@
-//! Parses `[pull]` in `node.toml`.
+//! Parses `[pull]` in `controller.toml`.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -79,9 +79,11 @@ mod tests {
     fn read(table: &str) -> Result<Option<super::PullSettings>, String> {
         let text = format!(
             "dns_listen = '0.0.0.0:53'\n{}{table}",
-            include_str!("../../../config/node.toml")
+            include_str!("../../../config/controller.toml")
         );
-        parse_node(Path::new("node.toml"), &text).map(|node| node.pull).map_err(|it| it.to_string())
+        parse_node(Path::new("controller.toml"), &text)
+            .map(|node| node.pull)
+            .map_err(|it| it.to_string())
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Parses `[secondaries.NAME]` in `node.toml`.
+//! Parses `[secondaries.NAME]` in `controller.toml`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -109,8 +109,10 @@ mod tests {
     use super::*;
 
     fn read(keys: &str) -> Result<SecondarySettings, String> {
-        let text = format!("{}[secondaries.ns]\n{keys}", include_str!("../../../config/node.toml"));
-        let node = parse_node(Path::new("/etc/node.toml"), &text).map_err(|it| it.to_string())?;
+        let text =
+            format!("{}[secondaries.ns]\n{keys}", include_str!("../../../config/controller.toml"));
+        let node =
+            parse_node(Path::new("/etc/controller.toml"), &text).map_err(|it| it.to_string())?;
         Ok(node.secondaries["ns"].clone())
     }
 

@@ -41,7 +41,7 @@ fn duplicate_or_conflicting_addresses_are_rejected() {
     let shown = gateway(admin).unwrap_err();
     assert!(shown.contains("192.0.2.9:80 is `admin` too (line 5)"), "{shown}");
 
-    let node = include_str!("../../../config/node.toml");
+    let node = include_str!("../../../config/controller.toml");
     let with = |lines: &str| {
         let text = node.replace("dns_threads = 1", lines);
         parse_node(Path::new("n"), &text).map(|_| ()).map_err(|faults| faults.to_string())
@@ -152,7 +152,10 @@ fn exec_directories_over_the_limit_are_rejected() {
     let node = |count: usize| {
         let dirs: Vec<String> = (0..count).map(|n| format!("\"/checks/{n}\"")).collect();
         let exec = format!("exec = [{}]\n", dirs.join(","));
-        parse_node(Path::new("node.toml"), &(exec + include_str!("../../../config/node.toml")))
+        parse_node(
+            Path::new("controller.toml"),
+            &(exec + include_str!("../../../config/controller.toml")),
+        )
     };
     assert_eq!(node(0).unwrap().exec, Vec::<std::path::PathBuf>::new());
     assert_eq!(node(16).unwrap().exec.len(), 16);
@@ -163,9 +166,10 @@ fn exec_directories_over_the_limit_are_rejected() {
 #[test]
 fn device_program_needs_an_absolute_path() {
     let read = |lines: &str| {
-        let text =
-            include_str!("../../../config/node.toml").to_owned() + "\n[devices.rack]\n" + lines;
-        parse_node(Path::new("node.toml"), &text).map_err(|faults| faults.to_string())
+        let text = include_str!("../../../config/controller.toml").to_owned()
+            + "\n[devices.rack]\n"
+            + lines;
+        parse_node(Path::new("controller.toml"), &text).map_err(|faults| faults.to_string())
     };
     let own = read("program = [\"/usr/local/sbin/fence\", \"-v\"]\n").unwrap();
     assert_eq!(own.devices[&DeviceName::new("rack").unwrap()], ["/usr/local/sbin/fence", "-v"]);
@@ -214,22 +218,27 @@ fn secret_directories_have_a_default_and_a_limit() {
     let node = |count: usize| {
         let dirs: Vec<String> = (0..count).map(|n| format!("\"/secrets/{n}\"")).collect();
         let secrets = format!("secrets = [{}]\n", dirs.join(","));
-        parse_node(Path::new("node.toml"), &(secrets + include_str!("../../../config/node.toml")))
+        parse_node(
+            Path::new("controller.toml"),
+            &(secrets + include_str!("../../../config/controller.toml")),
+        )
     };
     assert_eq!(node(16).unwrap().secrets.len(), 16);
     let shown = node(17).unwrap_err().to_string();
     assert!(shown.contains("names 17 directories; the limit is 16"), "{shown}");
-    let usual = parse_node(Path::new("node.toml"), include_str!("../../../config/node.toml"));
+    let usual =
+        parse_node(Path::new("controller.toml"), include_str!("../../../config/controller.toml"));
     assert_eq!(usual.unwrap().secrets, [Path::new("/etc/biplane/secrets")]);
 }
 
 #[test]
 fn node_file_with_old_names_has_the_same_settings() {
-    let text = include_str!("../../../config/node.toml").replace("# peer_listen", "peer_listen");
+    let text =
+        include_str!("../../../config/controller.toml").replace("# peer_listen", "peer_listen");
     let old = text
         .replace("\ncontroller =", "\nmember =")
         .replace("\npeer_listen =", "\nmember_listen =");
     assert!(old.contains("\nmember =") && old.contains("\nmember_listen ="));
-    let parsed = |text| format!("{:?}", parse_node(Path::new("node.toml"), text).unwrap());
+    let parsed = |text| format!("{:?}", parse_node(Path::new("controller.toml"), text).unwrap());
     assert_eq!(parsed(&old), parsed(&text));
 }

@@ -120,14 +120,14 @@ impl Writer {
         match written {
             Ok(()) if self.archive.is_some() && self.failed.take().is_some() => {
                 tracing::info!(
-                    "the audit log is written again; other members have the entries that it misses"
+                    "the audit log is written again; other controllers have the entries that it misses"
                 );
             }
             Ok(()) => {}
             Err(error) => {
                 if self.failed.is_none() {
                     tracing::warn!(
-                        "the audit log cannot be written: {error}. Check the disk of {}; the node continues, and other members keep their audit logs",
+                        "the audit log cannot be written: {error}. Check the disk of {}; the controller continues, and other controllers keep their audit logs",
                         self.data_dir.display()
                     );
                 }

@@ -191,7 +191,7 @@ impl Backend for NodeBackend {
         let dir = self.data_dir.clone();
         let places = Arc::clone(&self.audit_reads);
         Box::pin(async move {
-            let dir = dir.ok_or("this node keeps no audit log")?;
+            let dir = dir.ok_or("this controller keeps no audit log")?;
             let _place = places.acquire().await.map_err(|error| error.to_string())?;
             let read = tokio::task::spawn_blocking(move || page(&dir, from)).await;
             let read = read.map_err(|error| error.to_string())?;
@@ -258,8 +258,8 @@ fn readiness(view: Option<&View>) -> Result<(), String> {
 fn busy() -> Response {
     Response::Refused(Refusal {
         kind: RefusalKind::Unavailable,
-        why: "this node has too many requests at once".into(),
-        next: "try again in a second, or ask another node".to_owned(),
+        why: "this controller has too many requests at once".into(),
+        next: "try again in a second, or ask another controller".to_owned(),
     })
 }
 

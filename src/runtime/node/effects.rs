@@ -107,7 +107,7 @@ impl Effects {
         let id = order.id;
         if self.orders.try_send((deadline, order)).is_err() {
             metrics::counter!(QUEUE_DROPPED, "queue" => "effects").increment(1);
-            let outcome = Err("this node has too many effects under way".to_owned());
+            let outcome = Err("this controller has too many effects under way".to_owned());
             self.inbox.not_performed(Receipt { id, outcome });
         }
     }

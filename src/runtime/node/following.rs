@@ -214,10 +214,10 @@ impl Follower {
             let zones = withheld.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
             tracing::warn!(
                 zones,
-                "DNS: this node may have old routes and answers SERVFAIL for now; resolvers ask the other controllers"
+                "DNS: this controller may have old routes and answers SERVFAIL for now; resolvers ask the other controllers"
             );
         } else if *has_logged && withheld.is_empty() {
-            tracing::info!("DNS: this node answers for all zones again");
+            tracing::info!("DNS: this controller answers for all zones again");
         }
         *has_logged = late || (*has_logged && !withheld.is_empty());
     }

@@ -261,7 +261,7 @@ impl Writer {
             tracing::warn!(
                 dir = %self.settings.dir.display(),
                 retry = ?self.settings.retry,
-                "the replay journal cannot be written: {error}. The node continues and tries again; what happens until then cannot be replayed"
+                "the replay journal cannot be written: {error}. The controller continues and tries again; what happens until then cannot be replayed"
             );
         }
     }

@@ -3,7 +3,7 @@
 use std::io;
 
 /// A listener's description, its key in the controller's table of `cluster.toml` if it has one, and
-/// its key in `node.toml`.
+/// its key in `controller.toml`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listener(pub(crate) &'static str, Option<&'static str>, &'static str);
 
@@ -25,14 +25,16 @@ pub(crate) fn help(error: &io::Error, Listener(_, shared, own): &Listener) -> St
     });
     match error.kind() {
         io::ErrorKind::AddrInUse => format!(
-            "Another process uses this port: is this node running already? If not, choose another port: {first}`{own}` in node.toml"
+            "Another process uses this port: is this controller running already? If not, choose another port: {first}`{own}` in controller.toml"
         ),
         io::ErrorKind::PermissionDenied => format!(
-            "The port needs a privilege, or choose one above 1023: {first}`{own}` in node.toml"
+            "The port needs a privilege, or choose one above 1023: {first}`{own}` in controller.toml"
         ),
         io::ErrorKind::AddrNotAvailable => {
-            format!("This host has no such address: name one that it has in node.toml (`{own}`)")
+            format!(
+                "This host has no such address: name one that it has in controller.toml (`{own}`)"
+            )
         }
-        _ => format!("Check the address: `{own}` in node.toml{or_else}"),
+        _ => format!("Check the address: `{own}` in controller.toml{or_else}"),
     }
 }

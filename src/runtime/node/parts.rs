@@ -93,7 +93,7 @@ impl fmt::Debug for NodeParts {
 }
 
 impl NodeParts {
-    /// Reads the certificates, key and tokens. Listen addresses that `node.toml` omits default to
+    /// Reads the certificates, key and tokens. Listen addresses that `controller.toml` omits default to
     /// those in the cluster file.
     ///
     /// # Errors
@@ -128,7 +128,7 @@ impl NodeParts {
                 tracing::warn!(
                     secondary,
                     zone,
-                    "node.toml names a zone that the cluster file does not have: check `zones`"
+                    "controller.toml names a zone that the cluster file does not have: check `zones`"
                 );
             }
         }

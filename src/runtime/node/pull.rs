@@ -21,7 +21,7 @@ pub(crate) struct Pull {
     _feed: AbortOnDropHandle<()>,
 }
 
-/// Starts the pull interfaces. Returns `None` if `node.toml` has no `[pull]`.
+/// Starts the pull interfaces. Returns `None` if `controller.toml` has no `[pull]`.
 pub(crate) fn start(
     parts: &NodeParts,
     shell: &Shell,

@@ -139,7 +139,9 @@ impl Secrets {
         let later = needs_restart(&self.started, &settings);
         if !later.is_empty() && !needs_restart(&before, &settings).is_empty() {
             let keys = later.join(", ");
-            tracing::warn!("node.toml: a change of {keys} needs a restart of this controller");
+            tracing::warn!(
+                "controller.toml: a change of {keys} needs a restart of this controller"
+            );
         }
         require_receiver_files(&settings)?;
         self.notifier.set(notifier(&settings).map_err(|error| match error {
@@ -149,7 +151,7 @@ impl Secrets {
         self.authorities.set(authorities(&settings));
         if settings.notify != self.notify.get() {
             self.notify.set(settings.notify.clone());
-            tracing::info!("the [notify] tables of node.toml reloaded");
+            tracing::info!("the [notify] tables of controller.toml reloaded");
         }
         Ok(())
     }
@@ -239,7 +241,7 @@ mod tests {
     fn started() -> (TempDir, Secrets) {
         let dir = tempfile::tempdir().unwrap();
         write(&dir, "tokens", &format!("ann admin {}\n", token_hash("bp_ann")));
-        let settings = parse_node(&write(&dir, "node.toml", NODE), NODE).unwrap();
+        let settings = parse_node(&write(&dir, "controller.toml", NODE), NODE).unwrap();
         let secrets = Secrets::read(&settings, true).unwrap();
         (dir, secrets)
     }
@@ -283,7 +285,7 @@ mod tests {
             ),
             ("`x-key`", "headers = { x-key = { file = 'PASTED' } }"),
         ] {
-            let file = write(&dir, "node.toml", &format!("{NODE}[notify.pager]\n{line}\n"));
+            let file = write(&dir, "controller.toml", &format!("{NODE}[notify.pager]\n{line}\n"));
             let output = secrets.load_receivers(Some(&file)).unwrap_err();
             let named = format!("{key} in [notify.pager]");
             assert!(output.contains(&named) && !output.contains("PASTED"), "{output}");
@@ -295,9 +297,10 @@ mod tests {
         let (dir, secrets) = started();
         write(&dir, "pager.token", "");
         let text = format!("{NODE}[notify.pager]\ntoken = 'pager.token'\n");
-        let output = secrets.load_receivers(Some(&write(&dir, "node.toml", &text))).unwrap_err();
+        let output =
+            secrets.load_receivers(Some(&write(&dir, "controller.toml", &text))).unwrap_err();
         let at_start =
-            Secrets::read(&parse_node(&dir.path().join("node.toml"), &text).unwrap(), true);
+            Secrets::read(&parse_node(&dir.path().join("controller.toml"), &text).unwrap(), true);
         for output in [output, at_start.unwrap_err().to_string()] {
             assert!(output.contains("pager.token") && !output.contains("urandom"), "{output}");
         }
@@ -305,8 +308,9 @@ mod tests {
 
     #[test]
     fn added_console_needs_a_restart_and_added_receiver_does_not() {
-        let read =
-            |more: &str| parse_node(Path::new("node.toml"), &format!("{NODE}{more}")).unwrap();
+        let read = |more: &str| {
+            parse_node(Path::new("controller.toml"), &format!("{NODE}{more}")).unwrap()
+        };
         let more = "[console]\ncertificate = 'c.crt'\nkey = 'c.key'\n[notify.pager]\ntoken = 't'\n";
         assert_eq!(needs_restart(&read(""), &read(more)), ["[console]"]);
     }

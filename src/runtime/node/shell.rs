@@ -75,11 +75,11 @@ impl std::fmt::Debug for ShellParts {
 pub enum ShellError {
     /// The stored state is inconsistent.
     #[error(
-        "this node cannot start from its data directory: {0}. Leave it stopped and keep the directory for analysis; the other two continue without it. To have three members again, run `biplane controller replace`"
+        "this controller cannot start from its data directory: {0}. Leave it stopped and keep the directory for analysis; the other two continue without it. To have three controllers again, run `biplane controller replace`"
     )]
     Contradiction(StartError),
     /// A thread cannot be spawned.
-    #[error("cannot start a thread for this node: {0}")]
+    #[error("cannot start a thread for this controller: {0}")]
     Thread(#[from] std::io::Error),
 }
 

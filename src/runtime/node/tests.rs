@@ -364,7 +364,7 @@ async fn startup_errors_say_what_to_do() {
     let name = MemberName::new("nobody").unwrap();
     let unknown = NodeSettings { member: name, ..world.settings(1) };
     let unknown = world.try_start(&unknown).await.unwrap_err().to_string();
-    assert!(unknown.contains("check `controller` in node.toml"), "{unknown}");
+    assert!(unknown.contains("check `controller` in controller.toml"), "{unknown}");
 
     let keyless = NodeSettings { key: "/nowhere/x.key".into(), ..world.settings(1) };
     let keyless = world.try_start(&keyless).await.unwrap_err().to_string();

@@ -51,7 +51,7 @@ async fn follow(
                     Some(address) => confirmed(|| ask_serial(address, &zone, PATH_QUERY))
                         .await
                         .map_err(|error| error.to_string()),
-                    None => Err("node.toml names no address for it".to_owned()),
+                    None => Err("controller.toml names no address for it".to_owned()),
                 };
                 (zone, answer.as_ref().is_ok_and(|serial| is_newer(own, *serial)), answer)
             }

@@ -87,7 +87,7 @@ impl Archive {
         if let Some((number, what)) = found.damage {
             let aside = mend::set_aside(&path)?;
             tracing::error!(
-                "line {number} of {} is damaged: {what}. The damaged file is kept as {}, and its intact lines are written to a new one; other members have the lost entries. Check the disk",
+                "line {number} of {} is damaged: {what}. The damaged file is kept as {}, and its intact lines are written to a new one; other controllers have the lost entries. Check the disk",
                 path.display(),
                 aside.display()
             );

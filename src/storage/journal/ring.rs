@@ -20,7 +20,7 @@ pub enum RingError {
     /// The kernel's state takes too large a part of the ring.
     #[error(
         "the state of this cluster takes {kernel} bytes, and the journal may take {limit}: give it more \
-             (`journal_mib` in node.toml)"
+             (`journal_mib` in controller.toml)"
     )]
     TooSmall {
         /// The compressed size of the state, in bytes.

@@ -141,7 +141,7 @@ fn store_of_other_cluster_or_member_is_refused_naming_owner() {
     for other in others {
         let refused = open_dir(dir.path(), &other).unwrap_err();
         assert!(matches!(refused, StoreError::Foreign { .. }), "{refused}");
-        assert!(refused.to_string().contains("member 1 of cluster test"), "{refused}");
+        assert!(refused.to_string().contains("controller 1 of cluster test"), "{refused}");
     }
 }
 

@@ -7,7 +7,7 @@ use super::tour::run_tour;
 pub(super) const TOUR: &[&[Step]] = &[&[
     Page("certificates"),
     Do("biplane init prod && export BIPLANE_DIR=$PWD/prod"),
-    Do("for name in a b c; do biplane controller prod/$name/node.toml 2> $name.log & done"),
+    Do("for name in a b c; do biplane controller prod/$name/controller.toml 2> $name.log & done"),
     // The gateway has its own copy of `ca.crt`, so it blocks the rotation until it gets the new
     // one.
     Do("mkdir edge && cp prod/{ca.crt,gateway.toml,gateway.token} edge"),

@@ -20,9 +20,9 @@ add_many_groups() {
     done >> prod/cluster.toml
 }
 
-# Reads the tables for node.toml from standard input, and writes the files that they name.
+# Reads the tables for controller.toml from standard input, and writes the files that they name.
 add_to_nodes() {
-    tee -a prod/?/node.toml || return
+    tee -a prod/?/controller.toml || return
     for node in prod/?; do
         echo "$key" | tee "$node"/{teams,dingtalk,wecom,feishu}.token && echo "$secret" | tee "$node"/{dingtalk,feishu}.secret || return
     done
@@ -30,9 +30,9 @@ add_to_nodes() {
 
 # test_new_receiver NAME: reads its table from standard input, and tests it with a copy of the files of `a`.
 test_new_receiver() {
-    cat prod/cluster.toml - > "prod/$1.toml" && sed "s|cluster.toml|$1.toml|" prod/a/node.toml > "prod/a/$1.toml" &&
+    cat prod/cluster.toml - > "prod/$1.toml" && sed "s|cluster.toml|$1.toml|" prod/a/controller.toml > "prod/a/$1.toml" &&
         printf '%s\n' "[notify.$1]" 'token = "feishu.token"' 'secret = "feishu.secret"' >> "prod/a/$1.toml" &&
-        biplane notify test "$1" --node "prod/a/$1.toml"
+        biplane notify test "$1" --controller "prod/a/$1.toml"
 }
 
 each_chat_names_each_group() {

@@ -16,7 +16,7 @@ const CLUSTER: &[Step] = &[
     Do("mkdir hooks && tsig-keygen biplane | tee update-dns.key > /etc/bind/update-dns.key"),
     Replace("/etc/biplane/", "/mnt/home/"),
     InputOf("nsupdate", "cat > hooks/update-dns && chmod +x hooks/update-dns"),
-    Do("sed -i \"1 i exec = ['$PWD/hooks']\" prod/?/node.toml"),
+    Do("sed -i \"1 i exec = ['$PWD/hooks']\" prod/?/controller.toml"),
     Replace("/usr/lib/biplane/", "/mnt/home/hooks/"),
     InputOf(".hooks]", "cat >> prod/cluster.toml"),
     Do("start_controllers"),

@@ -22,11 +22,11 @@ prepare_cluster() {
 }
 
 # Reads a TOML table for controller `a` from standard input, and appends it to each controller's
-# node.toml, with that controller's address substituted.
+# controller.toml, with that controller's address substituted.
 add_to_nodes() {
     local table && table=$(cat)
     for name in a b c; do
-        echo "${table//${address[a]}:/${address[$name]}:}" >> "prod/$name/node.toml"
+        echo "${table//${address[a]}:/${address[$name]}:}" >> "prod/$name/controller.toml"
     done
 }
 
@@ -34,7 +34,7 @@ add_to_nodes() {
 # on a full disk. Their logs go through a pipe, so the limit does not affect them.
 start_cluster() {
     for name in a b c; do
-        (trap '' XFSZ && exec biplane controller "prod/$name/node.toml") 2> >(cat > "$name.log") &
+        (trap '' XFSZ && exec biplane controller "prod/$name/controller.toml") 2> >(cat > "$name.log") &
         pid[$name]=$!
     done
     export BIPLANE_DIR=$PWD/prod

@@ -32,7 +32,7 @@ const RECEIVERS: &[Step] = &[
     Do("printf '[notify.chat]\\ntoken = \"chat.token\"' | add_receiver"),
     Do("echo [notify.tickets] | add_receiver"),
     Replace("/etc/biplane", "prod/a"),
-    Replace("--node node.toml", "--node prod/a/node.toml; [ $? = 1 ]"),
+    Replace("--controller controller.toml", "--controller prod/a/controller.toml; [ $? = 1 ]"),
     Run("notify test"),
 ];
 

@@ -8,10 +8,10 @@ start_receiver() {
     python3 "$TESTS/receiver.py" &> receiver.log &
 }
 
-# Reads a receiver's TOML table from standard input, and appends it to every controller's node.toml,
+# Reads a receiver's TOML table from standard input, and appends it to every controller's controller.toml,
 # with the receiver's certificate as `ca`.
 add_receiver() {
-    printf '%s\n' "$(cat)" "ca = '$PWD/receiver.crt'" | tee -a prod/?/node.toml
+    printf '%s\n' "$(cat)" "ca = '$PWD/receiver.crt'" | tee -a prod/?/controller.toml
 }
 
 # Adds a route to port 8081, on which west is much slower than east. Health checks use another port,

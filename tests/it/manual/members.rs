@@ -9,7 +9,9 @@ const ALL_FOLLOW: &str = "[ \"$(biplane controller list | grep -cE 'leader|follo
 pub(super) const TOUR: &[&[Step]] = &[&[
     Page("backup-and-recovery"),
     Do("biplane init prod && export BIPLANE_DIR=$PWD/prod"),
-    Do("for name in a b c; do biplane controller prod/$name/node.toml 2> $name.log & done; c=$!"),
+    Do(
+        "for name in a b c; do biplane controller prod/$name/controller.toml 2> $name.log & done; c=$!",
+    ),
     Until("biplane config show"),
     Do("kill -9 $c; rm -r prod/c/data"),
     Await("$ biplane controller list"),
@@ -17,21 +19,23 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Do("biplane init other && ! biplane controller replace c --authority other --out x 2> said"),
     Do("grep 'is not that of controller a, b' said && test ! -e x"),
     Do("! biplane upgrade finish --lost d 2> said && grep 'no controller `d`' said"),
-    Do("biplane upgrade check prod/a/node.toml prod/gateway.toml | grep 'next: restart c'"),
+    Do("biplane upgrade check prod/a/controller.toml prod/gateway.toml | grep 'next: restart c'"),
     Do("cp -r prod/{a,b,cluster.toml} other && cp prod/b/member.* other/a"),
-    Do("! biplane upgrade check other/a/node.toml > said && grep 'not a certificate for a' said"),
-    Do("biplane upgrade check other/b/node.toml other/gateway.toml"),
-    Do("cp prod/a/member.key other/b && ! biplane upgrade check other/b/node.toml"),
+    Do(
+        "! biplane upgrade check other/a/controller.toml > said && grep 'not a certificate for a' said",
+    ),
+    Do("biplane upgrade check other/b/controller.toml other/gateway.toml"),
+    Do("cp prod/a/member.key other/b && ! biplane upgrade check other/b/controller.toml"),
     Do(": > other/ca.crt && ! biplane upgrade check other/gateway.toml"),
     // In the guide, the reader starts the new controller while the command waits.
     Do(
-        "(until biplane controller list | grep -q planned; do sleep 0.2; done; exec biplane controller new-c/node.toml) 2> new.log &",
+        "(until biplane controller list | grep -q planned; do sleep 0.2; done; exec biplane controller new-c/controller.toml) 2> new.log &",
     ),
     Await("--out new-c\n"),
     Until(ALL_FOLLOW),
     Replace("192.0.2.22", "127.0.0.22"),
     Await("--living --hold"),
-    Do("biplane controller new-b/node.toml 2> new-b.log &"),
+    Do("biplane controller new-b/controller.toml 2> new-b.log &"),
     Run("controller promote"),
     Until(ALL_FOLLOW),
     // Log in with a controller's certificate. That login must not block a CA rotation after the
@@ -42,7 +46,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Until(
         "biplane controller replace c --as d --living --address 127.0.0.23 --out new-d --no-wait",
     ),
-    Do("biplane controller new-d/node.toml 2> new-d.log &"),
+    Do("biplane controller new-d/controller.toml 2> new-d.log &"),
     Until("biplane controller promote d"),
     Until(ALL_FOLLOW),
     Until("biplane certificate list > said && ! grep member-c said"),

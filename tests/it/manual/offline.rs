@@ -48,12 +48,12 @@ const CHECKS: &[Step] = &[
     Replace(":\nthe loss", ": the loss"),
     OutputOf("groups.db.lease", "! biplane config check cluster.toml"),
     Page("health-checks"),
-    Do("cd prod/a && cp ../cluster.toml . && sed -i 's|\\.\\./||' node.toml"),
+    Do("cd prod/a && cp ../cluster.toml . && sed -i 's|\\.\\./||' controller.toml"),
     Replace("ca = ", "tls = true\nca = "),
     InputOf("/secrets/shop-token\"", "sed '/^path = /r /dev/stdin' ../cluster.toml > cluster.toml"),
     Do("biplane config check cluster.toml"),
     Replace("services.api", "services.web"),
-    Run("config check node.toml"),
+    Run("config check controller.toml"),
 ];
 
 #[test]

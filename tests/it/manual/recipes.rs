@@ -25,7 +25,7 @@ const CHECKS: &[Step] = &[
     InputOf("--data-raw", "install_program checks/post"),
     Replace("/usr/lib/biplane", "/mnt/home"),
     InputOf("checks.ping", ADD),
-    Do("sed -i \"1 i exec = ['$PWD/checks']\" prod/?/node.toml"),
+    Do("sed -i \"1 i exec = ['$PWD/checks']\" prod/?/controller.toml"),
 ];
 
 const MAIL: &[Step] = &[
@@ -33,7 +33,7 @@ const MAIL: &[Step] = &[
     InputOf("msmtp", "install_program biplane-mail"),
     InputOf("program = true", ADD),
     Replace("/usr/local/bin", "/mnt/home"),
-    InputOf("program = [", "tee -a prod/?/node.toml"),
+    InputOf("program = [", "tee -a prod/?/controller.toml"),
 ];
 
 const DNSSEC: &[Step] = &[
@@ -44,7 +44,7 @@ const DNSSEC: &[Step] = &[
     Run("tsig-keygen"),
     Do("share_key"),
     Replace(", \"192.0.2.54\", \"192.0.2.55\"", ""),
-    InputOf("[secondaries.", "tee -a prod/?/node.toml"),
+    InputOf("[secondaries.", "tee -a prod/?/controller.toml"),
     Until("monitoring_is_ready"),
     Do("start_controllers"),
     Until("healthy 1 && checks_are east up && checks_are west up"),
@@ -81,8 +81,8 @@ pub(super) const TOOLS: &[&[Step]] = &[&[
     Page("recipes"),
     InputOf("kind: Certificate", "cat > certificate.yml && issue first"),
     Replace("/etc/biplane", "/mnt/home"),
-    InputOf("tls.crt", "replace_keys prod/a/node.toml"),
-    Do("biplane config check --strict prod/a/node.toml && start_controllers"),
+    InputOf("tls.crt", "replace_keys prod/a/controller.toml"),
+    Do("biplane config check --strict prod/a/controller.toml && start_controllers"),
     Until("healthy 1 && presents first"),
     Do("issue second"),
     Until("presents second && healthy 1"),

@@ -158,7 +158,7 @@ add_two_members() {
 # start_members DIR NAME…
 start_members() {
     for name in "${@:2}"; do
-        biplane controller "$1/$name/node.toml" 2>> "$name.log" &
+        biplane controller "$1/$name/controller.toml" 2>> "$name.log" &
         member[$name]=$!
     done
 }

@@ -15,7 +15,7 @@ const BACK_UP: &[Step] = &[
     Replace("/var/backups/biplane", "../../backups"),
     Replace("1h", "1s"),
     Replace("24", "2"),
-    InputOf("[backup]", "cat >> prod/a/node.toml"),
+    InputOf("[backup]", "cat >> prod/a/controller.toml"),
     // A file in place of the directory makes the first backups fail.
     Do("touch backups && start_nodes prod a b c && start probe observer prod/probe/observer.toml"),
     Do("start gateway gateway prod/gateway.toml"),
@@ -73,7 +73,7 @@ const RECOVER: &[Step] = &[
     Run("--lost b,c --look 127.0.0.1:7460 --routes"),
     Do("test ! -e new.incomplete-1 && test -e new.incomplete-mine"),
     Do("refuses 'are complete' recover new --authority prod --from prod/a/data --lost b,c"),
-    Do("refuses sealed node prod/a/node.toml && grep '^# The cluster file' new/cluster.toml"),
+    Do("refuses sealed node prod/a/controller.toml && grep '^# The cluster file' new/cluster.toml"),
     DATA,
     Replace("biplane:biplane", "$(id -u)"),
     Replace("/etc/biplane", "prod"),
@@ -104,7 +104,7 @@ const OLD_CONTROLLER: &[Step] = &[
     Do("touch enough && wait $user && [ \"$(sort -u answers)\" = west ]"),
     Until("ignores_old gateway gateway prod/gateway.toml"),
     Do("stop KILL old-b old-c && old_c_is_stopped && grep 'this controller stops' old-c.log"),
-    Do("refuses 'never starts again' node lost/c/node.toml"),
+    Do("refuses 'never starts again' node lost/c/controller.toml"),
     Do("keep_returning & returning=$!"),
     Until("alarm old-controller"),
 ];

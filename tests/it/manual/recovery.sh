@@ -10,7 +10,7 @@ start() {
 
 # start_nodes DIR NAME…
 start_nodes() {
-    for name in "${@:2}"; do start "$name" node "$1/$name/node.toml"; done
+    for name in "${@:2}"; do start "$name" node "$1/$name/controller.toml"; done
 }
 
 # stop SIGNAL NAME…
@@ -70,7 +70,7 @@ use_gateway() {
 # not learn of the restore.
 start_old_controllers() {
     sed -i -E 's/(:74[012])1"/\17"/; s/(:74[012])2"/\18"/; s/(:74[012])3"/\19"/' lost/cluster.toml
-    for name in b c; do start "old-$name" node "lost/$name/node.toml"; done
+    for name in b c; do start "old-$name" node "lost/$name/controller.toml"; done
 }
 
 # Starts `c` from its old disk, with the address of the new `a`. Succeeds if `c` exits with the code
@@ -78,7 +78,7 @@ start_old_controllers() {
 old_c_is_stopped() {
     local code=0
     sed -i -E 's/(:74[012])7"/\11"/' lost/cluster.toml
-    timeout 50 biplane controller lost/c/node.toml 2>> old-c.log || code=$?
+    timeout 50 biplane controller lost/c/controller.toml 2>> old-c.log || code=$?
     [ "$code" = 78 ]
 }
 

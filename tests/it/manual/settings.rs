@@ -16,7 +16,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("access-control", "certificate =", "client"),
     ("agents", "controllers =", "agent"),
     ("alerting", "secret =", "node"),
-    ("alerting", "# node.toml", "node"),
+    ("alerting", "# controller.toml", "node"),
     ("public-sites", "[[listen]]", "gateway"),
     ("readiness", "site =", "gateway"),
     ("chats", "token =", "node"),
@@ -229,14 +229,14 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
 }
 
 /// Returns the snippets of a block with their places, or `None` if it is not TOML. The comment
-/// `# node.toml` starts a second snippet.
+/// `# controller.toml` starts a second snippet.
 fn snippets(block: &Excerpt) -> Option<Vec<(&'static str, Table)>> {
     // This block quotes the output of `biplane init`, and the test that runs the tutorial compares
     // the two.
     if block.is("docs/quick-start/web-servers", "[services.web]") {
         return None;
     }
-    let parts = block.text.split_at(block.text.find("# node.toml").unwrap_or(0));
+    let parts = block.text.split_at(block.text.find("# controller.toml").unwrap_or(0));
     let placed = |text: &str| {
         let row = SNIPPETS.iter().find(|row| row.0 == block.page && text.contains(row.1));
         Some((row.map_or("cluster", |row| row.2), text.parse().ok()?))

@@ -34,7 +34,7 @@ add_route() {
 # start_controllers [NAME…]
 start_controllers() {
     for name in ${*:-a b c}; do
-        biplane controller "prod/$name/node.toml" 2> "$name.log" &
+        biplane controller "prod/$name/controller.toml" 2> "$name.log" &
     done
     export BIPLANE_DIR=$PWD/prod
 }
@@ -48,7 +48,7 @@ start_west_agent() {
 # Gives `db` a replication program, which prints the file `lag`.
 add_replication() {
     mkdir hooks && printf '#!/bin/sh\ncat %s\n' "$PWD/lag" > hooks/lag && chmod +x hooks/lag && echo 0s > lag &&
-        sed -i "1 i exec = ['$PWD/hooks']" prod/?/node.toml &&
+        sed -i "1 i exec = ['$PWD/hooks']" prod/?/controller.toml &&
         sed -i "s|^db = { services = .\"db\".,|& replication = { program = ['$PWD/hooks/lag'], within = '5m' },|" prod/cluster.toml
 }
 

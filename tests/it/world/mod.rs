@@ -175,7 +175,9 @@ impl World {
         // ignored across `exec`.
         command.args(["-c", "trap '' XFSZ; exec \"$@\"", "sh", BIPLANE]);
         command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
-        self.nodes[node].insert(Running::start(&mut command)).wait_for_line("node started", LIMIT);
+        self.nodes[node]
+            .insert(Running::start(&mut command))
+            .wait_for_line("controller started", LIMIT);
     }
 
     /// Makes the node's next write fail. A file size limit simulates a full disk without needing
@@ -389,7 +391,7 @@ fn well(status: &Value, plane: usize, nodes: usize) -> Result<(), String> {
         .filter(|member| member["role"] != "lost" && member["isolated"] == false)
         .count();
     if present < nodes {
-        return Err(format!("{present} of {nodes} members: {}", status["members"]));
+        return Err(format!("{present} of {nodes} controllers: {}", status["members"]));
     }
     for group in list(&status["groups"]) {
         if group["plane"] != PLANES[plane] || !group["switchover"].is_null() {

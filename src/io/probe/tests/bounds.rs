@@ -58,7 +58,7 @@ async fn probes_over_rate_limit_are_skipped_until_next_second() {
             match results.recv().await.expect("the runner lives").outcome {
                 Ok(()) => passed += 1,
                 Err(ProbeFault::NotProbed(why)) => {
-                    assert_eq!(why, "too many probes in a second on this node");
+                    assert_eq!(why, "too many probes in a second on this host");
                 }
                 Err(other) => panic!("{other:?}"),
             }

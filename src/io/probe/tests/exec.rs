@@ -107,13 +107,13 @@ async fn only_programs_in_allowed_directories_run() {
     let mut none = probing_by(ProbeSettings::default(), &[], RootCertStore::empty());
     let refused = none.run("echo > /dev/full").await;
     let Err(ProbeFault::NotProbed(why)) = refused else { panic!("{refused:?}") };
-    assert!(why.starts_with("exec checks are not allowed on this node"), "{why}");
+    assert!(why.starts_with("exec checks are not allowed on this host"), "{why}");
 
     let mut probing = probing_in(&allowed);
     let script = format!("echo ran > {}", mark.display());
     let elsewhere = probing.run(&script).await;
     let Err(ProbeFault::NotProbed(why)) = elsewhere else { panic!("{elsewhere:?}") };
-    assert!(why.contains("may not run on this node: it is in no directory of `exec`"), "{why}");
+    assert!(why.contains("may not run on this host: it is in no directory of `exec`"), "{why}");
     // Refuse links that lead out of the directory, including into a directory with the same name
     // prefix.
     std::os::unix::fs::symlink("/bin/sh", allowed.join("link")).expect("links");
@@ -246,7 +246,7 @@ async fn program_over_concurrency_limit_is_not_started() {
     start(&probing);
     let outcome = probing.result().await.outcome;
     let Err(ProbeFault::NotProbed(why)) = outcome else { panic!("{outcome:?}") };
-    assert_eq!(why, format!("{} programs run on this node already", limits::PROGRAMS));
+    assert_eq!(why, format!("{} programs run on this host already", limits::PROGRAMS));
     let opened = std::thread::spawn(move || {
         use std::io::Write as _;
         let mut gate = std::fs::File::options().read(true).write(true).open(gate).expect("opens");

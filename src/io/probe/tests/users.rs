@@ -241,7 +241,7 @@ async fn secret_echoed_by_target_is_redacted() {
     let mut without = probing_by(sending(&home.path().join("else")), &[], RootCertStore::empty());
     let outcome = without.amply(address, ProbeKind::Grpc(grpc)).await;
     let Err(ProbeFault::NotProbed(why)) = outcome else { panic!("{outcome:?}") };
-    assert!(why.starts_with(&format!("this node cannot read {file}: ")), "{why}");
+    assert!(why.starts_with(&format!("this host cannot read {file}: ")), "{why}");
 }
 
 /// Creates a certificate authority with this common name.

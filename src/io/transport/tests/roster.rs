@@ -78,7 +78,7 @@ async fn link_to_old_id_does_not_disturb_successor_at_same_address() {
     let link = node.transport.shared.links.get(MemberId(3)).expect("a link");
     let away = dial::connect(&link, Lane::Normal, &node.transport.shared).await;
     assert!(
-        matches!(away, Err(dial::DialError::Unreachable(why)) if why.contains("member 4 listens"))
+        matches!(away, Err(dial::DialError::Unreachable(why)) if why.contains("controller 4 listens"))
     );
     assert_eq!(node.state(4).connects, 1);
 }

@@ -13,7 +13,8 @@ fn example_files_are_valid() {
     assert_eq!(checked.warnings, Vec::<String>::new());
     assert_eq!(checked.cluster.members.len(), 3);
     let file = |name: &str| Path::new("config").join(name);
-    parse_node(&file("node.toml"), include_str!("../../../../config/node.toml")).unwrap();
+    parse_node(&file("controller.toml"), include_str!("../../../../config/controller.toml"))
+        .unwrap();
     let observer = include_str!("../../../../config/observer.toml");
     parse_observer(&file("observer.toml"), observer).unwrap();
     parse_gateway(&file("gateway.toml"), include_str!("../../../../config/gateway.toml")).unwrap();
@@ -45,7 +46,7 @@ fn example_files_are_valid_with_all_settings_uncommented() {
     assert_eq!((cluster.devices.len(), cluster.notify.len(), cluster.observers.len()), (1, 4, 1));
     let file = Path::new("example.toml");
     let node =
-        parse_node(file, &uncommented(include_str!("../../../../config/node.toml"))).unwrap();
+        parse_node(file, &uncommented(include_str!("../../../../config/controller.toml"))).unwrap();
     assert!(!node.exec.is_empty() && !node.devices.is_empty());
     let observer = uncommented(include_str!("../../../../config/observer.toml"));
     assert!(!parse_observer(file, &observer).unwrap().exec.is_empty());
