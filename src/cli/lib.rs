@@ -98,7 +98,7 @@ pub enum Command {
     /// Check configuration files; show and change the active one
     #[command(subcommand)]
     Config(setup::config::ConfigCommand),
-    /// Show groups, planes, health, controllers and gateways
+    /// Show what is wrong, what users get, and what to do
     Status(inspect::status::StatusArgs),
     /// Log in at your identity provider, instead of using a token
     Login,
@@ -142,7 +142,7 @@ pub enum Command {
     Deny(operate::approvals::DenyArgs),
     /// List open alarms
     Alarms(operate::approvals::AlarmsArgs),
-    /// Acknowledge an alarm
+    /// Acknowledge alarms
     Ack(operate::approvals::AckArgs),
     /// Test the receivers of alarms
     #[command(subcommand)]

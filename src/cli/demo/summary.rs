@@ -115,7 +115,7 @@ fn outage(text: &mut String, what: &str, timing: &Timing) {
     let verified = [*detection_ms, *decision_ms, *routing_ms, *verification_ms].into_iter().sum();
     let _ = writeln!(
         text,
-        "  {what}: {} failed in {}\n    \
+        "  {what}: {} failed, outage {}\n    \
          all DNS servers updated after {}, reported as done after {}",
         counted(*requests_lost, "request"),
         format_ms(outage_ms.gateway),
@@ -166,7 +166,7 @@ mod tests {
         };
         let mut text = String::new();
         outage(&mut text, "east failed", &timing);
-        assert!(text.contains("1 request failed in 20 ms"), "{text}");
+        assert!(text.contains("1 request failed, outage 20 ms"), "{text}");
         assert!(text.ends_with("after 1726 ms, reported as done after 1930 ms\n"), "{text}");
     }
 }
