@@ -190,7 +190,7 @@ const TWO_PEOPLE: &[Step] = &[
     OutputOf("[cooperative:", "biplane status db"),
     Replace("$ biplane approve p214-0", "$ biplane approve $(request)"),
     Run("--certify-fenced"),
-    Until("is_on db west && biplane explain last | grep ': done'"),
+    Until("is_on db west && biplane explain last | grep 'db from east.*: not verified'"),
     Page("switchovers"),
     Run("biplane evacuate"),
     Until("is_on batch west"),

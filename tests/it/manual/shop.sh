@@ -70,8 +70,9 @@ is_on() {
 }
 
 # Waits until the switchover of `db` to this plane is done.
+# No gateway or DNS name leads to `db`, so its switchovers cannot be verified.
 wait_for_db() {
-    until biplane explain last | grep "db from .* to $1.*: done"; do sleep 0.2; done
+    until biplane explain last | grep "db from .* to $1.*: not verified"; do sleep 0.2; done
 }
 
 # Prints the ID of the open approval request.
