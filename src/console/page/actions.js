@@ -111,24 +111,26 @@ export function acknowledge({ id, kind, group, team, text }) {
   });
 }
 
-/** Acknowledges the alarms of one cause. Those that would lift a safeguard need a look of their own. */
+/** Acknowledges the alarms of one cause. Those that would lift a safeguard are never mixed with others. */
 export function acknowledgeAll(cause, alarms) {
   const waiting = alarms.filter(it => !it.acknowledged);
-  const plain = waiting.filter(it => !LIFTS[it.kind]);
-  const words = count(plain.length, "alarm");
-  return plain.length > 0 && {
-    groups: plain.map(it => it.group), team: plain.every(it => it.team === plain[0].team) && plain[0].team,
+  const isOneKind = waiting.every(it => it.kind === waiting[0].kind);
+  const chosen = waiting.filter(it => isOneKind || !LIFTS[it.kind]);
+  const words = count(chosen.length, "alarm");
+  return chosen.length > 0 && {
+    groups: chosen.map(it => it.group), team: chosen.every(it => it.team === chosen[0].team) && chosen[0].team,
     verb: `Acknowledge ${words}`, about: cause, title: `Acknowledge ${words}?`,
     effects: [
-      cause, "Others will see that you are looking after it.",
-      ...waiting.filter(it => LIFTS[it.kind]).map(it => `This leaves out ${it.id}, because acknowledging it would allow failovers again.`),
+      cause, "Others will see that you are looking after it.", LIFTS[chosen[0].kind],
+      chosen.length < waiting.length
+        && `This leaves out ${count(waiting.length - chosen.length, "alarm")} whose acknowledgement would allow failovers again.`,
     ],
     run: async ({ reason }) => {
       // Skip those that have ended or were acknowledged since the dialog opened, also by an attempt that broke off.
-      const open = (await get("/v1/alarms")).filter(it => !it.acknowledged && plain.some(({ id }) => id === it.id));
+      const open = (await get("/v1/alarms")).filter(it => !it.acknowledged && chosen.some(({ id }) => id === it.id));
       for (const { id } of open) await send({ path: `/v1/alarms/${id}/ack`, body: { reason } });
     },
-    command: ({ reason }) => commandLine(["ack", ...plain.map(it => it.id)], { reason }),
+    command: ({ reason }) => commandLine(["ack", ...chosen.map(it => it.id)], { reason }),
     done: () => `You have acknowledged ${words}.`,
   };
 }

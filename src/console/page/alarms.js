@@ -3,7 +3,7 @@
 import { acknowledge, acknowledgeAll } from "./actions.js";
 import { buttons } from "./confirm.js";
 import { h } from "./dom.js";
-import { count, stop } from "./format.js";
+import { stop } from "./format.js";
 import { live, read } from "./live.js";
 import { marked, prose, section, when } from "./parts.js";
 
@@ -37,13 +37,14 @@ function alarmItem(alarm, isAlone) {
 }
 
 function causeItem({ title, isCritical, ids, alarms }) {
-  const all = ids.length > alarms.length ? read("/v1/alarms").data?.filter(it => ids.includes(it.id)) ?? [] : alarms;
+  const known = ids.length > alarms.length ? read("/v1/alarms", { fixed: true, every: 5000 }).data ?? [] : alarms;
+  const all = known.filter(it => ids.includes(it.id));
   const listed = alarms.slice(0, LISTED);
   const more = ids.length - listed.length;
   return h("li", { key: title },
     h("h3", isCritical ? marked("wrong", "down", title) : marked("warn", "warn", title)),
     listed.map(alarm => alarmItem(alarm, ids.length === 1)),
-    more > 0 && h("p.soft", count(more, listed.length > 0 ? "more alarm" : "alarm"), ": ", h("code", "biplane alarms")),
+    more > 0 && h("p.soft", listed.length > 0 ? `${more} more: ` : "To list them: ", h("code", "biplane alarms")),
     ids.length > 1 && buttons(acknowledgeAll(title, all)));
 }
 

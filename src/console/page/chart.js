@@ -188,7 +188,7 @@ function asTable(chart, panels) {
 
 /** Says where the data comes from, and what is missing. */
 function origin({ gateways, checks, controller, since, from, over_limit: overLimit }) {
-  const steps = [...new Set([gateways, checks].filter(Boolean).map(it => span(it.step_ms)))];
+  const steps = [...new Set([gateways, checks].filter(Boolean).map(it => span(it.step_ms).replace(" ", "\u00a0")))];
   return h("p.small.soft",
     gateways ? "Requests are counted by gateways; on a TCP listener, each connection is one. "
       : !overLimit && "No gateway has reported requests for this group, so the charts show health checks, not users. ",

@@ -12,7 +12,7 @@ export const unusual = ({ name, comparison: { plane } }) => `${name} is worse th
 /** Renders the advice on whether to switch, and any warning about the target's capacity. */
 export const advised = ({ advice, capacity_warning: warning }) => [
   advice && h("p", h("b", "Advice: "), stop(advice.text)),
-  warning && h("p.notice", prose(stop(warning))),
+  warning && h("p.notice", h("b", "Capacity: "), prose(stop(warning))),
 ];
 
 function finding(compared) {
@@ -41,7 +41,7 @@ const CALM = { learning: "Biplane is still learning how the planes usually diffe
 /** Renders the full comparison for the view of a group. `ask` is its approval request, whose card has the advice already. */
 export function comparisonSection(compared, planeNames, ask) {
   const { result, advice, services, capacity, mirror, remarks = [], problems = [] } = compared;
-  return folded("Comparison of the planes", Boolean(compared.finding || mirror?.failing || problems.length),
+  return folded("Comparison of the planes", Boolean(!CALM[result] || mirror?.failing || problems.length),
     CALM[result] ? h("p", CALM[result]) : finding(compared), !ask?.advice && advised({ advice }),
     mirror && h(mirror.failing ? "p.notice" : "p", stop(mirror.text)),
     capacity && !ask?.capacity_warning && h(capacity.enough ? "p" : "p.notice", prose(stop(capacity.text))),

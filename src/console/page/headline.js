@@ -33,15 +33,14 @@ export function nextStep() {
   return next && !counts.asks ? `${next[0].toUpperCase()}${next.slice(1)}.` : undefined;
 }
 
-/** Where the routes send users, in one sentence. */
+/** Where the routes last sent users, for a page that is not current. */
 export function whereabouts() {
   const used = planesWithTotals().filter(it => it.routed > 0);
-  const verb = isCurrent() ? "are sent" : "were sent";
-  if (used.length < 2) return used[0] && `All users ${verb} to ${used[0].name}.`;
-  return `Users of ${groupsOn(used[0])} ${verb} to ${used[0].name}, and those of ${groupsOn(used[1])} to ${used[1].name}.`;
+  if (used.length < 2) return used[0] && `All users were sent to ${used[0].name}.`;
+  return `Users of ${groupsOn(used[0])} were sent to ${used[0].name}, and those of ${groupsOn(used[1])} to ${used[1].name}.`;
 }
 
-/** The totals, in one line. `isSaid` leaves out the healthy groups, for a headline that counts them. */
+/** The totals, as short phrases. `isSaid` leaves out the healthy groups, for a headline that counts them. */
 export function totals(isSaid) {
   const { groups, unhealthy, without_standby: exposed, not_ready: notReady, unusual: slow, frozen, alarms } = live.overview.counts;
   const waiting = live.overview.switchovers.filter(needsPerson).length;
@@ -55,5 +54,5 @@ export function totals(isSaid) {
     slow && `${slow.toLocaleString("en")} worse than usual`,
     frozen && `${frozen.toLocaleString("en")} frozen`,
     alarms && count(alarms, "open alarm"),
-  ].filter(Boolean).join(" · ");
+  ].filter(Boolean);
 }

@@ -28,7 +28,7 @@ function kind(record) {
 export function switchoverTable(records) {
   return table(["When", "Group", "Move", "Kind", "Result", "Recovery time", "Lost connections"], records, it => it.id, it => [
     switchoverLink(it.id, moment(it.steps[0].wall)), groupLink(it.group), `${it.from} to ${it.to}`, kind(it), ending(it), recovery(it),
-    it.connections_lost ?? "not counted",
+    it.users?.unknown && !it.connections_lost ? "unknown" : it.connections_lost ?? "not counted",
   ], "No switchovers yet.");
 }
 

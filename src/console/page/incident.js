@@ -18,6 +18,11 @@ const AROUND = 120000;
 /** The kinds of events that would only repeat the milestones of a record. */
 const REPEATS = ["switchover", "route", "health", "alarm", "lease"];
 
+function aside({ at, text, reasons }) {
+  const isRequest = reasons?.text?.kind === "approval_requested";
+  return { wall: at, mark: MARKS.aside, words: isRequest ? "Approval was requested" : eventWords({ text }) };
+}
+
 async function share(text) {
   try {
     if (navigator.share && matchMedia("(pointer: coarse)").matches) return await navigator.share({ text });
@@ -36,7 +41,7 @@ export function incidentPage(record, incident) {
   const { id, group, hooks, failed_checks: checks } = record;
   const { kind, mark, began, ended, related, events } = incident;
   const logged = events.data?.filter(event => !isEcho(event)) ?? [];
-  const asides = logged.filter(it => !REPEATS.includes(it.kind)).map(it => ({ wall: it.at, mark: MARKS.aside, words: eventWords(it) }));
+  const asides = logged.filter(it => !REPEATS.includes(it.kind) && it.reasons?.text?.kind !== "approval_carried_out").map(aside);
   const all = [...incident.milestones, ...requestMilestones(record)];
   const text = () => [
     `${incident.title} (cluster ${live.overview.cluster}, ${id}, ${moment(began)})`,

@@ -28,8 +28,8 @@ export function failure({ failed_checks: checks, seen_within_ms: unseen }, { wal
 export function requestMilestones({ users }) {
   const { first_failure: first, last_failure: last, failing } = users ?? {};
   return [
-    first && { wall: first, mark: MARKS.aside, words: "First failed request" },
-    last > first && (!failing || failing.is_over) && { wall: last, mark: MARKS.aside, words: "Last failed request" },
+    first && { wall: first, mark: MARKS.aside, words: "First failed request, to about a second" },
+    last > first && (!failing || failing.is_over) && { wall: last, mark: MARKS.aside, words: "Last failed request, to about a second" },
   ];
 }
 

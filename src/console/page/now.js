@@ -14,8 +14,7 @@ import {
   ago, groupLink, heading, loaded, marked, moving, planeState, planes, prose, section, switchoverLink, table, timeline, usersTag, when,
 } from "./parts.js";
 import { picture } from "./picture.js";
-import { card, hasEnded, isOutage, needsPerson, title } from "./switchover.js";
-import { allRates, rateWords } from "./users.js";
+import { card, hasEnded, isOutage, needsPerson, result, title } from "./switchover.js";
 
 /**
  * Renders the error of the failed service's check. The error is fetched once, and placed below the
@@ -51,6 +50,12 @@ export function askCard(open) {
     h("p.links.small", location.hash !== `#/group/${group.name}` && h("a", { href: `#/group/${group.name}` }, "All evidence"),
       h("span.soft", `Last passed drill: ${group.drilled ? ago(group.drilled) : "none"}`)));
 }
+
+/** The most approval requests that get a card. More cards would push the alarms several screens down. */
+const FULL_CARDS = 2;
+
+const askRow = open => h("li.small", { key: open.ask.id },
+  h("p", h("a", { href: `#/group/${open.group.name}` }, question(open))), buttons({ ...approve(open.ask), main: false }));
 
 export function frozenWords({ frozen, frozen_by: by }) {
   return `Frozen${by ? ` by ${by.by}` : ""}${by?.until ? ` until ${when(by.until)}` : ""}${frozen ? `: ${frozen}` : ""}`;
@@ -101,22 +106,22 @@ function digest(events) {
 }
 
 export function nowView() {
-  const { asks, switchovers, groups, counts, warnings, events } = live.overview;
+  const { asks, switchovers, groups, counts, warnings, events, summary } = live.overview;
   const current = isCurrent();
   const advice = current && nextStep();
-  const rates = current && allRates(live.overview.users);
   const prominent = it => !hasEnded(it) || it === (switchovers.find(isOutage) ?? switchovers[0]) || it === switchovers[0];
   const others = switchovers.filter(it => !prominent(it));
   return [
     h("div.say",
-      h("div", { "aria-live": "polite" }, heading(current ? marked(...headline()) : "The last known state", whereabouts())),
+      h("div", { "aria-live": "polite" }, heading(current ? marked(...headline()) : "The last known state")),
       // The rates change every second, which a screen reader must not announce.
-      rates && h("p.soft.rates", stop(`Gateways count ${rateWords(rates)}`))),
+      h("p.soft", current ? summary.users : whereabouts())),
     h("div.board",
       h("div.stack.wide.decisions",
         advice && h("p.notice", h("b", "Next step: "), prose(advice)),
         shownTeam() && buttons(approveAll(shownTeam())),
-        asks.map(askCard),
+        asks.slice(0, FULL_CARDS).map(askCard),
+        asks.length > FULL_CARDS && h("section.card.urgent", h("h2", "More decisions"), h("ul.list", asks.slice(FULL_CARDS).map(askRow))),
         counts.asks > asks.length && h("p", `${counts.asks - asks.length} more requests follow when these are answered.`),
         switchovers.filter(needsPerson).map(card)),
       h("div.stack.wide.present",
@@ -124,7 +129,8 @@ export function nowView() {
         current && groups.filter(it => it.comparison).slice(0, 3).map(findingCard),
         switchovers.filter(it => prominent(it) && !needsPerson(it)).map(card),
         others.length > 0 && section("Other recent switchovers", h("ul.list", others.map(it => h("li", { key: it.id },
-          h("p", switchoverLink(it.id, title(it)), it.drill && " (drill)"), h("p.small.soft", ago(it.steps.at(-1).wall)))))),
+          h("p", marked(...result(it).mark), switchoverLink(it.id, title(it)), it.drill && " (drill)"),
+          h("p.small.soft", ago(it.steps.at(-1).wall)))))),
         current && warnings.length > 0 && h("ul.notice", warnings.map(text => h("li", prose(stop(text))))),
         section("Groups", groupTable(groups.slice(0, 20)),
           counts.groups > 20 && h("p.links", h("a", { href: "#/groups" }, `All ${count(counts.groups, "group")}`)))),
@@ -144,7 +150,7 @@ export function groupsView() {
   };
   const found = page.search.trim() || page.skip ? read(query("/v1/overview", { ...page, team: shownTeam() })) : { data: live.overview };
   return [
-    heading("Groups", totals()),
+    heading("Groups", totals().join(" · ")),
     h("div.filters", { role: "search" },
       field({ name: "search", label: "Find a group", hint: "(any part of its name)", type: "search", value: page.search },
         search => turn({ search, skip: 0 }))),

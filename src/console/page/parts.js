@@ -102,11 +102,11 @@ export function planes(row, to) {
       h("p.head", h("b", name), usersTag(row, name)),
       h("p", planeState(health), health.since && !health.users_fail && h("span.small", " since ", when(health.since))),
       h("p.small", evidence(health)),
-      health.users_fail && h("p.small.wrong", stop(health.users_fail)),
       row.database && h("p", databaseRole(row, name)),
       drained != null && h("p.small.wrong", "Excluded as a target."));
   });
-  return h("div.planes", first, h("div.way", to && sign(to === live.overview.planes[0].name ? "left" : "right")), second);
+  return h("div.planes", first, h("div.way", to && sign(to === live.overview.planes[0].name ? "left" : "right")), second,
+    Object.entries(row.health).map(([name, it]) => it.users_fail && h("p.small.wrong", h("b", `On ${name}: `), stop(it.users_fail))));
 }
 
 /** The new verdict in an event about the health of one service or of many. */

@@ -1,4 +1,4 @@
-// Readiness of a group, and the verification of the paths after a switchover.
+// Whether a group is ready to fail over.
 
 import { h } from "./dom.js";
 import { count, stop } from "./format.js";
@@ -39,5 +39,3 @@ export function readinessSection(name) {
     ];
   }));
 }
-
-export const isBroken = ({ verification }) => verification?.result === "broken";

@@ -74,9 +74,6 @@ export const failingOn = plane => (isCurrent() ? plane.routed_failing + notRunni
 /** The broken links on the users' way to a plane. */
 export const brokenPaths = plane => brokenLinks("gateway", "driver", "address").filter(it => it.to === plane);
 
-/** The broken links that users take at present. A link that is broken only for the standby of another group is not one. */
-export const pathsInUse = () => brokenLinks("gateway", "driver", "address").filter(it => it.in_use);
-
 const PARTIES = { gateway: "Gateway", driver: "Driver target", address: "DNS address" };
 
 export function pathWords({ kind, from, to }) {

@@ -9,7 +9,6 @@ import { impact, lossFigures, timeFigure } from "./impact.js";
 import { isCurrent, live, now, read } from "./live.js";
 import { MARKS, failure, milestoneList } from "./milestones.js";
 import { ago, bad, good, groupLink, marked, switchoverLink } from "./parts.js";
-import { isBroken } from "./ready.js";
 
 export const hasEnded = ({ state }) => ["done", "undone", "overtaken"].includes(state);
 const step = (record, ...names) => record.steps.find(it => names.includes(it.step));
@@ -24,6 +23,7 @@ export const isOutage = record => !record.drill && (["automatic", "approved"].in
 export const needsPerson = ({ state, group }) => state === "stuck" || state === "paused"
   || (state === "fencing" && live.overview.alarms.some(it => it.kind === "stuck" && it.group === group));
 
+const isBroken = record => record.verification?.result === "broken";
 const isUnverified = record => record.verification?.result === "unverified" || Boolean(step(record, "accepted"));
 /** The record of an older version has no verification, so it may be neither verified nor unverified. */
 const isVerified = record => record.verification?.result === "verified" && !isUnverified(record);
@@ -110,7 +110,7 @@ function arrival(record) {
   return {
     words: isUnverified(record) ? "Not verified" : "Done",
     details: [
-      proven > 0 && `The paths that could be checked led to ${to}.`, ...unproven.map(it => `Check this yourself: ${stop(it)}`),
+      proven > 0 && `The paths that could be checked led to ${to}.`, ...unproven.map(it => `Why: ${stop(it)}`),
       !verification && "This record has no evidence about users.",
       !verification && converging.length > 0 && `These had not confirmed the new route yet: ${converging.join(", ")}.`,
     ],
@@ -135,7 +135,7 @@ export function milestones(record) {
     .filter(service => ["down", "degraded"].includes(services[service][from])));
   const words = {
     awake: `${to} is awake`, fenced: `${group} stopped on ${from}`, routed: `The route changed to ${to}`, paused: "Paused",
-    resumed: "Resumed", abandoned: "Aborted", "leader-changed": "Another controller became the leader",
+    resumed: "Resumed", "leader-changed": "Another controller became the leader",
   };
   const last = latest(record);
   return [

@@ -39,6 +39,6 @@ export function wallView() {
     h("h1", { "data-tone": tone, tabindex: "-1", "aria-live": "polite" }, words),
     picture({ brief: true, limit: ROWS }),
     h("p.foot",
-      h("span", isCurrent() ? totals(tone === "fine") : "The routes are the last known ones."),
+      (isCurrent() ? totals(tone === "fine") : ["The routes are the last known ones."]).map(words => h("span", words)),
       h("a", { href: "#/" }, `${live.overview.cluster} `, localClock(live.tick.now))));
 }
