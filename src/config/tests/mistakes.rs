@@ -8,9 +8,13 @@ fn warnings(text: &str) -> String {
 
 #[test]
 fn one_endpoint_for_both_planes_is_suspect_unless_the_probes_differ() {
-    let same = edited("198.51.100.20:443", "192.0.2.20:443");
-    assert!(warnings(&same).contains("services.web is checked at 192.0.2.20:443 for both planes"));
-    assert!(!warnings(&same.replace("/healthz", "/${plane}")).contains("for both planes"));
+    let same = format!(
+        "{EXAMPLE}\n[groups.twin]\nservices = ['twin']\n[services.twin]\n\
+         endpoints = {{ east = '192.0.2.9:80', west = '192.0.2.9:80' }}\n\
+         checks.page = {{ kind = 'http', path = '/twin' }}\n"
+    );
+    assert!(warnings(&same).contains("services.twin is checked at 192.0.2.9:80 for both planes"));
+    assert!(!warnings(&same.replace("/twin", "/${plane}")).contains("for both planes"));
 }
 
 #[test]
