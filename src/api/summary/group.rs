@@ -208,7 +208,7 @@ impl<'a> Judge<'a> {
     fn unhealthy(&self) -> Option<Case<'a>> {
         let Self { facts, row, .. } = self;
         let outage = Outage::of(row)?;
-        let remedy = Remedy::of_outage(row, &outage, facts.alarm_of(&row.name, AlarmKind::Held));
+        let remedy = Remedy::of_outage(facts, row, &outage);
         let why = match facts.alarm_of(&row.name, AlarmKind::UsersFail) {
             _ if row.decision == DecisionKind::Hold => {
                 format!("failover is blocked: {}", row.because)
@@ -240,7 +240,7 @@ impl<'a> Judge<'a> {
     fn served_badly(&self) -> Option<Case<'a>> {
         if let Some(rates) = self.row.users.filter(users::are_failing) {
             let case = self.case(Fault::RequestsFail, Remedy::ReadLogs(self.row.plane.clone()));
-            return Some(case.with([users::rate_words(&rates)]));
+            return Some(case.with([users::rate_words(&rates, "")]));
         }
         let comparison = self.row.comparison.as_ref()?;
         Some(self.case(Fault::Slow, Remedy::Compare).with(comparison.finding.clone()))

@@ -1,13 +1,13 @@
 //! What an operator can do about the fault of a group.
 
-use biplane_kernel::controller::{AlarmStatus, GroupRow, ReadinessCheck};
-use biplane_kernel::ledger::Mode;
+use biplane_kernel::controller::{GroupRow, ReadinessCheck};
+use biplane_kernel::ledger::{AlarmKind, Mode};
 use biplane_kernel::policy::DecisionKind;
 use biplane_kernel::switchover::Sleep;
 use biplane_model::{AskId, GroupName, PlaneName, Reason, ReasonKind, ServiceName};
 
 use super::fault::{Outage, fails};
-use super::is_same_finding;
+use super::{Facts, is_same_finding};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Remedy {
@@ -25,6 +25,7 @@ pub(super) enum Remedy {
     AcceptLoss { from: PlaneName, to: PlaneName },
     Switch { from: PlaneName },
     Thaw,
+    Include(PlaneName),
     Override { rule: String },
     WaitOrSwitch,
     ReadLogs(PlaneName),
@@ -35,12 +36,15 @@ pub(super) enum Remedy {
 
 impl Remedy {
     /// Chooses the remedy for an unhealthy group that has no approval request and no switchover.
-    pub(super) fn of_outage(row: &GroupRow, outage: &Outage, held: Option<&AlarmStatus>) -> Self {
+    pub(super) fn of_outage(facts: &Facts<'_>, row: &GroupRow, outage: &Outage) -> Self {
+        let held = facts.alarm_of(&row.name, AlarmKind::Held);
         let held = held.map(|alarm| alarm.reasons.reason("text", &alarm.text));
         let holds = held.as_ref().and_then(|it| it.field("why")).cloned();
         let holds = holds.unwrap_or_else(|| row.because.clone().into());
         let from = outage.plane.clone();
         let other = row.health.keys().find(|it| **it != from);
+        let excluded =
+            facts.overview.planes.iter().find(|it| it.name != from && it.drained.is_some());
         let lacks_data = row.database.as_ref().is_some_and(|it| it.guarantee.is_none());
         match DecisionKind::from_name(&row.decision) {
             Some(DecisionKind::Switch) => Self::AwaitFailover,
@@ -56,7 +60,9 @@ impl Remedy {
             _ if held.is_some_and(|it| it.mentions(ReasonKind::GroupHeldByPolicy)) => {
                 Self::Switch { from }
             }
-            _ if row.frozen.is_some() => Self::Thaw,
+            _ if let Some(plane) = excluded => Self::Include(plane.name.clone()),
+            // A freeze blocks only automatic failovers.
+            _ if row.frozen.is_some() && row.mode == Mode::Auto => Self::Thaw,
             _ if let Some(rule) = holding_rule(&holds) => Self::Override { rule },
             _ if row.mode == Mode::Observe => Self::Switch { from },
             _ => Self::WaitOrSwitch,
@@ -137,6 +143,9 @@ impl Remedy {
                 "repair {from}, or accept the loss of data: `biplane switch {name} --to {to} --forced --accept-loss any`"
             ),
             Self::Switch { .. } => by_hand,
+            Self::Include(plane) => format!(
+                "if {plane} may take users, end its exclusion with `biplane include {plane}`"
+            ),
             Self::Thaw => format!("`biplane thaw {name}` ends the freeze, or {by_hand}"),
             Self::Override { rule } => format!(
                 "wait until the rule allows it, or switch against it: `biplane switch {name} --override {rule}`"

@@ -124,12 +124,16 @@ fn no_open_alarm_leaves_the_headline_healthy() {
 #[test]
 fn users_are_described_only_on_evidence() {
     let rates = json!({ "per_minute": 600, "failed_per_minute": 150, "saved_per_minute": 1 });
-    let mut page = overview(&[with(row("shop", "up", "up"), "users", rates)]);
+    let mut page =
+        overview(&[with(row("shop", "up", "up"), "users", rates), row("pay", "up", "up")]);
     assert!(summary(&page, &[]).users.ends_with("what users get is unknown."));
     page.users.insert(page.groups[0].plane.clone(), page.groups[0].users.unwrap());
     let found = summary(&page, &[]);
     assert_eq!(found.headline, "Requests of shop are failing");
     assert!(found.users.ends_with("10 requests/s, 25 % failing, under 1 % saved by retries."));
+    (page.groups[1].unhealthy, page.counts.unhealthy) = (true, 1);
+    let users = summary(&page, &[]).users;
+    assert!(users.contains("No gateway counts requests for it"), "only `shop` has any: {users}");
     page.quorum = false;
     let found = summary(&page, &[]);
     assert_eq!(titles(&found), ["No quorum: nothing can be switched"]);

@@ -3,7 +3,7 @@
 
 use biplane_kernel::controller::{GroupRow, UserRates};
 
-use super::{Facts, Scope, counted};
+use super::{Facts, counted};
 
 /// The failures in a minute below which a high share may be chance.
 const FEW_FAILURES: u64 = 30;
@@ -14,8 +14,8 @@ pub(super) fn are_failing(rates: &UserRates) -> bool {
     rates.failed_per_minute >= FEW_FAILURES.max(rates.per_minute / 20)
 }
 
-/// Returns `30 requests/s, 2 % failing`.
-pub(super) fn rate_words(rates: &UserRates) -> String {
+/// Returns `30 requests/s, 2 % failing`, with `whose` before the comma.
+pub(super) fn rate_words(rates: &UserRates, whose: &str) -> String {
     let UserRates { per_minute: all, failed_per_minute: failed, saved_per_minute: saved } = *rates;
     let share = |part: u64| match part.saturating_mul(100) / all.max(1) {
         _ if part == 0 => "none".to_owned(),
@@ -28,7 +28,7 @@ pub(super) fn rate_words(rates: &UserRates) -> String {
         _ => format!("{} requests/s", all.saturating_add(30) / 60),
     };
     let retries = (saved > 0).then(|| format!(", {} saved by retries", share(saved)));
-    format!("{rate}, {} failing{}", share(failed), retries.unwrap_or_default())
+    format!("{rate}{whose}, {} failing{}", share(failed), retries.unwrap_or_default())
 }
 
 pub(super) fn describe(facts: &Facts<'_>) -> String {
@@ -37,23 +37,28 @@ pub(super) fn describe(facts: &Facts<'_>) -> String {
         return "What users get is unknown. DNS and gateways keep the last routes.".to_owned();
     }
     let cut_off = facts.unhealthy().filter(|row| !row.unhealthy).count();
+    let hit = overview.counts.unhealthy + cut_off;
     let mut sentences = Vec::new();
-    match (facts.scope, &facts.groups[..]) {
-        (Scope::Group(_), [only]) => {
-            let is_hit = only.row.unhealthy || cut_off > 0;
-            sentences.extend(is_hit.then(|| "Users may be without service.".to_owned()));
-            sentences.push(route(only.row));
-            sentences.push(requests(only.row.users.iter()));
-        }
-        _ => {
-            sentences.extend(match (overview.counts.unhealthy + cut_off, overview.counts.groups) {
-                (0, _) => None,
-                (_, 1) => Some("Users may be without service.".to_owned()),
-                (hit, all) => Some(format!("{hit} of {all} groups may be without service.")),
-            });
-            sentences.extend(routes(facts));
-            sentences.push(requests(overview.users.values()));
-        }
+    if let [only] = &facts.groups[..] {
+        let is_hit = only.row.unhealthy || cut_off > 0;
+        sentences.extend(is_hit.then(|| "Users may be without service.".to_owned()));
+        sentences.push(route(only.row));
+        sentences.push(requests(only.row.users.iter(), ""));
+    } else if hit > 0 {
+        sentences
+            .push(format!("{hit} of {} groups may be without service.", overview.counts.groups));
+        // The requests of healthy groups would hide the failures.
+        let rates = facts.unhealthy().filter_map(|row| row.users.as_ref());
+        let whose = match hit {
+            _ if facts.unhealthy().count() < hit => " for those listed",
+            1 => " for it",
+            _ => " for them",
+        };
+        sentences.push(requests(rates, whose));
+        sentences.extend(routes(facts));
+    } else {
+        sentences.extend(routes(facts));
+        sentences.push(requests(overview.users.values(), ""));
     }
     let is_counted = overview.users.values().any(|it| it.per_minute > 0);
     if is_counted && overview.gateways.iter().any(|it| it.silent && !it.driver) {
@@ -70,9 +75,6 @@ fn route(GroupRow { plane, share, health, .. }: &GroupRow) -> String {
 }
 
 fn routes(facts: &Facts<'_>) -> Option<String> {
-    if let [only] = &facts.groups[..] {
-        return Some(route(only.row));
-    }
     let planes = facts.overview.planes.iter().map(|it| &it.name);
     let mut used = planes.zip(&facts.routed).filter(|(_, groups)| **groups > 0);
     let (plane, groups) = used.next()?;
@@ -85,14 +87,14 @@ fn routes(facts: &Facts<'_>) -> Option<String> {
     })
 }
 
-fn requests<'a>(rates: impl Iterator<Item = &'a UserRates>) -> String {
+fn requests<'a>(rates: impl Iterator<Item = &'a UserRates>, whose: &str) -> String {
     let sum = rates.fold(UserRates::default(), |sum, it| UserRates {
         per_minute: sum.per_minute.saturating_add(it.per_minute),
         failed_per_minute: sum.failed_per_minute.saturating_add(it.failed_per_minute),
         saved_per_minute: sum.saved_per_minute.saturating_add(it.saved_per_minute),
     });
     if sum.per_minute == 0 {
-        return "No gateway counts requests, so what users get is unknown.".to_owned();
+        return format!("No gateway counts requests{whose}, so what users get is unknown.");
     }
-    format!("Gateways count {}.", rate_words(&sum))
+    format!("Gateways count {}.", rate_words(&sum, whose))
 }

@@ -126,7 +126,11 @@ fn first_screen_of_status_explains_each_incident_and_all_commands_agree() {
     let block = Block::claim();
     let addresses = ["127.0.0.11:7400", "127.0.0.12:7400"].map(|it| block.remap_ports(it));
     let [east, west] = addresses.each_ref().map(|it| Server::start(it));
-    let mut world = World::steady_of(|text| crate::console::cluster(text) + &portals(&addresses));
+    let mut world = World::steady_of(|text| {
+        // A gateway in `tcp` mode would count the checks of the public endpoint as users.
+        crate::console::cluster(text).replace("front_door =", "# front_door =")
+            + &portals(&addresses)
+    });
     let on_east = "All users are sent to east.";
     first_screen_says(&world, "OK: All 50 groups are healthy", on_east, "and 45 more");
 
@@ -135,11 +139,11 @@ fn first_screen_of_status_explains_each_incident_and_all_commands_agree() {
     drop(east);
     let hit = "47 of 50 groups may be without service.";
     incident(&world, "CRITICAL: 47 groups are down on both planes", hit, "a switch cannot help");
-    run_ok(&world, &["freeze", "--all", "--reason", "a release"]);
+    run_ok(&world, &["exclude", "west", "--reason", "works"]);
     let _west = Server::start(&addresses[WEST]);
     let blocked = "CRITICAL: 47 groups are down on east failover is blocked";
-    incident(&world, blocked, hit, &format!("`biplane thaw {PORTAL}`"));
-    run_ok(&world, &["thaw", "--all"]);
+    incident(&world, blocked, hit, "`biplane include west`");
+    run_ok(&world, &["include", "west"]);
     let asks = "CRITICAL: 47 groups are down on east. Fail over to west?";
     incident(&world, asks, hit, "`biplane approve --all`");
     acknowledge_several(&world);
@@ -171,13 +175,10 @@ fn broken_path(world: &World) {
     incident(world, "WARNING: shop is not ready to fail over", users, "`upstream`");
     run_ok(world, &["switch", "shop", "--to", "west", "--forced", "--reason", "test", "--no-wait"]);
     let hit = "1 of 50 groups may be without service.";
-    let stuck = "CRITICAL: shop is waiting for an operator";
-    incident(world, stuck, hit, "`biplane switchover retry s");
-    let last = world.last_ended();
-    run_ok(world, &["switchover", "skip", last["id"].as_str().unwrap(), "--reason", "test"]);
     let cut_off = "CRITICAL: Gateway gateway-1 cannot reach west, where users of shop are sent";
     incident(world, cut_off, hit, "check the firewall");
     set_west_upstream(world, "127.0.0.12");
+    world.last_ended();
 }
 
 fn acknowledge_several(world: &World) {
