@@ -11,10 +11,10 @@ fn one_endpoint_for_both_planes_is_suspect_unless_the_probes_differ() {
     let same = format!(
         "{EXAMPLE}\n[groups.twin]\nservices = ['twin']\n[services.twin]\n\
          endpoints = {{ east = '192.0.2.9:80', west = '192.0.2.9:80' }}\n\
-         checks.page = {{ kind = 'http', path = '/twin' }}\n"
+         checks.page = {{ kind = 'http', body_contains = 'SAME' }}\n"
     );
     assert!(warnings(&same).contains("services.twin is checked at 192.0.2.9:80 for both planes"));
-    assert!(!warnings(&same.replace("/twin", "/${plane}")).contains("for both planes"));
+    assert!(!warnings(&same.replace("SAME", "${plane}")).contains("for both planes"));
 }
 
 #[test]
