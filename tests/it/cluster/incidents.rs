@@ -9,7 +9,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::config::run_ok;
+use super::config::{in_force, run_ok, written};
 use super::paths::{one_line, set_west_upstream};
 use super::terminal::{COLUMNS, on_terminal};
 use crate::process::until;
@@ -126,11 +126,10 @@ fn first_screen_of_status_explains_each_incident_and_all_commands_agree() {
     let block = Block::claim();
     let addresses = ["127.0.0.11:7400", "127.0.0.12:7400"].map(|it| block.remap_ports(it));
     let [east, west] = addresses.each_ref().map(|it| Server::start(it));
-    let mut world = World::steady_of(|text| {
-        // A gateway in `tcp` mode would count the checks of the public endpoint as users.
-        crate::console::cluster(text).replace("front_door =", "# front_door =")
-            + &portals(&addresses)
-    });
+    let mut world = World::steady_of(|text| crate::console::cluster(text) + &portals(&addresses));
+    // A gateway in `tcp` mode would count the checks of the public endpoint as users.
+    let unchecked = written(&world, &in_force(&world), &[("front_door =", "# front_door =")]);
+    run_ok(&world, &["config", "apply", &unchecked]);
     let on_east = "All users are sent to east.";
     first_screen_says(&world, "OK: All 50 groups are healthy", on_east, "and 45 more");
 
