@@ -11,7 +11,7 @@ struct Section {
     commands: &'static [&'static str],
 }
 
-/// What `biplane --help` lists: the commands that the production guide needs, daily ones first.
+/// The commands in `biplane --help`: those that the production guide needs, daily ones first.
 const BASIC: &[Section] = &[
     Section {
         title: "Look",
@@ -31,7 +31,7 @@ const BASIC: &[Section] = &[
     },
 ];
 
-/// What `biplane help advanced` lists: all other commands.
+/// All other commands, which `biplane help advanced` lists.
 const ADVANCED: &[Section] = &[
     Section { title: "Look closer", commands: &["events", "pending", "compare", "dependencies"] },
     Section {

@@ -49,7 +49,7 @@ pub(crate) struct OverviewBody {
     overview: Overview,
     /// Where the routes lead, and what is broken on the way.
     topology: Topology,
-    /// What is wrong, what users get, and what to do. Absent from a page with `skip`, `order` or
+    /// The problems, their impact and the next steps. Absent from a page with `skip`, `order` or
     /// `search`, unless `search` is the name of a group: then it covers that group.
     #[serde(skip_serializing_if = "Option::is_none")]
     summary: Option<Summary>,

@@ -1,4 +1,4 @@
-//! What can be wrong with a group, and how to say it of one group or of many.
+//! The faults of a group, and their titles for one group or for many.
 
 use biplane_kernel::controller::{GroupRow, PlaneHealth};
 use biplane_kernel::health::Verdict;

@@ -27,7 +27,7 @@ const PROBLEMS_SHOWN: usize = 12;
 /// Maximum number of details of a problem that several groups or alarms share.
 const DETAILS_SHOWN: usize = 3;
 
-/// What is wrong, what users get, and what to do.
+/// The problems, their impact and the next steps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Summary {
@@ -35,7 +35,7 @@ pub struct Summary {
     pub severity: Severity,
     /// The state in one sentence.
     pub headline: String,
-    /// What users get, as far as there is evidence.
+    /// The impact on users, as far as there is evidence.
     pub users: String,
     /// Those of the listed groups whose users may be without service.
     pub unhealthy: Vec<GroupName>,
@@ -97,13 +97,13 @@ pub struct CurrentProblem {
     pub kind: String,
     /// How urgent it is.
     pub severity: Severity,
-    /// What is wrong.
+    /// The problem in one line.
     pub title: String,
     /// Evidence and consequences. They may quote a service, so treat them as untrusted text.
     pub details: Vec<String>,
     /// The affected groups, as far as the overview or an alarm names them.
     pub groups: Vec<GroupName>,
-    /// What to do.
+    /// The operator's next step.
     pub next: String,
     /// The open alarms that have this cause.
     pub alarms: Vec<AlarmId>,
@@ -160,7 +160,7 @@ pub(crate) struct GroupFacts<'a> {
 
 #[derive(Debug)]
 pub(crate) struct BrokenPath {
-    /// Who does not reach which plane.
+    /// A sentence that names both ends of the broken path.
     pub(crate) link: String,
     pub(crate) error: String,
 }

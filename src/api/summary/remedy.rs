@@ -1,4 +1,4 @@
-//! What an operator can do about the fault of a group.
+//! The operator's next step for each fault of a group.
 
 use biplane_kernel::controller::{GroupRow, ReadinessCheck};
 use biplane_kernel::ledger::{AlarmKind, Mode};

@@ -24,7 +24,7 @@ pub(crate) fn installed() -> PathBuf {
     find(&Path::new("/etc/biplane").join(OLD_NAME))
 }
 
-/// Returns a warning if the file with the other name differs from `text`, because somebody may have
+/// Returns a warning if the file with the other name differs from `text`, because a user may have
 /// edited the one that is not read.
 pub(crate) fn differing_copy(file: &Path, text: &str) -> Option<String> {
     let other = under_other_name(file)?;

@@ -143,7 +143,7 @@ async fn result_of(
     }
 }
 
-/// Returns what acknowledging an alarm does besides marking it as seen.
+/// Returns the side effect of acknowledging an alarm, if it has one.
 const fn side_effect(kind: AlarmKind) -> Option<&'static str> {
     match kind {
         AlarmKind::Budget | AlarmKind::Unstable => Some("allows failovers again"),

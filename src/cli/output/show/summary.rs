@@ -64,7 +64,7 @@ fn answer(summary: &Summary, room: usize) -> String {
     text
 }
 
-/// Renders every problem in full, to stand above the tables of `status`.
+/// Renders every problem in full. The tables of `status` follow this text.
 pub(crate) fn full(summary: &Summary) -> String {
     answer(summary, usize::MAX) + "\n"
 }
