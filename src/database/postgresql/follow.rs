@@ -178,11 +178,14 @@ impl Server {
 
     async fn stream_from(&self, primary: &Primary) -> Result<()> {
         if self.postmaster()?.is_some() {
-            let conninfo = self.wait_until_ready().await?.setting("primary_conninfo").await?;
+            let session = self.wait_until_ready().await?;
+            let conninfo = session.setting("primary_conninfo").await?;
             self.keep_connection_settings(&conninfo)?;
             if !conninfo.contains(STANDBY_NAME) {
                 // Do not replace a login that works with one that does not.
                 self.try_replication(&self.programs()?, &primary.address).await?;
+                // Then one reload changes both settings, and the WAL receiver restarts only once.
+                self.configure_slot(&session, primary).await?;
             }
         }
         let mut session = self.start_standby(&primary.address).await?;

@@ -55,6 +55,7 @@ use tokio::sync::Mutex;
 
 use self::record::Records;
 use self::state::Observer;
+use self::timeline::Lsn;
 use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
 use crate::login::Login;
 
@@ -97,6 +98,9 @@ struct Server {
     changing_synchronous: Mutex<()>,
     /// Held while the agent runs `archive_command`.
     archiving: Mutex<()>,
+    /// The end of the WAL before a planned stop whose shutdown has not ended by itself. The standby
+    /// may then lack the shutdown's checkpoint, although it has every commit.
+    before_unfinished_stop: Mutex<Option<Lsn>>,
 }
 
 impl Server {
@@ -128,6 +132,7 @@ impl Postgresql {
             observer: Mutex::default(),
             changing_synchronous: Mutex::default(),
             archiving: Mutex::default(),
+            before_unfinished_stop: Mutex::default(),
         }))
     }
 }

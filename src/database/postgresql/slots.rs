@@ -46,8 +46,12 @@ impl Server {
         if name.is_empty() { Ok(()) } else { provide(session, &name).await }
     }
 
-    /// Gives a standby its slot on the primary, and drops those that it kept for the other server.
-    pub(super) async fn arrange_slots(&self, session: &Session, primary: &Primary) -> Result<()> {
+    /// Gives a standby its slot on the primary, and returns whether it needs a reload to use it.
+    pub(super) async fn configure_slot(
+        &self,
+        session: &Session,
+        primary: &Primary,
+    ) -> Result<bool> {
         let own = session.setting("primary_slot_name").await?;
         // An administrator's name stays, because `synchronized_standby_slots` may list it.
         let names = [own.as_str(), primary.former_slot.as_str(), STANDBY_NAME];
@@ -61,6 +65,13 @@ impl Server {
         }
         if wanted != own {
             self.configure(&[("primary_slot_name", wanted)])?;
+        }
+        Ok(wanted != own)
+    }
+
+    /// Makes a standby use its slot, and drops those that it kept for the other server.
+    pub(super) async fn arrange_slots(&self, session: &Session, primary: &Primary) -> Result<()> {
+        if self.configure_slot(session, primary).await? {
             self.reload()?;
         }
         for name in [primary.former_slot.as_str(), STANDBY_NAME] {

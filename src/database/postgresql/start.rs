@@ -54,6 +54,7 @@ impl Server {
             return Ok(());
         }
         self.halt().await?;
+        *self.before_unfinished_stop.lock().await = None;
         self.close_for_good(false)?;
         if let Err(error) = self.close_to_packages(false) {
             tracing::warn!(%error, "the package may refuse to start PostgreSQL");

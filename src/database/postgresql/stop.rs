@@ -18,11 +18,19 @@ const QUIT_TIME: Duration = Duration::from_millis(250);
 /// Time after which a fence of PostgreSQL has failed.
 const FENCE_TIME: Duration = Duration::from_millis(900);
 
-/// Time that a planned stop of PostgreSQL waits for a checkpoint, while writes continue.
-const CHECKPOINT_TIME: Duration = Duration::from_secs(1);
+/// Time that a planned stop of PostgreSQL waits for a checkpoint and for a standby that
+/// reconnects, while writes continue.
+const PREPARATION_TIME: Duration = Duration::from_secs(1);
 
 /// Time that a planned stop of PostgreSQL waits for the clean shutdown, before it fences.
 const SHUTDOWN_TIME: Duration = Duration::from_secs(2);
+
+/// The standby's agent creates its slot just before it restarts the WAL receiver, so an unused slot
+/// means that the present connection is about to end.
+const STANDBY_IS_CONNECTED: &str = "
+    SELECT EXISTS (SELECT FROM pg_stat_replication WHERE state IN ('catchup', 'streaming'))
+           AND NOT EXISTS (SELECT FROM pg_replication_slots
+                            WHERE slot_name = 'biplane_standby' AND NOT active) AS connected";
 
 impl Server {
     pub(super) async fn fence(&self) -> Result<()> {
@@ -33,12 +41,27 @@ impl Server {
         if self.is_spared() {
             return Ok(());
         }
-        // This leaves little for the shutdown's own checkpoint, during which writes fail.
-        let checkpoint = async { self.connect_local().await?.run("CHECKPOINT").await };
-        if let Ok(Err(error)) = timeout(CHECKPOINT_TIME, checkpoint).await {
+        if let Ok(Err(error)) = timeout(PREPARATION_TIME, self.prepare_stop()).await {
             tracing::debug!(%error, "no checkpoint before the shutdown");
         }
-        self.shut_down(SHUTDOWN_TIME).await
+        self.await_shutdown(SHUTDOWN_TIME).await?;
+        if self.postmaster()?.is_none() {
+            *self.before_unfinished_stop.lock().await = None;
+        }
+        self.halt().await
+    }
+
+    pub(super) async fn prepare_stop(&self) -> Result<()> {
+        let session = self.connect_local().await?;
+        let end = session.row("SELECT pg_current_wal_insert_lsn() AS lsn").await?.get("lsn")?;
+        *self.before_unfinished_stop.lock().await = Some(end);
+        // This leaves little for the shutdown's own checkpoint, during which writes fail.
+        session.run("CHECKPOINT").await?;
+        // A server that shuts down refuses new connections, also those of its standby.
+        while !session.row(STANDBY_IS_CONNECTED).await?.is("connected") {
+            sleep(POLL).await;
+        }
+        Ok(())
     }
 
     /// Returns whether the server certainly is a standby, and stays one.
@@ -53,6 +76,11 @@ impl Server {
     /// Asks for a fast shutdown, and halts the server if that takes longer than `time_limit`. It
     /// hangs, for example, while the link to the standby is cut.
     pub(super) async fn shut_down(&self, time_limit: Duration) -> Result<()> {
+        self.await_shutdown(time_limit).await?;
+        self.halt().await
+    }
+
+    async fn await_shutdown(&self, time_limit: Duration) -> Result<()> {
         if let Some(postmaster) = self.postmaster()? {
             self.signal(postmaster.pid, SERVER, Signal::INT);
             let deadline = Instant::now() + time_limit;
@@ -60,7 +88,7 @@ impl Server {
                 sleep(POLL).await;
             }
         }
-        self.halt().await
+        Ok(())
     }
 
     /// Ends every process of the server, and makes sure that systemd starts no new one.

@@ -104,17 +104,39 @@ impl Server {
     /// all of its WAL has reached.
     pub(super) async fn final_position(&self, stopped: &Stopped) -> Result<Lsn> {
         if stopped.file.state() == ClusterState::ShutDown {
-            return Ok(Lsn(stopped.checkpoint.0 + 1));
+            // With an archive, the shutdown pads a whole segment before its checkpoint. A slow link
+            // does not carry that in time.
+            let before = *self.before_unfinished_stop.lock().await;
+            return match before.filter(|from| self.has_wal_until_checkpoint(stopped, *from)) {
+                Some(from) => self.end_of_commits(stopped, from).await,
+                None => Ok(Lsn(stopped.checkpoint.0 + 1)),
+            };
         }
         let timeline = stopped.lineage.current;
-        let mut position = stopped.checkpoint.max(timeline.begin);
-        let from = position;
+        let from = stopped.checkpoint.max(timeline.begin);
         if !self.has_standby_data()? && stopped.checkpoint >= timeline.begin {
             let segment =
                 Segment { timeline: timeline.number, number: from.0 / stopped.geometry.segment };
             let path = self.segment_path(stopped, segment);
             files::open(&path).map_err(files::cannot("read the last checkpoint in", &path))?;
         }
+        self.end_of_commits(stopped, from).await
+    }
+
+    /// Returns whether `from` is on the current timeline, and no segment after it was recycled.
+    fn has_wal_until_checkpoint(&self, stopped: &Stopped, from: Lsn) -> bool {
+        let (timeline, size) = (stopped.lineage.current, stopped.geometry.segment);
+        let exists = |number| {
+            let segment = Segment { timeline: timeline.number, number };
+            files::exists(&self.segment_path(stopped, segment)) == Ok(true)
+        };
+        (timeline.begin..=stopped.checkpoint).contains(&from)
+            && (from.0 / size..=stopped.checkpoint.0 / size).all(exists)
+    }
+
+    /// Returns the end of the last commit after `from`, or `from` if there is none.
+    async fn end_of_commits(&self, stopped: &Stopped, from: Lsn) -> Result<Lsn> {
+        let (timeline, mut position) = (stopped.lineage.current, from);
         let visit = |record: WalRecord<'_>| {
             if record.commits {
                 position = stopped.geometry.end_of(&record);

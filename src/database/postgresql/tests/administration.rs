@@ -190,3 +190,54 @@ async fn slot_and_connection_settings_move_with_the_primary_and_outlive_a_rebuil
         assert_eq!(witness.exists(), is_restored);
     }
 }
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn planned_stop_waits_for_a_standby_that_reconnects() {
+    let Lab { east, west, .. } = &Lab::new(Style::Plain).await;
+    west.follow().await;
+    let conninfo = west.sql("SELECT current_setting('primary_conninfo') AS it").await;
+    set(west, &[("primary_conninfo", "")]);
+    eventually("the standby has left", async || slots(east).await == "westfalse").await;
+    let mut prepared = std::pin::pin!(east.server().prepare_stop());
+    assert!(timeout(Duration::from_secs(1), &mut prepared).await.is_err());
+    set(west, &[("primary_conninfo", &conninfo)]);
+    eventually("the standby is back", async || {
+        west.sql("SELECT count(*) AS it FROM pg_stat_wal_receiver").await == "1"
+    })
+    .await;
+    timeout(Duration::from_secs(60), prepared).await.unwrap().unwrap();
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn standby_on_a_slow_link_needs_every_commit_but_not_the_padding_of_the_shutdown() {
+    let lab = &Lab::new(Style::Plain).await;
+    let Lab { east, west, .. } = lab;
+    restart_with(lab, &[("archive_mode", "on"), ("archive_command", "true")]).await;
+    east.insert(3).await;
+    west.catch_up_with(east).await;
+    let receiver = west.sql("SELECT pid AS it FROM pg_stat_wal_receiver").await;
+    let receiver = rustix::process::Pid::from_raw(receiver.parse().unwrap()).unwrap();
+    west.server().signal(receiver, SERVER, Signal::STOP);
+    east.server().prepare_stop().await.unwrap();
+    let prepared = east.state().await.position;
+    east.insert(1).await;
+    east.server().shut_down(Duration::from_secs(5)).await.unwrap();
+    assert_eq!(east.server().control_file().unwrap().state(), ClusterState::ShutDown);
+    let last = east.final_state().await;
+    assert!(last.position > prepared, "it includes the commit during the stop");
+
+    // The socket's buffer holds the last commit, and only a part of the padded segment.
+    west.server().signal(receiver, SERVER, Signal::CONT);
+    eventually("the standby covers the final position", async || {
+        west.state().await.covers(&last.history, last.position.unwrap())
+    })
+    .await;
+    west.activate().await;
+    east.follow().await;
+    assert_eq!(east.state().await.fork.unwrap().transactions, Some(0));
+    west.insert(1).await;
+    east.catch_up_with(west).await;
+    assert_eq!(east.rows().await, 5);
+}
