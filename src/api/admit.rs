@@ -253,9 +253,10 @@ pub(super) fn reject_login(
     metrics::counter!("biplane_api_logins_failed_total").increment(1);
     let next = "send `Authorization: Bearer TOKEN`; `biplane init` wrote the first token, and an admin makes others with `biplane \
                 token create`";
+    // Also past the limit: a new leader counts from zero, and would otherwise raise no alarm.
+    state.backend.login_failed(from);
     match state.login_limiter.failed(from, Instant::now()) {
         LoginFailure::Tolerated => {
-            state.backend.login_failed(from);
             tracing::warn!(%from, "a login to the API failed: {why}");
             Problem::of_reasons(ProblemKind::Unauthorized, &why, &next)
         }

@@ -133,7 +133,7 @@ fn users_are_described_only_on_evidence() {
     assert!(found.users.ends_with("10 requests/s, 25 % failing, under 1 % saved by retries."));
     (page.groups[1].unhealthy, page.counts.unhealthy) = (true, 1);
     let users = summary(&page, &[]).users;
-    assert!(users.contains("No gateway counts requests for it"), "only `shop` has any: {users}");
+    assert!(users.contains("No gateway reports requests for it"), "only `shop` has any: {users}");
     page.quorum = false;
     let found = summary(&page, &[]);
     assert_eq!(titles(&found), ["No quorum: nothing can be switched"]);

@@ -94,7 +94,7 @@ fn requests<'a>(rates: impl Iterator<Item = &'a UserRates>, whose: &str) -> Stri
         saved_per_minute: sum.saved_per_minute.saturating_add(it.saved_per_minute),
     });
     if sum.per_minute == 0 {
-        return format!("No gateway counts requests{whose}, so what users get is unknown.");
+        return format!("No gateway reports requests{whose}, so what users get is unknown.");
     }
     format!("Gateways count {}.", rate_words(&sum, whose))
 }

@@ -204,6 +204,8 @@ async fn failed_logins_are_limited_but_valid_token_is_accepted() {
     answer.problem(429);
     assert_eq!(answer.header("retry-after"), Some("60"));
     assert_eq!(ask(TOKEN).await.status, 200);
+    let counted = *node.failed_logins.lock().unwrap();
+    assert_eq!(counted, Limits::default().failed_logins + 1, "the alarm counts past the limit");
 }
 
 #[tokio::test]

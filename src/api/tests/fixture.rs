@@ -44,6 +44,7 @@ pub(in super::super) struct Node {
     /// The revisions of the name tables that gateways have relayed.
     pub(super) relayed: Mutex<Vec<u64>>,
     pub(super) hints: Mutex<Vec<DataPlaneHint>>,
+    pub(super) failed_logins: Mutex<u32>,
     pub(super) queue_full: Mutex<bool>,
     pub(super) not_ready: Mutex<Option<String>>,
     /// Simulates a node that has just started and cannot catch up.
@@ -68,6 +69,7 @@ impl Node {
             paths: Mutex::default(),
             relayed: Mutex::default(),
             hints: Mutex::default(),
+            failed_logins: Mutex::default(),
             queue_full: Mutex::default(),
             not_ready: Mutex::default(),
             behind: Mutex::default(),
@@ -102,6 +104,10 @@ impl Node {
 }
 
 impl Backend for Node {
+    fn login_failed(&self, _from: std::net::IpAddr) {
+        *self.failed_logins.lock().unwrap() += 1;
+    }
+
     fn console_file(&self, name: &str) -> Option<crate::ConsoleFile> {
         let file = crate::ConsoleFile { text: "", tag: "\"1\"" };
         ["index.html", "main.js"].contains(&name).then_some(file)

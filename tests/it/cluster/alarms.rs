@@ -232,7 +232,10 @@ fn failed_logins_are_logged_and_raise_alarm() {
         let events = world.api().get("/v1/events")?.to_string();
         if events.contains("failed logins at") { Ok(()) } else { Err(events) }
     });
-    // The alarm needs ten failures at one controller.
+    // The alarm needs ten failures at one controller, which reports them only every ten seconds.
+    for _ in 0..10 {
+        world.biplane(&["status", "--dir", dir]);
+    }
     until(LIMIT, || {
         world.biplane(&["status", "--dir", dir]);
         let alarms = world.api().get("/v1/alarms")?.to_string();
