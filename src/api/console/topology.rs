@@ -7,6 +7,7 @@ use biplane_kernel::controller::limits::OVERVIEW_ITEMS;
 use biplane_kernel::controller::{GroupRow, ReadinessCheck, ReadinessResult, ReadinessTopic, View};
 use biplane_kernel::health::Verdict;
 use biplane_kernel::ledger::{AlarmKind, AskState, Cluster, Evidence};
+use biplane_kernel::switchover::FailedCheck;
 use biplane_model::{GroupName, HealthState, PlaneName, ServiceName, TeamName};
 use serde::Serialize;
 
@@ -82,6 +83,9 @@ struct BrokenLink {
     group: Option<GroupName>,
     /// The finding, as a sentence.
     text: String,
+    /// Whether the connection succeeds, and only the health check fails.
+    #[serde(skip)]
+    connects: bool,
 }
 
 /// The result of a group's health check on a plane.
@@ -127,6 +131,7 @@ impl Topology {
     /// Adds the facts for a summary that the overview lacks, or has for only a few groups.
     pub(super) fn complete(&self, view: &View, facts: &mut Facts<'_>) {
         facts.routed = self.planes.iter().map(|it| it.routed).collect();
+        facts.now = Some(view.wall);
         let asks = view.ledger.asks().values();
         let open: Vec<_> = asks.filter(|it| it.state == AskState::Open {}).collect();
         for group in &mut facts.groups {
@@ -134,13 +139,14 @@ impl Topology {
             let own = open.iter().filter(|it| it.group == *name);
             group.asks = own.filter_map(|it| view.ask(it.id)).collect();
             group.switchover = switchover.as_ref().and_then(|id| view.switchover(id));
-            group.check_errors = check_errors(view, name).map(|it| (it.plane, it.saw)).collect();
+            group.failed_checks = first_failed_checks(view, name).collect();
             let Some(readiness) = view.group_readiness(view.made, name) else { continue };
             // The switchover of an exclusive group stops it, so a failed check says nothing about
             // the path.
             if !(*exclusive && switchover.is_some()) {
                 let links = readiness.checks.iter().filter_map(|it| broken_link(view, name, it));
-                group.broken_path = links.filter(|it| it.in_use).find_map(BrokenLink::into_path);
+                let paths = links.filter(|it| it.in_use).filter_map(BrokenLink::into_path);
+                group.broken_path = paths.min_by_key(|it| it.connects);
             }
             group.obstacle =
                 readiness.checks.into_iter().find(|it| it.result == ReadinessResult::No);
@@ -152,12 +158,15 @@ impl BrokenLink {
     fn into_path(self) -> Option<BrokenPath> {
         let (from, to) = (self.from, self.to?);
         let link = match ReadinessTopic::from_name(self.kind)? {
+            ReadinessTopic::Gateway if self.connects => {
+                format!("The health check of gateway {from} fails on {to}")
+            }
             ReadinessTopic::Gateway => format!("Gateway {from} cannot reach {to}"),
             ReadinessTopic::Driver => format!("Driver target {from} does not lead to {to}"),
             ReadinessTopic::Address => format!("DNS address {from} does not lead to {to}"),
             _ => return None,
         };
-        Some(BrokenPath { link, error: self.text })
+        Some(BrokenPath { link, error: self.text, connects: self.connects })
     }
 }
 
@@ -239,7 +248,8 @@ fn broken_link(view: &View, group: &GroupName, check: &ReadinessCheck) -> Option
     let route = view.ledger.routes().get(group);
     let in_use = route.zip(plane).is_some_and(|(route, plane)| route.percent_on(&plane) > 0);
     let group = is_path.then(|| group.clone());
-    Some(BrokenLink { kind, from, to, in_use, group, text: check.text.clone() })
+    let connects = reason.kind() == Some("path_check_fails");
+    Some(BrokenLink { kind, from, to, in_use, group, text: check.text.clone(), connects })
 }
 
 /// Returns the observers that see a service of the group as down while others see it as up.
@@ -260,6 +270,7 @@ fn dissenters(view: &View, config: &Cluster, group: &GroupName) -> Vec<BrokenLin
                 in_use: false,
                 group: None,
                 text: format!("{name} sees {service} as down on {}, and others as up", plane.name),
+                connects: false,
             }));
         }
     }
@@ -276,10 +287,16 @@ fn distinct(mut links: Vec<BrokenLink>) -> Vec<BrokenLink> {
     links
 }
 
+fn first_failed_checks(view: &View, group: &GroupName) -> impl Iterator<Item = FailedCheck> {
+    let first =
+        |plane| view.ledger.failed_checks(group, plane, Evidence::Reports).into_iter().next();
+    (0..2).filter_map(first)
+}
+
 fn check_errors(view: &View, group: &GroupName) -> impl Iterator<Item = CheckError> {
-    (0..2).filter_map(move |plane| {
-        let first =
-            view.ledger.failed_checks(group, plane, Evidence::Reports).into_iter().next()?;
-        Some(CheckError { group: group.clone(), plane: first.plane, saw: first.saw })
+    first_failed_checks(view, group).map(|it| CheckError {
+        group: group.clone(),
+        plane: it.plane,
+        saw: it.saw,
     })
 }

@@ -173,7 +173,7 @@ impl Fault {
             }
             Self::Moving { is_failover: true } => format!("A failover of {who} is under way"),
             Self::Moving { is_failover: false } => format!("A switchover of {who} is under way"),
-            Self::RequestsFail => format!("Requests of {who} are failing"),
+            Self::RequestsFail => format!("Requests of {who} failed in the last 10 s"),
             Self::Slow => format!("{who} {is} worse than usual"),
             Self::RolledBack => format!("The last switchover of {who} was rolled back"),
             Self::UsersLeftBehind => format!("The failover of {who} did not reach all users"),

@@ -84,6 +84,12 @@ fn is_failover(record: &SwitchoverRecord) -> bool {
         && (record.kind == SwitchKind::Automatic || record.kind == SwitchKind::Approved)
 }
 
+/// Returns whether a switchover has stopped a service or changed a route. One that its prechecks
+/// refuse does neither.
+pub(super) fn has_affected_users(record: &SwitchoverRecord) -> bool {
+    record.epoch.is_some() || record.steps.iter().any(|it| it.step == State::Fencing)
+}
+
 const fn asks_for_failover(ask: &AskStatus) -> bool {
     ask.certifies.is_none() && ask.proposed_by.is_none() && ask.steps.is_none()
 }
@@ -125,9 +131,12 @@ impl<'a> Judge<'a> {
     /// Returns what gateways or health checks have seen on a plane.
     fn evidence(&self, plane: &PlaneName) -> Option<String> {
         let health = self.row.health.get(plane)?;
-        match self.group.check_errors.get(plane) {
-            _ if health.verdict == Verdict::Up => health.users_fail.clone(),
-            Some(error) => Some(format!("the check on {plane}: {error}")),
+        match self.group.failed_checks.iter().find(|it| it.plane == *plane) {
+            // Services that use their site's gateway fail when it stops, which would hide the cause.
+            _ if health.verdict == Verdict::Up || health.no_way_in => health.users_fail.clone(),
+            Some(check) => {
+                Some(format!("the check of {} on {plane}: {}", check.service, check.saw))
+            }
             None => Some(format!("{} is {} on {plane}", health.worst.as_ref()?, health.verdict)),
         }
     }
@@ -228,7 +237,11 @@ impl<'a> Judge<'a> {
             None => &self.facts.alarm_of(&self.row.name, AlarmKind::PathBroken)?.text,
         };
         let fault = Fault::PathBroken { link: path.map(|it| it.link.clone()) };
-        Some(self.case(fault, Remedy::RepairPath).with([error.clone()]))
+        let remedy = match path {
+            Some(path) if path.connects => Remedy::PassCheck(None),
+            _ => Remedy::RepairPath,
+        };
+        Some(self.case(fault, remedy).with([error.clone()]))
     }
 
     fn forked(&self) -> Option<Case<'a>> {
@@ -239,7 +252,11 @@ impl<'a> Judge<'a> {
 
     fn served_badly(&self) -> Option<Case<'a>> {
         if let Some(rates) = self.row.users.filter(users::are_failing) {
-            let case = self.case(Fault::RequestsFail, Remedy::ReadLogs(self.row.plane.clone()));
+            let remedy = match users::counted_switchover(self.facts) {
+                Some(record) => Remedy::CountAgain { moved: record.group.clone() },
+                None => Remedy::ReadLogs(self.row.plane.clone()),
+            };
+            let case = self.case(Fault::RequestsFail, remedy);
             return Some(case.with([users::rate_words(&rates, "")]));
         }
         let comparison = self.row.comparison.as_ref()?;
@@ -250,7 +267,7 @@ impl<'a> Judge<'a> {
         let last = self.facts.overview.switchovers.iter().find(|it| it.group == self.row.name)?;
         let is_broken = last.impact.verification.as_ref().is_some_and(|it| it.is_broken());
         let fault = match State::from_name(&last.state)? {
-            State::Undone => Fault::RolledBack,
+            State::Undone if has_affected_users(last) => Fault::RolledBack,
             State::Done if is_broken && is_failover(last) => Fault::UsersLeftBehind,
             _ => return None,
         };
@@ -261,7 +278,8 @@ impl<'a> Judge<'a> {
     fn no_standby(&self) -> Option<Case<'a>> {
         let (plane, health) = self.row.health.iter().find(|(it, _)| **it != self.row.plane)?;
         (fails(health) && health.sleep.is_none()).then(|| {
-            self.case(Fault::NoStandby { plane: plane.clone() }, Remedy::Repair(plane.clone()))
+            let remedy = if health.no_way_in { Remedy::OpenWayIn } else { Remedy::Repair };
+            self.case(Fault::NoStandby { plane: plane.clone() }, remedy(plane.clone()))
                 .with(self.evidence(plane))
         })
     }

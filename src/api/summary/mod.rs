@@ -19,7 +19,8 @@ use biplane_kernel::controller::{
     AlarmStatus, AskStatus, GroupRow, Overview, ReadinessCheck, SwitchoverRecord,
 };
 use biplane_kernel::ledger::{AlarmKind, ApprovalState};
-use biplane_model::{AlarmId, GroupName, PlaneName, SiteName, TeamName, labelled, named};
+use biplane_kernel::switchover::FailedCheck;
+use biplane_model::{AlarmId, GroupName, PlaneName, SiteName, TeamName, WallTime, labelled, named};
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of problems that a summary lists. The others are only counted.
@@ -78,10 +79,10 @@ labelled! {
         Moving = "moving",
         RequestsFail = "requests-fail",
         Slow = "slow",
-        LastSwitchover = "last-switchover",
         NoStandby = "no-standby",
         Controller = "controller",
         Gateway = "gateway",
+        LastSwitchover = "last-switchover",
         NotReady = "not-ready",
         Alarm = "alarm",
     }
@@ -141,6 +142,8 @@ pub struct Facts<'a> {
     pub(crate) groups: Vec<GroupFacts<'a>>,
     /// The number of groups that send users to each plane. Empty if it is unknown.
     pub(crate) routed: Vec<usize>,
+    /// The cluster time, if it is known.
+    pub(crate) now: Option<WallTime>,
 }
 
 #[derive(Debug)]
@@ -154,8 +157,8 @@ pub(crate) struct GroupFacts<'a> {
     pub(crate) obstacle: Option<ReadinessCheck>,
     /// A broken path that users take at present.
     pub(crate) broken_path: Option<BrokenPath>,
-    /// The error of the first failed health check on each plane.
-    pub(crate) check_errors: BTreeMap<PlaneName, String>,
+    /// The first failed health check on each plane.
+    pub(crate) failed_checks: Vec<FailedCheck>,
 }
 
 #[derive(Debug)]
@@ -163,6 +166,8 @@ pub(crate) struct BrokenPath {
     /// A sentence that names both ends of the broken path.
     pub(crate) link: String,
     pub(crate) error: String,
+    /// Whether the plane accepts connections on this path, and only its answer is wrong.
+    pub(crate) connects: bool,
 }
 
 impl<'a> Facts<'a> {
@@ -190,10 +195,10 @@ impl<'a> Facts<'a> {
                 .cloned(),
             obstacle: None,
             broken_path: None,
-            check_errors: BTreeMap::new(),
+            failed_checks: Vec::new(),
         };
         let groups = rows.into_values().map(of_row).collect();
-        Self { overview, scope, alarms, groups, routed: Vec::new() }
+        Self { overview, scope, alarms, groups, routed: Vec::new(), now: None }
     }
 
     /// Takes the approval requests from the full list, because the overview has only a few.
@@ -285,7 +290,7 @@ impl Summary {
 /// Makes the consequences of a lost site a part of that problem. `findings` must be sorted.
 fn gather_at_lost_sites(findings: Vec<Finding>) -> Vec<CurrentProblem> {
     let (sites, mut others): (Vec<_>, Vec<_>) =
-        findings.into_iter().partition(|it| it.kind == Kind::SiteLost);
+        findings.into_iter().partition(|it| it.kind == Kind::SiteLost && it.site.is_some());
     let mut problems = Vec::new();
     for Finding { site, problem: mut lost, .. } in sites {
         let mut steps = Vec::new();

@@ -1,6 +1,7 @@
 //! Finds the problems of the quorum, of sites, and of controllers, observers and gateways.
 
 use biplane_kernel::controller::{ControllerState, GatewayRow, MemberStatus, ObserverKind};
+use biplane_kernel::health::Verdict;
 use biplane_kernel::ledger::AlarmKind;
 use biplane_model::SiteName;
 
@@ -15,7 +16,9 @@ pub(super) fn findings(facts: &Facts<'_>) -> Vec<Finding> {
         return vec![Finding::new(Kind::NoQuorum, Severity::Critical, title, next)];
     }
     let sites = facts.alarms.iter().filter(|it| it.kind == AlarmKind::SiteLost);
-    let sites = sites.filter_map(|alarm| SiteName::new(&alarm.subject).ok()).map(lost_site);
+    let sites = sites.filter_map(|alarm| SiteName::new(&alarm.subject).ok());
+    let sites =
+        sites.map(|it| if is_back(facts, &it) { returned_site(&it) } else { lost_site(it) });
     let controllers = overview.members.iter().filter(|it| it.role == ControllerState::Lost);
     // A silent gateway that carries no group has no alarm, and is no problem.
     let gateways = overview.gateways.iter().filter(|gateway| {
@@ -28,6 +31,25 @@ pub(super) fn findings(facts: &Facts<'_>) -> Vec<Finding> {
         .chain(controllers.map(lost_controller))
         .chain(gateways.iter().map(|alike| silent_gateways(alike)))
         .collect()
+}
+
+/// Returns whether a controller and a group run at a site. Alarms outlast their cause by some seconds.
+fn is_back(facts: &Facts<'_>, site: &SiteName) -> bool {
+    let mut controllers = facts.overview.members.iter().filter(|it| it.site == *site);
+    let mut planes = facts.groups.iter().flat_map(|it| &it.row.health);
+    controllers.any(|it| it.role == ControllerState::Leader || it.role == ControllerState::Follower)
+        && planes.any(|(plane, health)| {
+            health.verdict == Verdict::Up && facts.site_of(plane).as_ref() == Some(site)
+        })
+}
+
+fn returned_site(site: &SiteName) -> Finding {
+    let title = format!("Site {site} answers again");
+    let next = "wait a few seconds for its alarms to end, then run `biplane ready`";
+    Finding {
+        subjects: vec![site.to_string()],
+        ..Finding::new(Kind::SiteLost, Severity::Warning, title, next)
+    }
 }
 
 fn lost_site(site: SiteName) -> Finding {

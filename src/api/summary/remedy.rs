@@ -21,6 +21,7 @@ pub(super) enum Remedy {
     Follow { switchover: String },
     RepairEither,
     Repair(PlaneName),
+    OpenWayIn(PlaneName),
     RepairPath,
     AcceptLoss { from: PlaneName, to: PlaneName },
     Switch { from: PlaneName },
@@ -29,6 +30,7 @@ pub(super) enum Remedy {
     Override { rule: String },
     WaitOrSwitch,
     ReadLogs(PlaneName),
+    CountAgain { moved: GroupName },
     Compare,
     DecideOnFork { database: ServiceName },
     PassCheck(Option<ReadinessCheck>),
@@ -135,6 +137,12 @@ impl Remedy {
                 "a switch cannot help: repair one of the planes, starting with what both use; {checks}"
             ),
             Self::Repair(plane) => format!("repair {plane}; {checks}"),
+            Self::OpenWayIn(plane) => format!(
+                "repair {plane}: first start the gateway or server at its DNS address; `biplane ready {name}` shows every check"
+            ),
+            Self::CountAgain { moved } => format!(
+                "the count includes the switchover of {moved}; `biplane status --watch` shows whether the failures end"
+            ),
             Self::RepairPath => format!(
                 "check the firewall and the address on that path. If `biplane ready {name}` finds the other plane \
                  ready, `biplane switch {name}` moves the users there"

@@ -129,7 +129,7 @@ fn users_are_described_only_on_evidence() {
     assert!(summary(&page, &[]).users.ends_with("what users get is unknown."));
     page.users.insert(page.groups[0].plane.clone(), page.groups[0].users.unwrap());
     let found = summary(&page, &[]);
-    assert_eq!(found.headline, "Requests of shop are failing");
+    assert_eq!(found.headline, "Requests of shop failed in the last 10 s");
     assert!(found.users.ends_with("10 requests/s, 25 % failing, under 1 % saved by retries."));
     (page.groups[1].unhealthy, page.counts.unhealthy) = (true, 1);
     let users = summary(&page, &[]).users;
@@ -147,4 +147,68 @@ fn summary_of_one_group_leaves_out_the_others() {
     let found = Summary::of(&Facts::new(&page, alarms, Scope::Group(&page.groups[0].name)));
     assert_eq!((found.severity, &*found.headline), (Severity::Ok, "shop is healthy"));
     assert!(!found.users.contains("without service"), "{found:?}");
+}
+
+/// Returns a switchover of `db` whose only step was at second 100.
+fn switchover(state: &str, step: &str) -> SwitchoverRecord {
+    serde_json::from_value(json!({
+        "id": "s9-0", "group": "db", "from": "east", "to": "west", "kind": "planned", "state": state,
+        "base": "1.1", "by": "admin", "cause": "", "ballots": {}, "skipped": [], "converging": [],
+        "steps": [{ "step": step, "at": 1, "wall": 100_000 }], "outcome": "",
+    }))
+    .unwrap()
+}
+
+#[test]
+fn switchover_that_its_precheck_refused_is_no_rollback() {
+    let mut page = overview(&[row("db", "up", "up"), row("shop", "up", "down")]);
+    let no_standby = "shop has no healthy standby";
+    page.switchovers = vec![switchover("undone", "prechecking")];
+    assert_eq!(titles(&summary(&page, &[])), [no_standby]);
+    page.switchovers = vec![switchover("undone", "fencing")];
+    assert_eq!(
+        titles(&summary(&page, &[])),
+        [no_standby, "The last switchover of db was rolled back"]
+    );
+}
+
+#[test]
+fn failures_during_a_switchover_do_not_suggest_another_one() {
+    let rates = json!({ "per_minute": 600, "failed_per_minute": 150, "saved_per_minute": 0 });
+    let mut page = overview(&[with(row("shop", "up", "up"), "users", rates)]);
+    page.switchovers = vec![switchover("done", "fencing")];
+    for (now, advice) in [(105_000, "the switchover of db"), (120_000, "read the logs on east")] {
+        let facts = Facts::new(&page, Vec::new(), Scope::Cluster);
+        let found = Summary::of(&Facts { now: Some(WallTime(now)), ..facts });
+        assert!(found.problems[0].next.contains(advice), "{found:?}");
+    }
+}
+
+#[test]
+fn dead_dns_address_is_named_although_the_checks_behind_it_fail_too() {
+    let rates = json!({ "per_minute": 600, "failed_per_minute": 0, "saved_per_minute": 0 });
+    let mut shop = with(row("shop", "up", "down"), "users", rates);
+    shop["health"]["west"]["no_way_in"] = true.into();
+    shop["health"]["west"]["users_fail"] = "port 443 is refused".into();
+    let mut page = overview(&[shop]);
+    page.users.insert(page.groups[0].plane.clone(), page.groups[0].users.unwrap());
+    let found = summary(&page, &[]);
+    assert_eq!(found.problems[0].details, ["port 443 is refused"]);
+    assert!(found.problems[0].next.contains("start the gateway"), "{found:?}");
+    assert!(found.users.ends_with("address of west are not counted."), "{found:?}");
+}
+
+#[test]
+fn site_is_back_only_when_its_controller_and_a_group_run() {
+    for (role, west, title) in [
+        ("follower", "up", "Site rome answers again"),
+        ("follower", "down", "Site rome is unreachable"),
+        ("lost", "up", "Site rome is unreachable"),
+    ] {
+        let mut page = overview(&[row("shop", "up", west)]);
+        let controller =
+            json!({ "id": 2, "name": "b", "site": "rome", "role": role, "isolated": false });
+        page.members.push(serde_json::from_value(controller).unwrap());
+        assert_eq!(summary(&page, &[alarm(AlarmKind::SiteLost, "rome", "")]).headline, title);
+    }
 }

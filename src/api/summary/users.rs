@@ -1,12 +1,25 @@
 //! Says what users get. A route and a passing check prove nothing about that: only gateways count
 //! requests.
 
-use biplane_kernel::controller::{GroupRow, UserRates};
+use biplane_kernel::controller::{GroupRow, SwitchoverRecord, UserRates};
 
+use super::group::has_affected_users;
 use super::{Facts, counted};
 
 /// The failures in a minute below which a high share may be chance.
 const FEW_FAILURES: u64 = 30;
+
+/// The age of the oldest requests in the rates, in milliseconds: ten seconds, and the delay of the
+/// gateways' reports.
+const RATES_COVER_MS: u64 = 15_000;
+
+/// Returns a switchover whose own failed requests may still be in the rates. It may be that of
+/// another group, such as an application's database.
+pub(super) fn counted_switchover<'a>(facts: &Facts<'a>) -> Option<&'a SwitchoverRecord> {
+    let since = facts.now?.0.saturating_sub(RATES_COVER_MS);
+    let mut records = facts.overview.switchovers.iter().filter(|it| has_affected_users(it));
+    records.find(|it| it.steps.last().is_some_and(|step| step.wall.0 >= since))
+}
 
 /// Returns whether more than a few requests, and a twentieth of all, fail. That is known sooner
 /// than an outage.
@@ -64,6 +77,10 @@ pub(super) fn describe(facts: &Facts<'_>) -> String {
     if is_counted && overview.gateways.iter().any(|it| it.silent && !it.driver) {
         sentences.push("What users get at a silent gateway is unknown.".to_owned());
     }
+    let mut planes = facts.groups.iter().flat_map(|it| &it.row.health);
+    if let Some((plane, _)) = planes.find(|(_, health)| is_counted && health.no_way_in) {
+        sentences.push(format!("Users at the dead DNS address of {plane} are not counted."));
+    }
     sentences.join(" ")
 }
 
@@ -96,5 +113,5 @@ fn requests<'a>(rates: impl Iterator<Item = &'a UserRates>, whose: &str) -> Stri
     if sum.per_minute == 0 {
         return format!("No gateway reports requests{whose}, so what users get is unknown.");
     }
-    format!("Gateways count {}.", rate_words(&sum, whose))
+    format!("In the last 10 s, gateways counted {}.", rate_words(&sum, whose))
 }

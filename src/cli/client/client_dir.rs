@@ -46,8 +46,9 @@ impl DirSources {
         if dir.join(CLIENT_FILE).is_file() {
             return Ok(dir);
         }
+        let cause = if matches!(dir.try_exists(), Ok(false)) { ": no such directory" } else { "" };
         Err(Failure::usage(
-            format!("{} ({source}) has no {CLIENT_FILE}", dir.display()),
+            format!("{} ({source}) has no {CLIENT_FILE}{cause}", dir.display()),
             "use --dir DIR, or set BIPLANE_DIR, with the directory that `biplane init` created",
         ))
     }

@@ -508,7 +508,7 @@ fn advice_after_failure(record: &SwitchoverRecord) -> String {
             "`biplane ready {group}` says what to repair; to switch anyway: {forced}"
         ));
     } else if outcome.mentions(PrecheckFailed) && !is_exclusive {
-        advice.push(format!("to switch without the prechecks: {forced}"));
+        advice.push(format!("`biplane ready {group}` says what to repair; if you are sure that {to} works, skip the prechecks: {forced}"));
     }
     if is_exclusive && outcome.mentions(TargetNotUp) {
         advice.push(format!(

@@ -34,7 +34,7 @@ pub(super) fn impact_sentence(users: &UserImpact) -> String {
         sentences.push(format!(
             "From {from} {until}, {failed} of {requests} requests failed for users{saved}."
         ));
-    } else if *requests > 0 {
+    } else if *requests > 0 && unknown.is_empty() {
         sentences.push(format!(
             "None of the {} that gateways counted failed.",
             count_of(*requests, "request")

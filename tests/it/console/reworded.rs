@@ -70,7 +70,7 @@ fn offered(reworded: bool) -> Offered {
         (ended.status.code(), line.replace(|it: char| it.is_ascii_digit(), ""))
     };
     let commands: [(&[&str], &str); 4] = [
-        (&["switch", "cart", "--to", "east"], "to switch without the prechecks"),
+        (&["switch", "cart", "--to", "east"], "skip the prechecks"),
         (&["explain", "pay"], "wait until the rule allows it"),
         (&["drill", "plan", "pay"], "to ignore a rule"),
         (&["explain", "shpo"], "did you mean `shop`? `biplane status`"),
