@@ -1,6 +1,6 @@
 //! The test fixture: a real API server in front of a scripted backend.
 //!
-//! The backend stands in for a controller.
+//! The backend replaces a controller.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};

@@ -8,7 +8,7 @@ use super::{admin, cluster, run};
 use crate::process::{BIPLANE, until};
 use crate::world::{EAST, LIMIT, NODES, World};
 
-/// What an operator is offered during an outage.
+/// The choices that an operator gets during an outage.
 #[derive(Debug, PartialEq)]
 struct Offered {
     /// The exit code of each command, and its last line with advice.
