@@ -114,12 +114,8 @@ impl World {
             observers: BTreeMap::new(),
             witnesses: (0..NODES.len()).filter(|node| !serves(NODES[*node])).collect(),
         };
-        let admin = world.ports.gateway_admin().to_string();
-        let own_admin = |text: String| {
-            assert!(text.contains("127.0.0.1:7460"), "init names the admin address");
-            text.replacen("127.0.0.1:7460", &admin, 1)
-        };
-        Installation::edit(&world.files.settings("gateway"), own_admin).unwrap();
+        let own_ports = |text| world.ports.gateway_file(text);
+        Installation::edit(&world.files.settings("gateway"), own_ports).unwrap();
         for node in 0..NODES.len() {
             // Keep the journal small, so that it has several segments even in a short test.
             let small = |text| format!("journal_mib = 1\n{text}");

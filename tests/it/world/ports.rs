@@ -40,6 +40,18 @@ impl Ports {
         self.local(80)
     }
 
+    /// Moves the default ports of a generated `gateway.toml` into this block: the admin port, and
+    /// those of routes without `front_door`. Clusters that run side by side would share them.
+    pub(super) fn gateway_file(&self, generated: String) -> String {
+        let routes = (0..19).map(|route| (7480 + route, self.local(61 + route)));
+        let text =
+            routes.chain([(7460, self.gateway_admin())]).fold(generated, |text, (port, own)| {
+                text.replace(&format!("127.0.0.1:{port}"), &own.to_string())
+            });
+        assert!(!text.contains("127.0.0.1:7"), "a default port is left:\n{text}");
+        text
+    }
+
     pub(super) fn service(&self, plane: usize, service: usize) -> SocketAddr {
         let last = 11 + u8::try_from(plane).expect("small");
         let port = self.port(90 + u16::try_from(service).expect("small"));
