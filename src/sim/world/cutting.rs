@@ -141,6 +141,8 @@ pub(super) fn lift(env: &mut Env, planes: &mut Planes, gateways: &Gateways, cut:
     env.network.lift(cut);
     planes.lift(cut);
     env.ways.lift(cut);
+    // While another cut of the same kind lasts, the kinds in force do not show this change.
+    env.book.troubles.changed = env.now;
     note_truth(env, planes);
     draw_truth(env, planes, gateways, false);
 }
