@@ -196,11 +196,15 @@ impl Leader {
         self.decisions.on_switchover(&switchover.group);
         if switchover.state.ended() {
             measure_steps(out, &switchover);
-            // The new plane may have been unhealthy for a long time, in which case no new report
-            // would trigger a confirmation round.
+        }
+        if switchover.state.ended() || switchover.state.is_waiting() {
+            // No confirmation round opens while a switchover is in flight, and the observers do not
+            // repeat their reports of a plane that failed meanwhile.
             self.questions.ask_if_suspect(cx, &switchover.group);
         }
-        if switchover.state == State::Undone && !switchover.kind.by_ballots() {
+        if matches!(switchover.state, State::Undone | State::Paused)
+            && !switchover.kind.by_ballots()
+        {
             // The attempt has closed the approval request of an outage, which must not wait for the backoff.
             self.questions.on_new_evidence(cx, &switchover.group);
             // A round that is still open gets no further votes, so its decision is due now.
