@@ -184,9 +184,10 @@ fn failover_proceeds_after_two_operators_certify_fencing() {
     assert!(code == Some(1) && output.contains("is not being fenced"), "{output}");
     agents[0].kill();
     world.kill_plane(EAST);
-    until(LIMIT, || match last(&world)["state"].as_str() {
-        Some("fencing") => Ok(()),
-        state => Err(format!("{state:?}")),
+    // The gateway holds the lease too. Until it has confirmed its stop, a request would name it.
+    until(LIMIT, || {
+        let lease = &world.api().get("/v1/status")?["groups"][0]["lease"];
+        if lease["fence"]["left"] == 1 { Ok(()) } else { Err(format!("{lease:#}")) }
     });
     // Simulate an operator unplugging the host.
     kill_writer(&world.file("east.pid"));
