@@ -204,8 +204,9 @@ fn commands_printed_by_demo_work_verbatim() {
     crate::process::require_programs(&["dig", "curl"]);
     let keep = tempfile::tempdir().unwrap();
     let dir = keep.path().to_str().unwrap();
-    let mut demo = Running::biplane(&["demo", "--stay", "--profile", "fast", "--keep", dir]);
-    demo.wait_for_line("Try it, in another terminal", STORY);
+    let mut demo = Running::biplane(&["demo", "--stay", "--keep", dir]);
+    let has_ended_well = demo.wait_for_line_or_exit("Try it, in another terminal", STORY);
+    assert!(has_ended_well, "{}\n{}", demo.said.join("\n"), logs(keep.path()));
     demo.wait_for_line("Ctrl-C ends everything", SOON);
     let from = demo.said.iter().rposition(|line| line.contains("Try it")).unwrap();
     let lines: Vec<String> = demo.said[from + 1..]
