@@ -76,7 +76,7 @@ const BY_SCENARIO: [(Mutant, &str); 39] = [
     (Mutant::M130OneWitnessSuffices, "users-of-one-gateway-or-one-client-fail"),
     (Mutant::M131WorstClientCounts, "users-of-one-gateway-or-one-client-fail"),
     (Mutant::M132ReliefNeedsNoGain, "users-return-from-a-plane-that-is-no-faster"),
-    (Mutant::M133RetriesAreTheSample, "users-fail-on-both-planes"),
+    (Mutant::M133RetriesAreTheSample, "users-fail-in-a-freeze-and-the-standby-gets-worse"),
     (Mutant::M134OldSamplesKept, "users-fail-in-a-freeze-and-the-standby-gets-worse"),
     (Mutant::M135RecoveryIgnored, "users-return-to-a-slow-plane-that-recovers"),
     (Mutant::M136LoadNotProjected, "users-return-from-a-plane-that-is-too-small"),
