@@ -1,6 +1,6 @@
 """Planes fail or slow down behind green health checks, under 100 requests a second. The users' clients are the judge.
 
-errors: the active plane fails all requests, or a fifth of them. It must be left.
+errors: the active plane fails all requests, or a fifth of them. It must be left. Then the new plane fails, and must be left too.
 slow:   the active plane becomes three times slower. It must be left.
 calm:   troubles for which a move would not help. No route may change.
 """
@@ -8,6 +8,7 @@ calm:   troubles for which a move would not help. No route may change.
 import argparse
 import collections
 import contextlib
+import functools
 import random
 import statistics
 import sys
@@ -21,6 +22,15 @@ from pyharness.processes import Processes
 from pyharness.steps import binary_or_build, run_script
 
 OTHER = {"east": "west", "west": "east"}
+
+
+@contextlib.contextmanager
+def running_lab(binary, window):
+    with contextlib.ExitStack() as stack:
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="biplane-users-")))
+        lab = Lab(stack, stack.enter_context(Processes(directory)), binary, window)
+        lab.until("the cluster starts", 60, lambda: lab.group().get("decision") == "stay" and lab.dns_planes() == {"east"})
+        yield lab
 
 
 def leave(lab, plane, seconds, **fault):
@@ -46,18 +56,28 @@ def leave(lab, plane, seconds, **fault):
     return gateways - began, dns - began, sum(it.status != 200 for it in posts)
 
 
-def errors(lab, rounds):
-    plane = "east"
-    for percent, goal in ((100, 5), (20, 15)):
-        times = []
+def strike(lab, plane, percent):
+    """Makes the active plane fail this share of its requests, and returns the seconds until the users have left."""
+    time.sleep(random.uniform(5, 6))
+    gateways, dns, failed = leave(lab, plane, 90, errors=percent)
+    print(f"{percent} % errors on {plane}: POST requests left after {gateways:.1f} s ({failed} failed), DNS after {dns:.1f} s")
+    return max(gateways, dns)
+
+
+def summary(times):
+    return f"median {statistics.median(times):.1f} s, worst {max(times):.1f} s"
+
+
+def errors(new_lab, rounds):
+    """Each round has its own cluster: a fault soon after a move can fail that trial, and Biplane does not repeat a failed trial."""
+    for on_east, goal, on_west in ((100, 5, 20), (20, 15, 100)):
+        away, back = [], []
         for _ in range(rounds):
-            time.sleep(random.uniform(5, 6))
-            gateways, dns, failed = leave(lab, plane, 90, errors=percent)
-            print(f"{percent} % errors on {plane}: POST requests left after {gateways:.1f} s ({failed} failed), DNS after {dns:.1f} s")
-            times.append(max(gateways, dns))
-            plane = OTHER[plane]
-        print(f"{percent} % errors: median {statistics.median(times):.1f} s, worst {max(times):.1f} s (goal: {goal} s)")
-    print(lab.events("health")[-1])
+            with new_lab() as lab:
+                away.append(strike(lab, "east", on_east))
+                back.append(strike(lab, "west", on_west))
+        print(f"{on_east} % errors: {summary(away)} (goal: {goal} s)")
+        print(f"then {on_west} % errors on the new plane: {summary(back)}")
 
 
 def learn(lab):
@@ -104,14 +124,13 @@ def main():
     given = parser.parse_args()
     binary = binary_or_build(given.binary, "debug")
     isolate()
+    new_lab = functools.partial(running_lab, binary, given.window)
     for part in given.parts:
-        with contextlib.ExitStack() as stack:
-            directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="biplane-users-")))
-            lab = Lab(stack, stack.enter_context(Processes(directory)), binary, given.window)
-            lab.until("the cluster starts", 60, lambda: lab.group().get("decision") == "stay" and lab.dns_planes() == {"east"})
-            if part == "errors":
-                errors(lab, given.rounds)
-            elif part == "slow":
+        if part == "errors":
+            errors(new_lab, given.rounds)
+            continue
+        with new_lab() as lab:
+            if part == "slow":
                 slow(lab)
             else:
                 learn(lab)

@@ -34,7 +34,7 @@ services = ["web"]
 mode = "auto"
 max_errors = 5
 when_slow = "auto"
-# Every round is a failover.
+# A round has two failovers within seconds.
 dwell = "1s"
 budget = {{ switches = 100, window = "1h" }}
 [routes.shop]
