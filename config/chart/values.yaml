@@ -55,7 +55,7 @@ drivers: {}
 
 # For all processes. A process's own maps are merged with these, and its other values replace them.
 defaults:
-  # Default: biplane:VERSION. Build it from config/package/image, and push it to your registry.
+  # Default: biplane:VERSION. Build it as docs/guides/packages.md says, and push it to your registry.
   image: ""
   imagePullPolicy: IfNotPresent
   imagePullSecrets: []
