@@ -166,7 +166,10 @@ pub fn read_engine(section: &Section<'_>) -> Option<EngineKind> {
     let (what, write) = match text.value.to_ascii_lowercase().as_str() {
         "postgres" | "postgresql" | "pg" | "pgsql" => ("is not known here", "write \"postgresql\""),
         "redis" | "valkey" => ("has no built-in engine", hooks),
-        "mariadb" => ("has no built-in engine, and its replication differs from MySQL's", hooks),
+        "mariadb" => (
+            "is not supported, because its replication differs from MySQL's",
+            "use a MySQL or PostgreSQL server",
+        ),
         _ => ("is not known here", any.as_str()),
     };
     section.fault(&text.place, "engine", format!("`{}` {what}", text.value), write);

@@ -60,7 +60,7 @@ fn mistakes_in_a_database_get_one_error_with_advice() {
         (with_orders("login = { user = 'a', password = 'sesame' }"), "in agent.toml"),
         (engine("postgres'"), "write \"postgresql\""),
         (engine("valkey'"), "database-hooks.md"),
-        (engine("mariadb'"), "differs from MySQL's"),
+        (engine("mariadb'"), "is not supported"),
         (with_orders("").replace("2001:db8::70", "192.0.2.70"), "on both planes"),
         (with_orders("[groups.orders]\nkind = 'shared'"), "has one primary"),
         (with_orders("[groups.orders]\nreplication.program = ['/lag']"), "write `max_loss`"),

@@ -276,8 +276,8 @@ fn ssl_options(tls: &Tls) -> Result<SslOpts, EngineError> {
 fn check_version(version: &str, number: (u16, u16, u16)) -> Result<(), EngineError> {
     if version.contains("MariaDB") {
         return Err(EngineError(format!(
-            "the server is {version}, whose GTIDs differ from those of MySQL: \
-             use engine = \"hooks\" for MariaDB"
+            "the server is {version}, and MariaDB is not supported, because its GTIDs differ from \
+             those of MySQL: use MySQL 8.0.26 or later"
         )));
     }
     if number < OLDEST_VERSION {
@@ -304,7 +304,8 @@ mod tests {
 
     #[test]
     fn refuses_mariadb_and_old_versions() {
-        assert!(check_version("11.4.2-MariaDB", (11, 4, 2)).unwrap_err().0.contains("hooks"));
+        let refusal = check_version("11.4.2-MariaDB", (11, 4, 2)).unwrap_err().0;
+        assert!(refusal.contains("MariaDB is not supported") && !refusal.contains("hooks"));
         assert!(check_version("8.0.25", (8, 0, 25)).unwrap_err().0.contains("too old"));
         assert_eq!(check_version("8.0.26-16", (8, 0, 26)), Ok(()));
     }
