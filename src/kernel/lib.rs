@@ -3,6 +3,10 @@
 //! The modules form the layers that `docs/architecture.md` describes, and are declared from the
 //! lowest up. A module imports only from lower layers, and never from its own.
 
+// The unit tests share a file with the crate in `tests`, which imports by this name.
+#[cfg(test)]
+extern crate self as biplane_kernel;
+
 pub mod consensus;
 pub mod driver;
 pub mod experiment;

@@ -53,11 +53,11 @@ pub const BATCH: usize = 500;
 /// message size of consensus.
 pub const ENTRY_WEIGHT: usize = 4_000;
 /// The leader of a cluster with at least this many groups spaces out its log entries.
-pub(crate) const PACED_FROM: usize = 100;
+pub const PACED_FROM: usize = 100;
 /// Number of log entries that the leader may propose at once before it spaces them out.
-pub(crate) const ENTRY_BURST: u32 = 12;
+pub const ENTRY_BURST: u32 = 12;
 /// Time between two log entries after a burst, for each group of the cluster.
-pub(crate) const ENTRY_GAP_PER_GROUP: Duration = Duration::from_micros(40);
+pub const ENTRY_GAP_PER_GROUP: Duration = Duration::from_micros(40);
 /// Longest time between two log entries after a burst.
 pub(crate) const ENTRY_GAP_MAX: Duration = Duration::from_millis(100);
 /// Maximum number of client requests in progress. Further ones are refused.

@@ -54,6 +54,8 @@ mod users;
 mod versions;
 mod view;
 
+#[doc(hidden)]
+pub mod testing;
 #[cfg(test)]
 mod tests;
 

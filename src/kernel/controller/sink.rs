@@ -256,3 +256,54 @@ fn weight_of(command: &Command) -> usize {
 /// Number of bytes of configuration text that count as one service when a command's size is
 /// estimated.
 const TEXT_PER_SERVICE: usize = 100;
+
+#[cfg(test)]
+mod tests {
+    use biplane_model::{Incarnation, ServiceName, StatePair};
+
+    use super::*;
+
+    fn report(services: usize) -> Command {
+        let name = |at: usize| ServiceName::new(&format!("s{at}")).expect("a good name");
+        Command::Report {
+            observer: MemberId(2),
+            incarnation: Incarnation(1),
+            seq: 1,
+            isolated: false,
+            states: (0..services).map(|at| (name(at), StatePair::default())).collect(),
+        }
+    }
+
+    #[test]
+    fn full_outbox_still_accepts_leaders_own_commands() {
+        let mut out = Sink::default();
+        for _ in 0..=limits::OUTBOX {
+            out.offer(Command::Tick {});
+        }
+        assert_eq!(out.commands().len(), limits::OUTBOX);
+        out.propose(Command::Tick {});
+        assert_eq!(out.commands().len(), limits::OUTBOX + 1);
+    }
+
+    #[test]
+    fn outbox_bounds_total_weight_of_offered_commands() {
+        let most = report(limits::OUTBOX_WEIGHT / 4);
+        let mut out = Sink::default();
+        for _ in 0..4 {
+            out.offer(most.clone());
+        }
+        assert_eq!(out.commands().len(), 4, "up to the limit");
+        out.offer(report(1));
+        assert_eq!(out.commands().len(), 4, "one beyond it");
+        out.propose(report(1));
+        assert_eq!(out.commands().len(), 5, "its own it keeps");
+    }
+
+    #[test]
+    fn entry_weight_is_bounded_and_oversized_command_goes_alone() {
+        let half = limits::ENTRY_WEIGHT / 2;
+        assert_eq!(batch_len(&[report(half), report(half)]), 2);
+        assert_eq!(batch_len(&[report(half), report(half + 1)]), 1);
+        assert_eq!(batch_len(&[report(2 * limits::ENTRY_WEIGHT), report(1)]), 1);
+    }
+}

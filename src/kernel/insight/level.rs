@@ -5,10 +5,10 @@
 /// 9 % wide.
 pub(super) const BUCKET: i64 = 1 << 16;
 /// Size of one doubling on the logarithmic latency scale.
-pub(super) const DOUBLING: i64 = 8 * BUCKET;
+pub const DOUBLING: i64 = 8 * BUCKET;
 
 /// Returns the level of `number`: its binary logarithm times [`DOUBLING`]. Zero is treated as one.
-pub(super) fn level(number: u64) -> i64 {
+pub fn level(number: u64) -> i64 {
     let whole = number.max(1).ilog2();
     // The mantissa, from 1 to 2 with 31 fractional bits. Each squaring yields one more bit of the
     // logarithm.
@@ -25,7 +25,7 @@ pub(super) fn level(number: u64) -> i64 {
 }
 
 /// The inverse of `level`, accurate to 0.05 %. Levels outside the scale are clamped.
-pub(super) fn from_level(level: i64) -> u64 {
+pub fn from_level(level: i64) -> u64 {
     let level = level.clamp(0, 64 * DOUBLING - 1);
     let whole = level / DOUBLING;
     let part = level % DOUBLING;

@@ -19,12 +19,15 @@ mod sample;
 mod usual;
 mod window;
 
-#[cfg(test)]
-mod tests;
-
 pub use capacity::{Capacity, CapacityTracker, Served};
 pub use comparison::{Comparison, LEARNING_WINDOWS, WINDOW_SECONDS};
 pub use culprits::{Calls, Culprit, MAX_CULPRITS, culprits};
 pub use finding::{Assessment, Finding, Signal};
 pub use range::{Range, Side, Unusual};
 pub use window::{Reading, Window};
+
+/// Private items that `src/kernel/tests` checks.
+#[doc(hidden)]
+pub mod testing {
+    pub use super::level::{DOUBLING, from_level, level};
+}

@@ -54,8 +54,8 @@ mod timers;
 mod upgrade;
 mod users;
 
-#[cfg(test)]
-mod tests;
+#[doc(hidden)]
+pub mod testing;
 
 pub use crate::policy::{Budget, FlapLimit, Mode, OutWhen, Policy, WhenBothDown, WhenSlow};
 pub use access::token::{TokenChange, TokenState};
@@ -172,7 +172,7 @@ pub mod limits {
     pub const ASKED_EASILY: usize = 100;
     /// A decision that moves at least this many groups also changes the routes of the shared ones.
     /// Otherwise that takes another log entry, for which many groups would queue.
-    pub(crate) const ROUTED_TOGETHER: usize = 10;
+    pub const ROUTED_TOGETHER: usize = 10;
     /// Before ruleset 12, the time by which each group beyond [`ASKED_EASILY`] extends all
     /// confirmation rounds.
     pub const ASKED_GROUP: Duration = Duration::from_millis(1);

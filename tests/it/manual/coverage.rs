@@ -24,7 +24,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("README", "tests/run", BY_HAND),
     ("access-control", "NAME ROLE SHA256", NOTATION),
     ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
-    ("alerting", "site east is unreachable", "caused by src/kernel/controller/tests/sites.rs"),
+    ("alerting", "site east is unreachable", "caused by src/kernel/tests/controller/sites.rs"),
     ("database-maintenance", "server_login_retry", "run by tests/databases"),
     ("databases", "ERROR on west", "sample output, not compared"),
     ("deployment", "ROUND TRIP", "sample output, not compared"),

@@ -20,7 +20,7 @@ const LAYERS: &[&[&str]] = &[
     &["kernel::drill", "kernel::policy", "kernel::shift", "kernel::switchover"],
     &["kernel::ledger"],
     &["kernel::controller"],
-    &["net", "storage"],
+    &["kernel::tests", "net", "storage"],
     &[
         "io::agent",
         "io::device",

@@ -142,3 +142,26 @@ pub(crate) fn refuse_finish_upgrade(
         refusal(RefusalKind::Conflict, why, &next)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controller::tests::fixture::{Fixture, shared};
+
+    #[test]
+    fn new_cluster_raises_at_once_and_lasting_mixed_versions_alarm() {
+        let mut raising = Raising::new(Raise::ByHand);
+        let mut peers = Peers::default();
+        assert!(raising.is_due(&Fixture::unconfigured(shared()).cx, &peers));
+        let mut f = Fixture::new(shared());
+        assert!(!raising.is_due(&f.cx, &peers));
+        peers.on_heartbeat(MemberId(2), 0, RULESET);
+        for alarms in [&[][..], &[AlarmKind::Upgrade]] {
+            raising.watch(&f.cx, &mut f.out, &peers, RULESET + 1);
+            let mut all = Conditions::default();
+            raising.conditions(&f.cx, &mut all);
+            assert_eq!(Vec::from_iter(all.0.keys().map(|(kind, _)| *kind)), alarms);
+            f.pass(limits::VERSIONS_MIXED);
+        }
+    }
+}

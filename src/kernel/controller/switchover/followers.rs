@@ -84,3 +84,25 @@ pub(crate) fn followers<'a>(
     }
     followers
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn record_names_bounded_number_of_gateways_and_counts_rest() {
+        let names: Vec<GatewayName> = (0..=limits::CONVERGING_NAMED)
+            .map(|number| GatewayName::new(&format!("edge-{number}")).expect("a good name"))
+            .collect();
+        let missing = |count: usize| {
+            let silent = names[..count].iter().collect();
+            Followers { silent, ..Default::default() }.missing()
+        };
+        let named = missing(limits::CONVERGING_NAMED);
+        assert_eq!(named.len(), limits::CONVERGING_NAMED);
+        assert!(named.iter().all(|name| name.legacy().starts_with("gateway edge-")));
+        let beyond = missing(limits::CONVERGING_NAMED + 1);
+        assert_eq!(beyond.last().map(|it| it.legacy()).as_deref(), Some("1 more gateways"));
+        assert_eq!(beyond.len(), limits::CONVERGING_NAMED + 1);
+    }
+}

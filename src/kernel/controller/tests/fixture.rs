@@ -6,10 +6,7 @@
 
 use biplane_model::{GroupName, HolderName, HostName, LedgerTime, Reason, ServiceName, StatePair};
 
-pub(crate) use super::bounds::many;
-pub(crate) use super::cluster::{group, plane};
-pub(crate) use super::hooks::hooked;
-pub(crate) use super::scheduling::with_scheduled_drill;
+pub(crate) use super::settings::{group, hooked, many, plane, with_scheduled_drill};
 use super::*;
 use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::waits::LeaseWaits;
@@ -42,7 +39,7 @@ pub(crate) fn shared() -> Cluster {
 }
 
 pub(crate) fn exclusive() -> Cluster {
-    leases::exclusive(Mode::Auto, leases::terms())
+    settings::exclusive(Mode::Auto, settings::terms())
 }
 
 pub(crate) fn passed(id: EffectId, outcome: ReceiptOutcome) -> Receipt {

@@ -59,7 +59,7 @@ pub(super) fn note_replaced(
 
 /// Returns, for the switchover's record, the stop confirmations that were still missing when a
 /// plane was activated.
-pub(crate) fn missing_stop_reports(
+pub fn missing_stop_reports(
     ledger: &Ledger,
     group: &GroupName,
     proof: Option<FenceProof>,
@@ -90,5 +90,30 @@ pub(crate) fn note_silent(
         let left = all.entry(host).or_default().entry(name).or_insert_with(new);
         left.plane = plane.clone();
         left.groups.insert(group.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silent_agents_are_remembered_up_to_a_limit() {
+        let mut ledger = Ledger { ruleset: DRILLS_SINCE, ..Ledger::default() };
+        let (shop, east) = (GroupName::new("shop").unwrap(), PlaneName::new("east").unwrap());
+        let who = |n: usize| {
+            let name = HolderName::new(&format!("a{n}")).expect("a good name");
+            (name, HostName::new(&format!("h{n}")).expect("a good name"))
+        };
+        for (count, kept) in
+            [(limits::UNRETURNED_KEPT, limits::UNRETURNED_KEPT), (1, limits::UNRETURNED_KEPT)]
+        {
+            let from = ledger.unreturned().len();
+            note_silent(&mut ledger, &shop, &east, (from..from + count).map(who).collect());
+            assert_eq!(ledger.unreturned().len(), kept);
+        }
+        let host = who(0).1;
+        note_silent(&mut ledger, &shop, &east, vec![(who(1).0, host.clone())]);
+        assert_eq!(ledger.unreturned()[&host].len(), 1, "the limit applies to known hosts too");
     }
 }

@@ -18,10 +18,11 @@ use crate::policy::{Mode, PlaneSum};
 use crate::zone::ZoneSettings;
 
 /// The consequences of a configuration change, one sentence each.
-pub(crate) struct Effects {
+#[derive(Debug)]
+pub struct Effects {
     /// Everything that would be removed or lost, including a group's place on its active plane.
-    pub(crate) removals: Vec<String>,
-    pub(crate) notes: Vec<String>,
+    pub removals: Vec<String>,
+    pub notes: Vec<String>,
 }
 
 impl Ledger {

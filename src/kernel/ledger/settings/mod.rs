@@ -6,7 +6,7 @@ pub(super) mod as_written;
 pub(super) mod cluster;
 pub(super) mod comparison;
 pub(super) mod diff;
-mod effects;
+pub(super) mod effects;
 pub(super) mod kept;
 mod removed;
 mod ruleset;
