@@ -21,7 +21,7 @@ use super::read::{ReadState, no_such_group};
 /// The addresses of one group. They include no headers, credentials, URL queries or arguments of
 /// programs.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub(super) struct GroupAddresses {
     /// The DNS names that follow the group.
     names: Vec<NameAddresses>,
@@ -37,7 +37,7 @@ pub(super) struct GroupAddresses {
 
 /// A DNS name and its answers.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 struct NameAddresses {
     /// The full name.
     name: String,
@@ -47,7 +47,7 @@ struct NameAddresses {
 
 /// A route and its servers.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 struct RouteAddresses {
     /// The name of the route.
     name: ServiceName,
@@ -60,7 +60,7 @@ struct RouteAddresses {
 
 /// A health check and its targets.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 struct CheckAddresses {
     /// The checked service.
     service: ServiceName,

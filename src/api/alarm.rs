@@ -19,7 +19,7 @@ use super::read::{ReadState, no_such};
 /// Body of a request that takes only a reason, such as approving a request or acknowledging an
 /// alarm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReasonBody {
     /// The reason for the action, or what is being done about an alarm.

@@ -21,7 +21,7 @@ use super::read::no_such_group;
 
 /// The data of a group's charts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Chart {
     /// The name of the group.
     pub group: GroupName,
@@ -41,7 +41,7 @@ pub struct Chart {
 
 /// A period of cluster time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Period {
     /// The start.
     pub from: WallTime,
@@ -51,7 +51,7 @@ pub struct Period {
 
 /// One controller's measurements of a group. It keeps them in memory only.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Recorded {
     /// The controller has nothing from before this time: its start, or a day ago.
     pub since: WallTime,
@@ -70,7 +70,7 @@ pub struct Recorded {
 
 /// The measurements of one source, in steps of equal length.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ChartSeries {
     /// The length of a step in milliseconds.
     pub step_ms: u64,
@@ -86,7 +86,7 @@ pub struct ChartSeries {
 
 /// The values of one plane. Each list has one entry for each step.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ChartValues {
     /// The number of requests, connections or checks, including those that failed.
     pub requests: Vec<u32>,
@@ -102,7 +102,7 @@ pub struct ChartValues {
 
 /// A period in which a group's health on a plane did not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct HealthPeriod {
     /// The period.
     #[serde(flatten)]
@@ -113,7 +113,7 @@ pub struct HealthPeriod {
 
 /// The health of a group on a plane: usually the worst verdict on its critical services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ChartHealth {
     /// All critical services are up.
@@ -136,7 +136,7 @@ pub enum ChartHealth {
 
 /// A switchover or a drill on the time axis.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ChartMark {
     /// The id of the switchover or the drill.
     pub id: String,
@@ -153,7 +153,7 @@ pub struct ChartMark {
 
 /// The kind of event that a mark shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum MarkKind {
     /// The route changed because a plane had failed.

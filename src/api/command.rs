@@ -32,7 +32,7 @@ use super::{ApiState, report_scope};
 
 /// Body of `POST /v1/groups/{name}/switch`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SwitchBody {
     /// The target plane. Defaults to the standby plane.
@@ -61,7 +61,7 @@ pub struct SwitchBody {
 
 /// Body of `POST /v1/freeze` and `/v1/groups/{name}/freeze`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct FreezeBody {
     /// True to freeze, false to thaw.
@@ -71,7 +71,7 @@ pub struct FreezeBody {
     pub reason: String,
     /// The duration of the freeze, in milliseconds. If absent, it lasts until the group is thawed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 31_536_000_000_u64)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 31_536_000_000_u64)))]
     pub for_ms: Option<u64>,
     /// Also abort running switchovers whose route has not changed yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -80,7 +80,7 @@ pub struct FreezeBody {
 
 /// Body of `POST /v1/planes/{name}/drain`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DrainBody {
     /// True to exclude the plane as a target, false to lift the exclusion.
@@ -90,13 +90,13 @@ pub struct DrainBody {
     pub reason: String,
     /// The duration of the exclusion, in milliseconds. If absent, it lasts until it is lifted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 31_536_000_000_u64)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 31_536_000_000_u64)))]
     pub for_ms: Option<u64>,
 }
 
 /// The response to an accepted switch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AcceptedBody {
     /// The id of the switchover.
     pub switchover: String,
@@ -108,7 +108,7 @@ pub struct AcceptedBody {
 
 /// Body of `POST /v1/groups/{name}/certify-fenced`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CertifyBody {
     /// The plane on whose hosts the service is certified to have stopped.
@@ -124,7 +124,7 @@ pub struct CertifyBody {
 
 /// The response to a command that needs another operator's approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AskedBody {
     /// The id of the approval request.
     pub ask: AskId,
@@ -133,7 +133,7 @@ pub struct AskedBody {
 }
 
 #[derive(Debug, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct ReportBody {
     gateway: GatewayName,
@@ -155,7 +155,7 @@ pub(super) struct ReportBody {
 }
 
 #[derive(Debug, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct HintBody {
     gateway: GatewayName,

@@ -27,7 +27,7 @@ pub type ReadConfig = Arc<dyn Fn(&str) -> Result<(Cluster, Vec<String>), String>
 
 /// The response to a dry run of `PUT /v1/config`.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub(super) struct ConfigDryRun {
     #[serde(flatten)]
     plan: ConfigPlan,
@@ -38,7 +38,7 @@ pub(super) struct ConfigDryRun {
 
 /// The author, reason and time of a configuration change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ConfigOrigin {
     /// The author of the change.
     pub by: String,
@@ -50,7 +50,7 @@ pub struct ConfigOrigin {
 
 /// `GET /v1/config` and `GET /v1/config/{version}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ConfigBody {
     /// The version number; also in `ETag`.
     pub version: u64,
@@ -68,7 +68,7 @@ pub struct ConfigBody {
 
 /// Body of `PUT /v1/config`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ConfigWish {
     /// The whole cluster file.
@@ -83,7 +83,7 @@ pub struct ConfigWish {
 
 /// The response to an accepted configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ConfiguredBody {
     /// The version number; also in `ETag`.
     pub version: u64,

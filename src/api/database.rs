@@ -18,7 +18,7 @@ use super::problem::{Problem, ProblemKind};
 
 /// Body of `POST /v1/groups/{name}/rejoin`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RejoinBody {
     /// The id of the fork, from `database.servers` of the group. The permission covers no other
@@ -50,7 +50,7 @@ pub(super) async fn rejoin(
 
 /// Body of `POST /v1/groups/{name}/maintenance`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct MaintenanceBody {
@@ -61,7 +61,7 @@ pub struct MaintenanceBody {
     pub plane: Option<PlaneName>,
     /// The duration in milliseconds. Required if `on` is true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 604_800_000)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 604_800_000)))]
     pub for_ms: Option<u64>,
     /// The reason for the change.
     #[serde(default)]
@@ -70,7 +70,7 @@ pub struct MaintenanceBody {
 
 /// Body of `POST /v1/groups/{name}/restart-standby` and `rebuild-standby`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct StandbyBody {

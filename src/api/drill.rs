@@ -23,7 +23,7 @@ use super::{ApiState, scope};
 
 /// Body of `POST /v1/drills`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DrillBody {
     /// The group to drill.
@@ -34,12 +34,12 @@ pub struct DrillBody {
     /// Milliseconds within which the other plane must serve users. If it takes longer, the drill
     /// fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 31_536_000_000_u64)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 31_536_000_000_u64)))]
     pub goal_ms: Option<u64>,
     /// Milliseconds for which the group stays on the other plane. Defaults to a minute; at most a
     /// week.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(max = 604_800_000_u64)))]
+    #[cfg_attr(feature = "schemas", schemars(range(max = 604_800_000_u64)))]
     pub stay_ms: Option<u64>,
     /// Names of the safety rules to override. The record lists those that were broken.
     #[serde(default, rename = "override", skip_serializing_if = "BTreeSet::is_empty")]
@@ -47,16 +47,16 @@ pub struct DrillBody {
     /// For `errors` and `delay`: the percentage of the active plane's requests that is affected.
     /// Defaults to 100 for `delay`, and for `errors` to 20 or twice `max_errors`, whichever is more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 100)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 100)))]
     pub percent: Option<u8>,
     /// For `delay`: the milliseconds by which requests are delayed. Defaults to 500.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 60_000)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 60_000)))]
     pub delay_ms: Option<u64>,
     /// For `errors` and `delay`: the milliseconds after which the fault ends in any case. Defaults
     /// to one minute for `errors` and five for `delay`, or to `goal_ms` if that is longer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1_000, max = 900_000)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1_000, max = 900_000)))]
     pub for_ms: Option<u64>,
     /// Report what would happen, and change nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -86,7 +86,7 @@ impl DrillBody {
 
 /// The response to a drill request that was logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DrillBegun {
     /// The id of the drill. Its record has the outcome, which may be a refusal.
     pub drill: DrillId,

@@ -45,17 +45,17 @@ pub struct EvacuateBody {
 
 /// Body of `POST /v1/planes/{name}/evacuate`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "EvacuateBody"))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "EvacuateBody"))]
 #[serde(deny_unknown_fields)]
 pub struct WatchedEvacuateBody {
     /// The number of groups that move at a time. Defaults to 10; at most 500.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 500)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 500)))]
     pub at_once: Option<u32>,
     /// The evacuation stops if users are served worse, until this many milliseconds after its last move.
     /// Defaults to 30,000. With 0, it never stops by itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(max = 86_400_000)))]
+    #[cfg_attr(feature = "schemas", schemars(range(max = 86_400_000)))]
     pub watch_ms: Option<u64>,
     /// Report what would happen, and change nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -67,7 +67,7 @@ pub struct WatchedEvacuateBody {
 
 /// The result of a dry run, with advice from the dependency graph.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "EvacuationPlan"))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "EvacuationPlan"))]
 pub struct AdvisedEvacuation {
     #[serde(flatten)]
     pub plan: EvacuationPlan,
@@ -77,7 +77,7 @@ pub struct AdvisedEvacuation {
 
 /// The result of a dry run: the effect of an evacuation in the current state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct EvacuationPlan {
     /// The plane that would be evacuated, and excluded as a target.
     pub plane: PlaneName,
@@ -96,7 +96,7 @@ pub struct EvacuationPlan {
 
 /// The response to an evacuation request that was logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct EvacuationBegun {
     /// The id of the evacuation.
     pub evacuation: EvacuationId,

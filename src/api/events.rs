@@ -34,7 +34,7 @@ pub(super) const LAST_EVENT_ID: &str = "last-event-id";
 
 /// `GET /v1/events`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct EventsBody {
     /// The events, oldest first.
     pub events: Vec<LoggedEvent>,

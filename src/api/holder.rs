@@ -23,7 +23,7 @@ use super::problem::{Problem, ProblemKind};
 
 /// Body of `PUT /v1/holders/{name}/register`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RegisterBody {
     /// The holder that sends the request.
@@ -46,7 +46,7 @@ pub struct RegisterBody {
 
 /// Body of `PUT /v1/holders/{name}/started`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct StartedBody {
     /// The holder that sends the request.
@@ -61,7 +61,7 @@ pub struct StartedBody {
 
 /// Body of `PUT /v1/holders/{name}/database`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DatabaseReportBody {
     /// The agent that sends the request.
@@ -73,7 +73,7 @@ pub struct DatabaseReportBody {
 
 /// Body of `PUT /v1/holders/{name}/return`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReturnBody {
     /// The holder that sends the request.
@@ -91,7 +91,7 @@ pub struct ReturnBody {
 
 /// Body of `PUT /v1/holders/{name}/renew`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RenewBody {
     /// One lease renewal for each group.
@@ -100,7 +100,7 @@ pub struct RenewBody {
 
 /// The response to a holder's request about several groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LeasesBody {
     /// The groups for which the request was refused, each with the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -20,7 +20,7 @@ use super::read::no_such;
 
 /// Body of `POST /v1/switchovers/{id}/{retry|skip|abort|pause|resume}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct InterveneBody {
     /// For skipping the wait for a target that lags behind: how much written data may be lost. A

@@ -41,7 +41,7 @@ mod login_rate;
 mod member;
 mod move_order;
 mod oidc;
-#[cfg(test)]
+#[cfg(all(test, feature = "schemas"))]
 mod openapi;
 mod outage;
 mod parties;

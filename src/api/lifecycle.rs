@@ -21,7 +21,7 @@ use super::read::{ReadState, internal};
 
 /// Body of `POST /v1/upgrade/finish`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct FinishBody {
     /// The ruleset to put in force. Every controller must support it.

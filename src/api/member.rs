@@ -21,7 +21,7 @@ use super::read::ReadState;
 
 /// Body of `POST /v1/members/changes`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceBody {
     /// The version of the active configuration.
@@ -44,7 +44,7 @@ pub struct ReplaceBody {
 
 /// Body of `POST /v1/members/move`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct MoveBody {
     /// The version of the active configuration.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// Advice for an evacuation. It changes no move.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct MoveOrder {
     /// The groups that depend on each other, in steps: each group needs only those of its own step and
     /// of earlier ones.

@@ -28,7 +28,7 @@ const NAME_CHARS: usize = 128;
 /// `GET /v1/certificates`. A gateway, agent or client may be known to only one controller, so ask
 /// each.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct PartiesBody {
     /// Controllers, observers, gateways, agents and clients.
     pub parties: Vec<Party>,

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 /// An error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Problem {
     /// A URI for programs: `urn:biplane:problem:WORD`.
     #[serde(rename = "type")]

@@ -17,7 +17,7 @@ use super::{ApiState, scope};
 
 /// The result of `POST /v1/receivers/{name}/test`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ReceiverTest {
     /// Why the receiver did not accept the test alarm or its end. Null if it accepted both.
     pub fault: Option<String>,

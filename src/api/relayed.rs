@@ -18,7 +18,7 @@ use super::{ApiState, report_scope};
 
 /// Body of `PUT /v1/gateways/{name}/names`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NamesBody {
     /// The revision of the table that the gateway received from a controller with a quorum.
@@ -30,7 +30,7 @@ pub struct NamesBody {
 
 /// The response to `PUT /v1/gateways/{name}/names`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct NamesWanted {
     /// Whether this controller wants the table, because it is cut off and has an older one.
     pub wanted: bool,

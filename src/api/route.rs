@@ -17,19 +17,22 @@ use crate::schema::JsonSchema;
 /// The schema generator for a body type.
 #[derive(Clone, Copy)]
 pub(super) struct Shape {
-    #[cfg(test)]
+    #[cfg(all(test, feature = "schemas"))]
     pub(super) schema: fn(&mut schemars::SchemaGenerator) -> schemars::Schema,
 }
 
 const fn shape<T: JsonSchema>() -> Shape {
     Shape {
-        #[cfg(test)]
+        #[cfg(all(test, feature = "schemas"))]
         schema: schemars::SchemaGenerator::subschema_for::<T>,
     }
 }
 
 /// An API route: a method and a path, with their handler and documentation.
-#[cfg_attr(not(test), expect(dead_code, reason = "only the OpenAPI test reads some fields"))]
+#[cfg_attr(
+    not(all(test, feature = "schemas")),
+    expect(dead_code, reason = "only the OpenAPI test reads some fields")
+)]
 pub struct Route {
     /// The method. `GET` includes `HEAD`.
     pub method: &'static str,

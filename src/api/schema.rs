@@ -3,11 +3,11 @@
 //! JSON schemas are compiled only for the test that writes `docs/reference/openapi.json`, because
 //! the API serves that file. In other builds every type meets the bound.
 
-#[cfg(test)]
+#[cfg(all(test, feature = "schemas"))]
 pub(crate) use schemars::JsonSchema;
 
-#[cfg(not(test))]
+#[cfg(not(all(test, feature = "schemas")))]
 pub(crate) trait JsonSchema {}
 
-#[cfg(not(test))]
+#[cfg(not(all(test, feature = "schemas")))]
 impl<T> JsonSchema for T {}

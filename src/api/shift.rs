@@ -23,7 +23,7 @@ use super::{ApiState, scope};
 
 /// Body of `POST /v1/shifts`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ShiftBody {
     /// The group to shift.
@@ -31,21 +31,24 @@ pub struct ShiftBody {
     /// The percentage of users on the other plane at each step, in increasing order. After the last
     /// step, all users move. Defaults to 1, 5, 25 and 50.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(length(min = 1, max = 20), inner(range(min = 1, max = 99))))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(length(min = 1, max = 20), inner(range(min = 1, max = 99)))
+    )]
     pub steps: Option<Vec<u8>>,
     /// Milliseconds for which the planes are compared at each step. Defaults to five minutes; at
     /// most a week.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 604_800_000_u64)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 604_800_000_u64)))]
     pub bake_ms: Option<u64>,
     /// The number of connections that each plane must answer before a step ends. Defaults to 1,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 500, max = 1_000_000)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 500, max = 1_000_000)))]
     pub answers: Option<u64>,
     /// More users move to the other plane only while it answers at least this share of connections
     /// successfully, in permille.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 1, max = 1_000)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 1_000)))]
     pub admit_permille: Option<u16>,
     /// Move all users back after the last step, even if it succeeded. This proves that the other
     /// plane can serve users.
@@ -82,7 +85,7 @@ impl ShiftBody {
 
 /// The response to a shift request that was logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ShiftBegun {
     /// The id of the shift. Its record has the outcome, which may be a refusal.
     pub shift: ShiftId,

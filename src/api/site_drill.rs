@@ -24,7 +24,7 @@ use super::read::{LAST, ReadState, confirmed, no_such, no_such_plane};
 
 /// Body of `POST /v1/site-drills`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SiteDrillBody {
     /// The kind of drill.
@@ -35,12 +35,12 @@ pub struct SiteDrillBody {
     /// The length of the test in milliseconds. Defaults to one minute for `isolation` and ten for
     /// `site`. At most an hour under a cut, and otherwise a week.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(min = 10_000, max = 604_800_000_u64)))]
+    #[cfg_attr(feature = "schemas", schemars(range(min = 10_000, max = 604_800_000_u64)))]
     pub stay_ms: Option<u64>,
     /// For `site`: the milliseconds for which 10 % and then 50 % of the users are kept on the plane.
     /// Defaults to 15,000. With 0, each group moves at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(range(max = 3_600_000)))]
+    #[cfg_attr(feature = "schemas", schemars(range(max = 3_600_000)))]
     pub step_ms: Option<u64>,
     /// For `site`: also cut the plane off from the other one during the test.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -20,7 +20,7 @@ use super::read::{ReadState, no_such};
 
 /// One token, as `GET /v1/tokens` shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct TokenShown {
     /// The token's role.
     pub role: AccessRole,
@@ -57,7 +57,7 @@ pub struct NewToken {
 
 /// Body of `POST /v1/tokens`. Only the hash is sent, not the token itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "NewToken"))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "NewToken"))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct NewTeamToken {
@@ -72,7 +72,7 @@ pub struct NewTeamToken {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub teams: BTreeSet<TeamName>,
     /// The SHA-256 hash of the token, in hex.
-    #[cfg_attr(test, schemars(regex(pattern = r"^[0-9a-f]{64}$")))]
+    #[cfg_attr(feature = "schemas", schemars(regex(pattern = r"^[0-9a-f]{64}$")))]
     pub hash: String,
     /// The expiry time, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -22,7 +22,7 @@ use crate::read::internal;
 
 /// The response to `POST /v1/login/links`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LoginLink {
     /// The one-time code for `POST /v1/login`.
     pub code: String,

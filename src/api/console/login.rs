@@ -25,7 +25,7 @@ use crate::{ApiState, scope};
 
 /// Body of `POST /v1/login`.
 #[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "lowercase")]
 pub(crate) enum LoginBody {
     /// An API token of a viewer, proposer, operator or admin.
@@ -36,7 +36,7 @@ pub(crate) enum LoginBody {
 
 /// `GET /v1/whoami`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Whoami {
     /// The name in records and events.
     pub name: PrincipalName,

@@ -43,7 +43,7 @@ impl Parameters for GroupPage {
 
 /// The state of the cluster on one screen.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Overview"))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "Overview"))]
 pub(crate) struct OverviewBody {
     #[serde(flatten)]
     overview: Overview,

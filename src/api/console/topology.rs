@@ -15,7 +15,7 @@ use crate::summary::{BrokenPath, Facts};
 
 /// Where the routes lead, and what is broken on the way.
 #[derive(Debug, Default, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub(super) struct Topology {
     /// The totals of each plane, in the order of the configuration.
     planes: Vec<PlaneTotals>,
@@ -33,7 +33,7 @@ pub(super) struct Topology {
 
 /// The numbers of groups by their state on one plane.
 #[derive(Debug, Default, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 struct PlaneTotals {
     /// Groups whose route sends some or all users here. That does not prove that they are served.
     routed: usize,
@@ -53,7 +53,7 @@ struct PlaneTotals {
 
 /// An agent. It is at the site of its plane.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 struct Agent {
     /// The agent's name.
     name: String,
@@ -65,7 +65,7 @@ struct Agent {
 
 /// One party that cannot reach another.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 struct BrokenLink {
     /// `gateway`, `driver` or `address` (in a DNS answer) does not lead to the plane `to`.
     /// `observer` sees that plane as down, against the others. `controller` cannot connect to the
@@ -90,7 +90,7 @@ struct BrokenLink {
 
 /// The result of a group's health check on a plane.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 struct CheckError {
     /// The group.
     group: GroupName,

@@ -33,7 +33,7 @@ pub(crate) const CALLBACK: &str = "/login/callback";
 
 /// The response to `GET /v1/login/oidc`.
 #[derive(Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub(crate) struct OidcOffer {
     /// The host name of the identity provider.
     provider: String,
@@ -43,7 +43,7 @@ pub(crate) struct OidcOffer {
 
 /// The response to `POST /v1/login/oidc`.
 #[derive(Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub(crate) struct OidcBegun {
     /// The provider's login page.
     url: String,
@@ -51,7 +51,7 @@ pub(crate) struct OidcBegun {
 
 /// Body of `POST /v1/login/oidc/finish`: the parameters with which the browser came back.
 #[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct OidcCodeBody {
     /// The authorization code.

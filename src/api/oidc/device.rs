@@ -23,7 +23,7 @@ use crate::{ApiState, Whoami};
 
 /// The response to `POST /v1/login/device`, as in RFC 8628.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DeviceLogin {
     /// The secret with which the client polls.
     pub device_code: String,
@@ -44,7 +44,7 @@ pub struct DeviceLogin {
 
 /// Body of `POST /v1/login/device/finish`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DeviceLoginBody {
     /// The code from `POST /v1/login/device`.
@@ -53,7 +53,7 @@ pub struct DeviceLoginBody {
 
 /// The response to `POST /v1/login/device/finish`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum DeviceLoginState {
     /// The person has not finished yet.

@@ -30,7 +30,7 @@ pub(crate) type Passes = BTreeMap<MemberName, String>;
 
 /// Body of `POST /v1/login/passes/redeem`.
 #[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PassBody {
     /// The pass for this controller.

@@ -35,7 +35,7 @@ use crate::{audit, watch};
 const LOGGED: &str = "The request is in the log.";
 
 /// The responses of `PUT /v1/config`.
-#[cfg_attr(test, derive(schemars::JsonSchema), serde(untagged))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), serde(untagged))]
 #[expect(dead_code, reason = "only its schema is used")]
 enum Configured {
     /// The configuration is active.

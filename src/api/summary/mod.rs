@@ -30,7 +30,7 @@ const DETAILS_SHOWN: usize = 3;
 
 /// The problems, their impact and the next steps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Summary {
     /// The severity of the worst problem.
     pub severity: Severity,
@@ -51,7 +51,7 @@ pub struct Summary {
 named! {
     /// How urgent a problem is.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-    #[cfg_attr(test, derive(schemars::JsonSchema))]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Severity {
         /// Users may be affected, a site is lost, or a decision waits for a person.
         Critical = "critical",
@@ -90,7 +90,7 @@ labelled! {
 
 /// One cause, with everything that it affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct CurrentProblem {
     /// `no-quorum`, `site-lost`, `approval`, `stuck`, `down-on-both`, `path-broken`, `unhealthy`,
     /// `forked`, `moving`, `requests-fail`, `slow`, `last-switchover`, `no-standby`, `controller`,
@@ -112,7 +112,7 @@ pub struct CurrentProblem {
 
 /// How to present an alarm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AlarmLabel {
     /// The alarm.
     pub id: AlarmId,
