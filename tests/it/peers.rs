@@ -1,7 +1,7 @@
-//! Tests the client statistics of the comparison with other products (`tests/peers`). The
+//! Tests the client statistics of the comparison with other products (`tests/campaigns/peers`). The
 //! comparison needs root and takes minutes, but its statistics can be tested alone.
 
-#[path = "../peers/figures.rs"]
+#[path = "../campaigns/peers/figures.rs"]
 mod figures;
 
 use figures::{Figures, Request, judge};

@@ -23,11 +23,11 @@ struct Checkout(TempDir);
 impl Checkout {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        std::fs::create_dir(dir.path().join("tests")).unwrap();
+        std::fs::create_dir_all(dir.path().join("tests/support")).unwrap();
         std::fs::create_dir(dir.path().join("target")).unwrap();
         let runner = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run");
         std::fs::copy(runner, dir.path().join("tests/run")).unwrap();
-        std::fs::write(dir.path().join("tests/parts"), PARTS).unwrap();
+        std::fs::write(dir.path().join("tests/support/parts.sh"), PARTS).unwrap();
         Self(dir)
     }
 
@@ -89,11 +89,11 @@ fn part_does_not_start_if_its_need_fails() {
     checkout.runs(&[], 1, &["first", "second"]);
 }
 
-/// Builds a small workspace in a new checkout, through the cache of `tests/dependencies`. Prints the
+/// Builds a small workspace in a new checkout, through the cache of `tests/support/dependencies.sh`. Prints the
 /// crates that cargo compiled, and the program's output.
 const CACHED_BUILD: &str = r#"
-mkdir -p tests src/{same,edited,outside,path}
-cp "$SCRIPT" tests/
+mkdir -p tests/support src/{same,edited,outside,path}
+cp "$SCRIPT" tests/support/
 echo "$1" >value
 echo 'pub const IT: u8 = 0;' >src/same/lib.rs
 echo "pub const IT: u8 = $1;" >src/edited/lib.rs
@@ -108,9 +108,9 @@ for it in same edited outside path; do
 done
 touch -d 2020-01-01 src/edited/lib.rs
 cargo generate-lockfile --offline
-bash tests/dependencies restore
+bash tests/support/dependencies.sh restore
 cargo build --offline --color never --profile ci 2>&1 | grep -oP 'Compiling biplane-\K\w+' | sort | xargs
-bash tests/dependencies save
+bash tests/support/dependencies.sh save
 target/ci/biplane
 "#;
 
@@ -122,7 +122,7 @@ fn cache_spares_only_the_crates_that_are_the_same_in_another_checkout() {
         std::fs::create_dir(&checkout).unwrap();
         let mut bash = Command::new("bash");
         bash.args(["-ec", CACHED_BUILD, "-", value]).current_dir(checkout);
-        bash.env("SCRIPT", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/dependencies"));
+        bash.env("SCRIPT", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/dependencies.sh"));
         bash.env("BIPLANE_CACHE", dir.path()).env_remove("CARGO_TARGET_DIR");
         let ended = bash.output().unwrap();
         assert!(ended.status.success(), "{ended:?}");

@@ -1,5 +1,5 @@
 //! Tests of the commands that the packet-filter fence sends, and of their order. A script replaces
-//! `nft`: it records its input, and fails on request. Real packets are counted in `tests/fence`.
+//! `nft`: it records its input, and fails on request. Real packets are counted in `tests/campaigns/fence`.
 //!
 //! Packets pass while a slot is both armed and granted.
 

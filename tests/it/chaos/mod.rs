@@ -1,15 +1,15 @@
-//! Unit tests of the pure parts of the chaos suite (`tests/chaos`). The suite needs root and takes
+//! Unit tests of the pure parts of the chaos suite (`tests/campaigns/chaos`). The suite needs root and takes
 //! minutes, but its checkers can be tested alone.
 
-#[path = "../../chaos/admin_model.rs"]
+#[path = "../../campaigns/chaos/admin_model.rs"]
 mod admin_model;
-#[path = "../../chaos/blame.rs"]
+#[path = "../../campaigns/chaos/blame.rs"]
 mod blame;
-#[path = "../../chaos/linear.rs"]
+#[path = "../../campaigns/chaos/linear.rs"]
 mod linear;
-#[path = "../../chaos/schedule.rs"]
+#[path = "../../campaigns/chaos/schedule.rs"]
 mod schedule;
-#[path = "../../chaos/witness.rs"]
+#[path = "../../campaigns/chaos/witness.rs"]
 mod witness;
 
 mod admin_model_tests;

@@ -1,5 +1,5 @@
 //! Tests the Helm chart, its scripts and `biplane init --kubernetes`. No kubelet runs here:
-//! `tests/kubernetes/run` has one.
+//! `tests/campaigns/kubernetes/run` has one.
 
 mod api_server;
 mod isolation;

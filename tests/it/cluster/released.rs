@@ -1,5 +1,5 @@
 //! Checks that data directories written by commit 6d0a95c still open with all their contents.
-//! `tests/upgrade/record.py` recorded them.
+//! `tests/campaigns/upgrade/record.py` recorded them.
 //!
 //! The members' addresses are part of the replicated state, so each test runs in its own network
 //! namespace. Certificates are generated for each run.

@@ -15,9 +15,9 @@ const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
 const BY_HAND: &str = "run by hand, with tests/it/manual/readme.sh";
 const NOTATION: &str = "nothing to run: a diagram or a format";
 const DRIVERS: &str = "tests/it/drivers sets up the real server in this way";
-const KUBERNETES: &str = "run by tests/kubernetes/run";
-const STANDBY: &str = "run by tests/production/standby.py; the output is not compared";
-const PACKAGE: &str = "run by tests/package/run";
+const KUBERNETES: &str = "run by tests/campaigns/kubernetes/run";
+const STANDBY: &str = "run by tests/campaigns/production/standby.py; the output is not compared";
+const PACKAGE: &str = "run by tests/campaigns/package/run";
 
 /// The blocks that no tour runs: the page, a part of the block's text, and the reason.
 const LISTED: &[(&str, &str, &str)] = &[
@@ -25,7 +25,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("access-control", "NAME ROLE SHA256", NOTATION),
     ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("alerting", "site east is unreachable", "caused by src/kernel/tests/controller/sites.rs"),
-    ("database-maintenance", "server_login_retry", "run by tests/databases"),
+    ("database-maintenance", "server_login_retry", "run by tests/campaigns/databases"),
     ("databases", "ERROR on west", "sample output, not compared"),
     ("deployment", "ROUND TRIP", "sample output, not compared"),
     ("docs/index", "cargo install", BY_HAND),
@@ -47,7 +47,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     (
         "docs/quick-start/kubernetes",
         "podman push",
-        "not run: tests/kubernetes/cluster builds the image without a registry",
+        "not run: tests/campaigns/kubernetes/cluster builds the image without a registry",
     ),
     ("docs/quick-start/kubernetes", "init trial", KUBERNETES),
     ("docs/quick-start/kubernetes", "-- biplane ready", KUBERNETES),
@@ -151,7 +151,7 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         named.push((block, reason));
     }
     let production = manual.blocks.iter().filter(|block| block.page == "production");
-    named.extend(production.map(|block| (block, "run by tests/production")));
+    named.extend(production.map(|block| (block, "run by tests/campaigns/production")));
     named
 }
 

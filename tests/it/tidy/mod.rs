@@ -106,9 +106,26 @@ fn top_level_directory_has_only_expected_entries() {
     assert_no_faults(tree::top_level_faults(names));
 }
 
+#[test]
+fn readme_of_tests_describes_every_entry() {
+    let readme = &manual()["tests/README.md"];
+    let entries = std::fs::read_dir(root().join("tests")).unwrap().map(|entry| {
+        let entry = entry.unwrap();
+        entry.file_name().into_string().unwrap() + if entry.path().is_dir() { "/" } else { "" }
+    });
+    let missing = entries
+        .filter(|name| name != "README.md" && !name.starts_with('.'))
+        .filter(|name| !readme.contains(&format!("| `{name}` |")));
+    assert_no_faults(
+        missing.map(|name| format!("tests/README.md has no row for {name}")).collect(),
+    );
+}
+
 /// Returns the text of every page of the manual, by path.
 fn manual() -> BTreeMap<String, String> {
-    let mut pages = vec![root().join("README.md"), root().join("simulations/README.md")];
+    let mut pages = Vec::from(
+        ["README.md", "simulations/README.md", "tests/README.md"].map(|page| root().join(page)),
+    );
     let mut open = vec![root().join("docs")];
     while let Some(dir) = open.pop() {
         for entry in std::fs::read_dir(dir).unwrap() {

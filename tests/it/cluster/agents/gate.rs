@@ -1,7 +1,7 @@
 //! Tests an agent whose packet-filter fence (kernel gate) fails. It must stop renewing, report the
 //! failure, stop its service in time, and resume when the fence works again.
 //!
-//! A script replaces `nft`, so that the tests need no root. `tests/fence` counts real packets.
+//! A script replaces `nft`, so that the tests need no root. `tests/campaigns/fence` counts real packets.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-"""usage: PYTHONPATH=tests python3 -B tests/upgrade/record.py OLD_BINARY
+"""usage: PYTHONPATH=tests python3 -B tests/campaigns/upgrade/record.py OLD_BINARY
 
 Writes tests/data/released with the binary of commit 6d0a95c. The three archives are stages in the life of one cluster. Each
 holds the cluster file, the data directories, and in answers.json what the API answered last. None holds a key or certificate.
@@ -42,7 +42,7 @@ def save(cluster, name, by):
     files += [file for file in cluster.dir.glob("[abc]/data/**/*") if file.is_file() and file.suffix != ".journal"]
     # Journals hardly compress, so only the first segments of one member are kept.
     files += sorted(cluster.dir.glob("a/data/journal/*.journal"))[: 1 if name == "long" else 3]
-    path = HERE.parent / "data" / "released" / f"{name}.tar.xz"
+    path = HERE.parents[1] / "data" / "released" / f"{name}.tar.xz"
     with tarfile.open(path, "w:xz", preset=8) as archive:
         for file in sorted(files):
             require(bytes(cluster.dir) not in file.read_bytes(), f"{file} holds a local path")

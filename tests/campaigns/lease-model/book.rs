@@ -271,7 +271,7 @@ fn commands(page: &Page, output: ModelEntry) -> Vec<Command> {
 
 /// Returns the example cluster, with its group made exclusive under these lease terms.
 fn cluster(terms: Terms) -> biplane::kernel::ledger::Cluster {
-    let text = include_str!("../../config/cluster.toml");
+    let text = include_str!("../../../config/cluster.toml");
     let mut cluster = parse_cluster("cluster.toml", text).expect("the example is sound").cluster;
     let enforcement = Enforcement::Cooperative;
     let (start, timeout) = (Duration::from_secs(1), Duration::from_secs(1));

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Keeps the compiled crates of the profile `ci` outside the checkout, so that a fresh clone builds only those that have changed.
-#   tests/dependencies save      copies them from the target directory into the cache
-#   tests/dependencies restore   copies them back, unless the target directory has such a build
-#   tests/dependencies copy DIR  copies those from the registry into another target directory
-#   tests/dependencies shared    fails if `cargo build` and `cargo test` would each compile their own
+#   tests/support/dependencies.sh save      copies them from the target directory into the cache
+#   tests/support/dependencies.sh restore   copies them back, unless the target directory has such a build
+#   tests/support/dependencies.sh copy DIR  copies those from the registry into another target directory
+#   tests/support/dependencies.sh shared    fails if `cargo build` and `cargo test` would each compile their own
 #
 # Checkouts cannot simply share one target directory. Cargo compares only the times of files, so it would take the crates of one
 # checkout for those of another.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 target=${CARGO_TARGET_DIR:-target}
 cache=${BIPLANE_CACHE:-/var/cache/biplane-tests}/dependencies
 
@@ -83,7 +83,7 @@ case ${1-} in
         exit 1
         ;;
     *)
-        echo "usage: tests/dependencies save | restore | copy DIR | shared" >&2
+        echo "usage: tests/support/dependencies.sh save | restore | copy DIR | shared" >&2
         exit 2
         ;;
 esac

@@ -19,7 +19,7 @@ prepare() {
         return 1
     fi
     test_options+=(--include-ignored)
-    eval "$(tests/tools --env)"
+    eval "$(tests/support/tools.sh --env)"
     ((level >= CAMPAIGNS)) || return 0
     # Rounds of the paused leader and of the CA's rotation.
     export BIPLANE_ROUNDS=10
@@ -41,7 +41,7 @@ random_rounds_of() {
 }
 
 install_tools() {
-    if ((level >= CAMPAIGNS)); then tests/tools --campaigns; else tests/tools; fi
+    if ((level >= CAMPAIGNS)); then tests/support/tools.sh --campaigns; else tests/support/tools.sh; fi
 }
 
 # With huge pages, the compiler takes about a tenth less time in a virtual machine.
@@ -53,7 +53,7 @@ cargo() {
 # cargo would select other features, and build the dependencies again.
 build() {
     local program name
-    ((level < ALL)) || tests/dependencies restore || return 1
+    ((level < ALL)) || tests/support/dependencies.sh restore || return 1
     mkdir -p "$BIPLANE_PROGRAMS"
     cargo "$@" --profile "$profile" --workspace --locked --message-format json-render-diagnostics |
         sed -n 's|.*"executable":"\([^"]*/deps/[^"]*\)".*|\1|p' |
@@ -64,7 +64,7 @@ build() {
 }
 
 build_unit_tests() {
-    RUSTC_WRAPPER=$PWD/tests/unoptimised-tests build test --lib --no-run
+    RUSTC_WRAPPER=$PWD/tests/support/unoptimised-tests.sh build test --lib --no-run
 }
 
 # `--all-targets` leaves out the campaigns, which have `test = false`, and overrides any `--test` beside it.
@@ -96,7 +96,7 @@ unit_tests() {
 process_tests() {
     local tests
     mapfile -t tests < <("$BIPLANE_PROGRAMS/it" --list | sed -n 's/: test$//p' | grep -E "^($1)" | grep -vE "^($2)")
-    [ "${#tests[@]}" -gt 0 ] || { echo "no test matches $1: correct tests/parts" && return 1; }
+    [ "${#tests[@]}" -gt 0 ] || { echo "no test matches $1: correct tests/support/parts.sh" && return 1; }
     # These two matter enough to run wherever their tools are.
     if [[ $part =~ ^(tutorial|released-data)$ && $level -lt $ALL ]] && has_tools_of_tutorial; then
         test_options+=(--include-ignored)
@@ -143,7 +143,7 @@ model_check() {
 
 # upgrade_from COMMIT ROUNDS
 upgrade_from() {
-    tests/campaign upgrade "$2" "$(tests/upgrade/build-released "$1")" "$biplane"
+    tests/campaign upgrade "$2" "$(tests/campaigns/upgrade/build-released "$1")" "$biplane"
 }
 
 # finds MUTANT FINDING COMMAND…: passes if a campaign fails, with this finding, when every process has the planted fault.
@@ -155,7 +155,7 @@ finds() {
 }
 
 part format $QUICK free '' cargo fmt --all --check
-part shared-build $QUICK free '' tests/dependencies shared
+part shared-build $QUICK free '' tests/support/dependencies.sh shared
 part tools $ALL free '' install_tools
 part licences $ALL free tools check_licences
 
@@ -164,9 +164,9 @@ part build-campaigns $ALL cargo build build build --test chaos --test fence --te
 part build-unit-tests $QUICK cargo build build_unit_tests
 part build-benchmarks $CAMPAIGNS cargo build build build --bench bench
 part lints $LONG cargo '' lints
-part build-released $ALL cargo build tests/upgrade/build-released ede3ff92
+part build-released $ALL cargo build tests/campaigns/upgrade/build-released ede3ff92
 part doctests $LONG cargo build cargo test --profile "$profile" --workspace --doc
-part cache $ALL cargo 'build-unit-tests lints' tests/dependencies save
+part cache $ALL cargo 'build-unit-tests lints' tests/support/dependencies.sh save
 part rustdoc $CAMPAIGNS cargo '' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --profile "$profile" --workspace --no-deps
 
 part seeds $QUICK compute build simulate_seeds
@@ -229,7 +229,7 @@ part shrink $CAMPAIGNS compute build-campaigns "$built/examples/mutants" --shrin
 part digests $CAMPAIGNS cargo '' tests/campaign digests
 
 for commit in 6d0a95c 1e29183; do
-    part "build-$commit" $CAMPAIGNS cargo build tests/upgrade/build-released $commit
+    part "build-$commit" $CAMPAIGNS cargo build tests/campaigns/upgrade/build-released $commit
     part "upgrade-$commit" $CAMPAIGNS alone "build-$commit tools" upgrade_from $commit 1
 done
 part all-databases $CAMPAIGNS timed 'build tools' tests/campaign databases scenarios --binary "$biplane"
@@ -241,7 +241,7 @@ part long-fence $CAMPAIGNS timed 'build-campaigns tools' tests/campaign fence 12
 part fence-times $CAMPAIGNS timed 'build-campaigns tools' tests/campaign fence-times 1
 part resolver $CAMPAIGNS timed 'build-campaigns tools' tests/campaign resolver 40
 part distance $CAMPAIGNS timed 'build tools' tests/campaign distance --quick --binary "$biplane"
-part api $CAMPAIGNS timed 'build tools' tests/fuzz-api "$biplane" 30
+part api $CAMPAIGNS timed 'build tools' tests/campaigns/fuzz-api.sh "$biplane" 30
 part package $CAMPAIGNS timed 'build tools' tests/campaign package --quick "$biplane"
 
 # These judge response times or load, which other parts would disturb.

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Fuzzes the API of a running node from its OpenAPI document. Fails on a 5xx status, and on any
 # response that the document does not describe.
-# usage: tests/fuzz-api BIPLANE [EXAMPLES]; needs `schemathesis` (PyPI): on the PATH, or in the directory $SCHEMATHESIS.
+# usage: tests/campaigns/fuzz-api.sh BIPLANE [EXAMPLES]; needs `schemathesis` (PyPI): on the PATH, or in the directory $SCHEMATHESIS.
 set -uo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 biplane=$1 examples=${2:-100}
 st=${SCHEMATHESIS:+$SCHEMATHESIS/bin/}schemathesis
 work=$(mktemp -d)
