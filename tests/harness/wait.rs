@@ -22,8 +22,12 @@ pub fn poll<T>(
 }
 
 /// Polls every 10 ms, and panics after `limit`.
+#[track_caller]
 pub fn until<T>(limit: Duration, look: impl FnMut() -> Result<T, String>) -> T {
-    poll(Duration::from_millis(10), limit, look).unwrap_or_else(|missing| panic!("{missing}"))
+    match poll(Duration::from_millis(10), limit, look) {
+        Ok(found) => found,
+        Err(missing) => panic!("{missing}"),
+    }
 }
 
 /// Polls every 5 ms, and returns an error after `limit`.

@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 
 use biplane::kernel::domain::legible::steers;
 
+use crate::evidence::TestDir;
+
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
@@ -74,7 +76,7 @@ fn errors_have_positions_and_no_control_characters() {
 
 #[test]
 fn control_characters_in_file_names_are_escaped() {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     let file = temp.path().join("cluster-\u{202e}\u{1b}[31m\nok.toml");
     for text in ["cluster = 1", include_str!("../../config/cluster.toml")] {
         std::fs::write(&file, text).unwrap();
@@ -131,7 +133,7 @@ fn deep_huge_or_repetitive_input_is_rejected_quickly() {
         format!("controllers = [{}]", many("3, ", 50_000)),
         many("#", 33 << 20),
     ];
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     for (at, text) in texts.iter().enumerate() {
         for kind in ["cluster", "gateway"] {
             let file = temp.path().join(format!("{kind}-{at}.toml"));
@@ -176,7 +178,7 @@ fn ruled(groups: usize, rules: usize) -> String {
 
 #[test]
 fn twenty_rules_over_fifty_groups_are_checked_within_two_seconds() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let file = dir.path().join("cluster.toml");
     std::fs::write(&file, ruled(50, 20)).unwrap();
     // The limit is on processor time, which a busy machine does not lengthen.
@@ -189,7 +191,7 @@ fn twenty_rules_over_fifty_groups_are_checked_within_two_seconds() {
 /// Writes `files` to a directory and checks the file `checked`, which must be valid. Returns the
 /// directory and the output.
 fn warned(files: &[(&str, &str)], checked: &str) -> (String, String) {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     let dir = temp.path().to_str().unwrap();
     for (name, text) in files {
         std::fs::write(temp.path().join(name), text.replace("DIR", dir)).unwrap();

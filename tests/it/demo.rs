@@ -10,6 +10,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::process::{BIPLANE, Running, children_of, until};
+use crate::evidence::TestDir;
 
 /// Time limit for the demo's whole scenario (its story).
 const STORY: Duration = Duration::from_secs(90);
@@ -35,7 +36,7 @@ const STEPS: [&str; 14] = [
 
 /// Runs the scenario and returns the summary that `--json` printed.
 fn story(args: &[&str]) -> Value {
-    let keep = tempfile::tempdir().unwrap();
+    let keep = TestDir::new();
     let began = Instant::now();
     let mut command = Command::new(BIPLANE);
     command.args(["demo", "--once", "--json"]).args(args).arg("--keep").arg(keep.path());
@@ -170,7 +171,7 @@ fn demo_fails_over_from_killed_plane() {
 
 #[test]
 fn demo_fails_over_from_hanging_plane() {
-    is_whole(&story(&["--fault", "hang", "--profile", "fast"]));
+    is_whole(&story(&["--fault", "hang"]));
 }
 
 #[test]
@@ -180,12 +181,12 @@ fn demo_fails_over_from_plane_that_returns_errors() {
 
 #[test]
 fn demo_fails_over_from_blackholed_plane() {
-    is_whole(&story(&["--fault", "blackhole", "--profile", "fast"]));
+    is_whole(&story(&["--fault", "blackhole"]));
 }
 
 #[test]
 fn killed_demo_leaves_no_child_processes() {
-    let keep = tempfile::tempdir().unwrap();
+    let keep = TestDir::new();
     let dir = keep.path().to_str().unwrap();
     let mut demo = Running::biplane(&["demo", "--stay", "--keep", dir]);
     demo.wait_for_line("ok  start", STORY);
@@ -202,7 +203,7 @@ fn killed_demo_leaves_no_child_processes() {
 #[ignore = "needs dig and curl"]
 fn commands_printed_by_demo_work_verbatim() {
     crate::process::require_programs(&["dig", "curl"]);
-    let keep = tempfile::tempdir().unwrap();
+    let keep = TestDir::new();
     let dir = keep.path().to_str().unwrap();
     let mut demo = Running::biplane(&["demo", "--stay", "--keep", dir]);
     let has_ended_well = demo.wait_for_line_or_exit("Try it, in another terminal", STORY);

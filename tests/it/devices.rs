@@ -13,6 +13,8 @@ use biplane::edge::device::Devices;
 use biplane::kernel::controller::FenceOrder;
 use biplane::kernel::domain::{DeviceName, Epoch, GroupName, HostName, PlaneName};
 
+use crate::evidence::TestDir;
+
 /// A timeout that a script that succeeds at once meets on any machine.
 const LONG: Duration = Duration::from_secs(60);
 /// A timeout for scripts that must fail. It is long enough to show that a script does not believe a
@@ -47,12 +49,12 @@ struct ScriptOutcome {
 
 /// A temporary directory for a script's input files and fake programs.
 struct ScriptDir {
-    dir: tempfile::TempDir,
+    dir: TestDir,
 }
 
 impl ScriptDir {
     fn new() -> Self {
-        Self { dir: tempfile::tempdir().expect("a directory") }
+        Self { dir: TestDir::new() }
     }
 
     fn file(&self, name: &str, text: &str) -> PathBuf {

@@ -5,6 +5,8 @@ use std::process::{Command, Output, Stdio};
 
 use biplane::cli::exit::Exit;
 
+use crate::evidence::TestDir;
+
 fn biplane(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_biplane"))
         .args(args)
@@ -47,7 +49,7 @@ fn error_suggests_next_step_and_honours_json_flag() {
 
 #[test]
 fn init_explains_invalid_members_and_writes_nothing() {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     let dir = temp.path().join("new");
     for (members, words) in [
         ("a,a,b", "controller `a` is listed twice"),
@@ -75,7 +77,7 @@ fn init_explains_invalid_members_and_writes_nothing() {
 
 #[test]
 fn bad_input_file_is_failure_rather_than_usage_error() {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     let (file, dir) = (temp.path().join("cluster.toml"), temp.path().to_str().unwrap());
     std::fs::write(&file, b"cluster = \"\xff\"").unwrap();
     let file = file.to_str().unwrap();
@@ -114,7 +116,7 @@ fn full_stdout_is_failure_but_closed_pipe_is_not() {
 /// Initialises a cluster directory, modifies it with `change`, and asserts that the command `args`
 /// fails with `words` in its error.
 fn refused_with(change: impl Fn(&Path), args: impl Fn(&str) -> Vec<String>, words: &str) {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     let dir = temp.path().join("cluster");
     let dir_name = dir.to_str().unwrap();
     assert!(biplane(&["init", dir_name, "--members", "a,b,c"]).status.success());

@@ -20,6 +20,7 @@ mod console;
 mod demo;
 mod devices;
 mod drivers;
+mod evidence;
 mod exits;
 mod faults;
 mod hostile;

@@ -1,7 +1,9 @@
 //! Child processes for tests. Their output is read line by line with a deadline, and they are
 //! killed on drop.
 
+use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader, Read};
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
@@ -11,12 +13,16 @@ use rustix::process::{
     Pid, Resource, Rlimit, Signal, WaitId, WaitIdOptions, kill_process, prlimit, waitid,
 };
 
+use crate::evidence;
+
 /// The binary under test.
 pub(crate) const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
 
 /// A child process whose output is captured. Dropping it kills the process.
 #[derive(Debug)]
 pub(crate) struct Running {
+    /// The program's name and its arguments.
+    command: String,
     child: Child,
     lines: Receiver<Line>,
     /// The lines read so far from standard output and standard error.
@@ -50,7 +56,10 @@ impl Running {
         let err = child.stderr.take().expect("it is piped");
         read(out, true, sender.clone());
         read(err, false, sender);
-        Self { child, lines, said: Vec::new(), printed: Vec::new() }
+        let program = Path::new(command.get_program()).file_name();
+        let words = program.into_iter().chain(command.get_args()).map(OsStr::to_string_lossy);
+        let command = Vec::from_iter(words).join(" ");
+        Self { command, child, lines, said: Vec::new(), printed: Vec::new() }
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -149,6 +158,14 @@ impl Drop for Running {
         // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
+        // The readers may lag behind. They do not end while a grandchild keeps the pipes open.
+        let end = Instant::now() + Duration::from_millis(100);
+        while let Some(left) = end.checked_duration_since(Instant::now())
+            && let Ok((line, _)) = self.lines.recv_timeout(left)
+        {
+            self.said.push(line);
+        }
+        evidence::record_output(std::mem::take(&mut self.command), std::mem::take(&mut self.said));
     }
 }
 

@@ -5,6 +5,8 @@ use std::fmt::Write as _;
 use biplane::cli::command_line;
 use clap::Command;
 
+use crate::evidence::TestDir;
+
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/cli.md");
 
 /// Renders the help of `biplane` and of every visible subcommand.
@@ -42,7 +44,7 @@ fn cli_reference_matches_help_output() {
 
 #[test]
 fn binary_generates_completions_and_man_pages() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let run = |args: &[&str]| {
         let ended =
             std::process::Command::new(super::process::BIPLANE).args(args).output().unwrap();

@@ -9,6 +9,8 @@ use biplane::edge::{api, identity, task};
 use biplane::kernel::domain::{Order as _, SortedMap};
 use biplane::kernel::{lease, ledger};
 
+use crate::evidence::TestDir;
+
 #[test]
 fn former_type_names_are_the_current_types() {
     use ledger::Steer::Pause;
@@ -62,7 +64,7 @@ fn former_ledger_functions_read_the_ledger() {
 
 #[test]
 fn good_until_reports_a_missing_certificate() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     assert!(identity::good_until(&dir.path().join("absent.pem")).is_err());
 }
 

@@ -1,15 +1,17 @@
 //! Tests `tests/run` with parts that only note that they ran, and its cache of compiled crates.
 
+use std::path::Path;
 use std::process::Command;
 
-use tempfile::TempDir;
+use crate::evidence::TestDir;
 
 /// A part passes unless the file `fail-NAME` exists. With `stop-NAME`, it interrupts the run once.
 const PARTS: &str = r#"
-prepare() { :; }
+prepare() { biplane=biplane; }
 act() {
     echo "$part" >>target/ran
     ! rm "target/stop-$part" || { kill -TERM $$ && sleep 60; }
+    [ ! -d target/kept ] || echo "  kept: $PWD/target/kept"
     [ ! -e "target/fail-$part" ]
 }
 part first $QUICK timed '' act
@@ -18,15 +20,17 @@ part third $QUICK timed second act
 part long $LONG timed '' act
 "#;
 
-struct Checkout(TempDir);
+struct Checkout(TestDir);
 
 impl Checkout {
     fn new() -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         std::fs::create_dir_all(dir.path().join("tests/support")).unwrap();
         std::fs::create_dir(dir.path().join("target")).unwrap();
-        let runner = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run");
-        std::fs::copy(runner, dir.path().join("tests/run")).unwrap();
+        for script in ["tests/run", "tests/support/evidence.sh"] {
+            let original = Path::new(env!("CARGO_MANIFEST_DIR")).join(script);
+            std::fs::copy(original, dir.path().join(script)).unwrap();
+        }
         std::fs::write(dir.path().join("tests/support/parts.sh"), PARTS).unwrap();
         Self(dir)
     }
@@ -89,6 +93,23 @@ fn part_does_not_start_if_its_need_fails() {
     checkout.runs(&[], 1, &["first", "second"]);
 }
 
+#[test]
+fn failed_campaign_shows_how_to_replay_and_in_ci_its_logs() {
+    let checkout = Checkout::new();
+    let kept = checkout.0.path().join("target/kept");
+    std::fs::create_dir_all(kept.join("journal")).unwrap();
+    std::fs::write(kept.join("a.log"), "the disk is full\n").unwrap();
+    checkout.create("target/kept/journal/segment");
+    checkout.create("target/fail-first");
+    for ci in ["", "true"] {
+        let mut run = Command::new("bash");
+        run.arg(checkout.0.path().join("tests/run")).env("CI", ci).env_remove("CARGO_TARGET_DIR");
+        let output = String::from_utf8(run.output().unwrap().stdout).unwrap();
+        assert!(output.contains("To replay: biplane replay /"), "{output}");
+        assert_eq!(output.contains("the disk is full"), !ci.is_empty(), "{output}");
+    }
+}
+
 /// Builds a small workspace in a new checkout, through the cache of `tests/support/dependencies.sh`. Prints the
 /// crates that cargo compiled, and the program's output.
 const CACHED_BUILD: &str = r#"
@@ -116,7 +137,7 @@ target/ci/biplane
 
 #[test]
 fn cache_spares_only_the_crates_that_are_the_same_in_another_checkout() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let build = |value: &str| {
         let checkout = dir.path().join(value);
         std::fs::create_dir(&checkout).unwrap();

@@ -3,6 +3,7 @@
 
 use std::process::{Command, Output};
 
+use crate::evidence::TestDir;
 use crate::process::BIPLANE;
 
 fn simulate(args: &[&str]) -> Output {
@@ -38,7 +39,7 @@ fn search_by_feedback_repeats_in_another_process() {
 #[test]
 #[cfg(debug_assertions)]
 fn search_by_feedback_writes_a_scenario_that_fails_only_with_the_planted_fault() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let run = |args: &[&str]| {
         Command::new(BIPLANE).arg("simulate").args(args).current_dir(&dir).output().unwrap()
     };
@@ -69,7 +70,7 @@ fn general_oracles_find_a_planted_fault_of_their_kind() {
 
 #[test]
 fn claim_without_a_verdict_gets_a_note() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let path = dir.path().join("claim.txt");
     for (rest, has_note) in
         [("run 9s", false), ("run 6050ms", true), ("at 6050ms plane east up\nrun 9s", true)]
@@ -107,7 +108,7 @@ fn scenario_output_is_independent_of_path_and_time() {
 
 #[test]
 fn failed_scenario_names_the_unmet_expectation() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let path = dir.path().join("wrong.txt");
     std::fs::write(&path, "at 5s plane east dead\nrun 15s\nnever automatic switchover\n").unwrap();
     let ended = simulate(&[path.to_str().unwrap()]);
@@ -119,7 +120,7 @@ fn failed_scenario_names_the_unmet_expectation() {
 
 #[test]
 fn trace_is_printed_or_written_as_jsonl_or_html() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     let printed = |args: &[&str]| {
         let ended = simulate(args);
@@ -190,7 +191,7 @@ fn ineffective_flags_and_unwritable_output_are_refused_up_front() {
 
 #[test]
 fn scenario_syntax_error_is_reported_with_line_number() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let path = dir.path().join("garbled.txt");
     std::fs::write(&path, "must hold a leader\nat noon dance\n").unwrap();
     let ended = simulate(&[path.to_str().unwrap()]);

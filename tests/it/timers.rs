@@ -3,6 +3,7 @@
 
 use std::process::{Command, Output};
 
+use crate::evidence::TestDir;
 use crate::process::BIPLANE;
 
 fn simulate(args: &[&str]) -> Output {
@@ -99,7 +100,7 @@ fn json_output_contains_findings_advice_and_rerun() {
 
 #[test]
 fn invalid_cluster_file_is_refused_with_all_errors() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let path = dir.path().join("cluster.toml");
     let good = include_str!("../../config/cluster.toml");
     let bad =

@@ -9,6 +9,8 @@ use std::time::Duration;
 use biplane::cli::command_line;
 use biplane::config::limits;
 
+use crate::evidence::TestDir;
+
 /// Sandboxing settings that the agent's unit must not use. They would keep hooks from file systems,
 /// devices or networks, or hide a hook's mounts from other processes.
 const CLOSED_TO_HOOKS: [&str; 12] = [
@@ -88,7 +90,7 @@ fn units_that_run_the_programs_of_users_allow_a_jit() {
 #[test]
 #[ignore = "needs systemd-analyze"]
 fn systemd_analyze_accepts_every_unit() {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     for unit in UNITS.map(|(unit, _)| unit).into_iter().chain(["biplane-gateway.socket"]) {
         // The binary, its user and its man page are not installed on the test machine.
         let text = std::fs::read_to_string(file(unit)).unwrap();

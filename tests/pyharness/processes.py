@@ -3,8 +3,11 @@
 import contextlib
 import os
 import shlex
+import shutil
 import signal
 import subprocess
+import tempfile
+from pathlib import Path
 
 from .steps import Failed
 
@@ -74,3 +77,15 @@ class Processes:
         script.write_text(f"#!/bin/sh\nPATH={shlex.quote(os.environ['PATH'])} {words} </dev/null >>{log} 2>&1\n")
         script.chmod(0o755)
         return script
+
+
+@contextlib.contextmanager
+def directory_kept_on_failure(name):
+    """A temporary directory. After an exception it stays, and `tests/run` shows its logs."""
+    directory = Path(tempfile.mkdtemp(prefix=f"biplane-{name}-"))
+    try:
+        yield directory
+    except (Exception, SystemExit):
+        print(f"kept: {directory}", flush=True)
+        raise
+    shutil.rmtree(directory)

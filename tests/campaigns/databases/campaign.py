@@ -101,7 +101,7 @@ def run_lab(plan, keep):
     if lab.returncode:
         record(None, errors.read_text().strip().removeprefix("FAILED: ") or f"exit code {lab.returncode}")
     if keep or any(result.complaints() for result in results):
-        print(f"  logs and data are in {directory}", flush=True)
+        print(f"  kept: {directory}", flush=True)
     else:
         shutil.rmtree(directory)
     return results

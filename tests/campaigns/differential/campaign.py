@@ -6,7 +6,6 @@ unlike both, or one that only Biplane passes. Those that are meant are in accept
 import argparse
 import asyncio
 import resource
-import tempfile
 import tomllib
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -19,6 +18,7 @@ import request_cases
 import response_cases
 from plane import Plane
 from proxies import PROXIES
+from pyharness.processes import directory_kept_on_failure
 from pyharness.steps import ROOT, binary_or_build, exit_unless_installed, run_script
 from script import Request, both
 
@@ -102,12 +102,14 @@ def main():
 
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
-    with tempfile.TemporaryDirectory() as work, proxies.running(binary, cases, Path(work)):
-        outcomes = asyncio.run(run(cases))
-    if args.show:
-        for case in cases[len(CONTROLS) :]:
-            show(case.name, outcomes[case.name])
-    return 1 if report(cases, outcomes, all_names) else 0
+    with directory_kept_on_failure("differential") as work:
+        with proxies.running(binary, cases, work):
+            outcomes = asyncio.run(run(cases))
+        if args.show:
+            for case in cases[len(CONTROLS) :]:
+                show(case.name, outcomes[case.name])
+        if report(cases, outcomes, all_names):
+            raise SystemExit(1)
 
 
 if __name__ == "__main__":

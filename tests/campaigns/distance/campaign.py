@@ -211,7 +211,7 @@ def isolated_run(binary, distance, fault):
     directory = directory_in_memory("distance")
     done = subprocess.run(isolated("--binary", binary, "--inside", directory, distance, fault), capture_output=True, text=True)
     if done.returncode:
-        print(f"{distance} ms, {fault}: {done.stderr.strip()}\n  logs and data are in {directory}", flush=True)
+        print(f"{distance} ms, {fault}: {done.stderr.strip()}\n  kept: {directory}", flush=True)
         return None
     shutil.rmtree(directory)
     times = json.loads(done.stdout)

@@ -118,7 +118,7 @@ def run_deployment(options):
         if passed and not options.keep:
             shutil.rmtree(directory, ignore_errors=True)
         else:
-            print(f"the files and logs are in {directory}")
+            print(f"kept: {directory}")
     return int(not passed)
 
 

@@ -8,19 +8,17 @@ import argparse
 import itertools
 import json
 import math
-import pathlib
 import random
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 
 import services
 from pyharness.clients import send_at_random
 from pyharness.cluster import Cluster, loopback_file
 from pyharness.namespaces import isolate
-from pyharness.processes import Processes
+from pyharness.processes import Processes, directory_kept_on_failure
 from pyharness.steps import Failed, binary_or_build, require, run_script
 
 HOSTS = {"east": "127.0.0.21", "west": "127.0.0.22", "store": "127.0.0.23"}
@@ -137,7 +135,7 @@ def main():
     given = parser.parse_args()
     binary = binary_or_build(given.binary, "debug")
     isolate()
-    with tempfile.TemporaryDirectory(prefix="biplane-slowdowns-") as directory, Processes(pathlib.Path(directory)) as processes:
+    with directory_kept_on_failure("slowdowns") as directory, Processes(directory) as processes:
         lab = Lab(processes, binary, given.window)
         if not lab.wait(["usual"], 90):
             sys.exit(f"FAILED: the controllers did not finish learning: {lab.compared()}")
@@ -154,7 +152,8 @@ def main():
             )
         if lab.cluster.status()["groups"][0]["plane"] != "east":
             faults.append("the group has moved")
-    sys.exit("\n".join(f"FAILED: {fault}" for fault in faults) or None)
+        if faults:
+            sys.exit("\n".join(f"FAILED: {fault}" for fault in faults))
 
 
 if __name__ == "__main__":

@@ -89,7 +89,7 @@ class Lab(Cluster):
         for service in [*self.web, *self.mail.values()]:
             service.stop()
         if error:
-            say(f"logs and data are in {self.processes.dir}")
+            say(f"kept: {self.processes.dir}")
         else:
             shutil.rmtree(self.processes.dir)
 

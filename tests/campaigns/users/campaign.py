@@ -12,13 +12,11 @@ import functools
 import random
 import statistics
 import sys
-import tempfile
 import time
-from pathlib import Path
 
 from lab import HOSTS, RATE, Lab
 from pyharness.namespaces import isolate
-from pyharness.processes import Processes
+from pyharness.processes import Processes, directory_kept_on_failure
 from pyharness.steps import binary_or_build, run_script
 
 OTHER = {"east": "west", "west": "east"}
@@ -27,7 +25,7 @@ OTHER = {"east": "west", "west": "east"}
 @contextlib.contextmanager
 def running_lab(binary, window):
     with contextlib.ExitStack() as stack:
-        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="biplane-users-")))
+        directory = stack.enter_context(directory_kept_on_failure("users"))
         lab = Lab(stack, stack.enter_context(Processes(directory)), binary, window)
         lab.until("the cluster starts", 60, lambda: lab.group().get("decision") == "stay" and lab.dns_planes() == {"east"})
         yield lab

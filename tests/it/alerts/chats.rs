@@ -6,8 +6,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use biplane::config::parse_cluster;
-use tempfile::TempDir;
 
+use crate::evidence::TestDir;
 use crate::process::{BIPLANE, Running};
 
 const KEY: &str = "key-of-the-chat";
@@ -22,14 +22,14 @@ const WEBHOOKS: [(&str, &str); 4] = [
 
 /// The files of a cluster with the receiver `chat`. No controller runs.
 struct Files {
-    dir: TempDir,
+    dir: TestDir,
     cluster: String,
     node: String,
 }
 
 impl Files {
     fn new() -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let mut files = Self { dir, cluster: String::new(), node: String::new() };
         assert!(files.run(&["init", "prod"]).0);
         (files.cluster, files.node) =

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::rules::{Rule, Series};
 use super::{path, row_of, unknown_series_and_labels};
+use crate::evidence::TestDir;
 
 /// The dashboard's path, relative to the crate's directory.
 const FILE: &str = "docs/grafana-dashboard.json";
@@ -207,7 +208,7 @@ fn promtool_parses_every_query_of_the_dashboard() {
         let rule = json!({ "record": format!("query_{index}"), "expr": query.promql() });
         groups.push(json!({ "name": format!("{index} {}", query.rule.name), "rules": [rule] }));
     }
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let file = dir.path().join("rules.yml");
     std::fs::write(&file, json!({ "groups": groups }).to_string()).unwrap();
     let ended = Command::new("promtool").args(["check", "rules"]).arg(&file).output().unwrap();

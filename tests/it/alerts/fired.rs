@@ -14,6 +14,7 @@ use serde_json::json;
 use super::fake::{FAKED, FakeExporter};
 use super::prometheus::Prometheus;
 use super::rules::rules;
+use crate::evidence::TestDir;
 use crate::hostile::wire::{connect, connect_tls, exchange, idle};
 use crate::process::{BIPLANE, Running, until};
 use crate::world::{EAST, LIMIT, NODES, WEST, World};
@@ -246,7 +247,7 @@ fn trigger_member_alerts(world: &mut World, prometheus: &mut Prometheus) {
 }
 
 fn another_ca() -> Vec<u8> {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let new = dir.path().join("other");
     let mut init = std::process::Command::new(BIPLANE);
     let made = init.arg("init").arg(&new).args(["--members", "a,b,c"]).output().unwrap();

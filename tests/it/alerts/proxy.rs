@@ -7,8 +7,7 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-use tempfile::TempDir;
-
+use crate::evidence::TestDir;
 use crate::process::{Running, require_programs, until};
 use crate::room::in_own_namespaces;
 use crate::world::{EAST, LIMIT, NODES, WEST, World};
@@ -38,13 +37,13 @@ const PROXY: &str = "\n[proxy]\nurl = 'http://192.0.2.1:3128'\n\
 
 /// The namespaces of the proxy and the receiver.
 struct Outside {
-    dir: TempDir,
+    dir: TestDir,
     receiver: Running,
 }
 
 impl Outside {
     fn start() -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         fs::write(dir.path().join("receiver.py"), RECEIVER).unwrap();
         fs::write(dir.path().join("tinyproxy.conf"), TINYPROXY).unwrap();
         fs::write(dir.path().join("hosts"), "127.0.0.1 pager.test\n").unwrap();

@@ -14,6 +14,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::{beginnings, list, refusal, report};
+use crate::evidence::TestDir;
 use crate::process::Running;
 
 /// 2024-01-01T00:00:00Z.
@@ -106,7 +107,7 @@ fn alarms(output: &Value) -> Value {
 #[test]
 #[ignore = "needs prometheus and promtool"]
 fn history_is_read_from_prometheus_in_pages() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let (mut process, url) = prometheus(dir.path());
     let end = (START + (STEPS - 1) * 20).to_string();
     let long = ["--prometheus", &url, "--step", "20s", "--from", "2024-01-01", "--to", &end];
@@ -195,7 +196,7 @@ fn login_and_headers_are_sent_and_a_partial_result_is_noted() {
         "x-scope-orgid: shop",
         "x-api-key: open sesame",
     ]);
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let secret = dir.path().join("secret").display().to_string();
     fs::write(&secret, "\u{feff}open sesame\r\n").unwrap();
     let key = format!("X-Api-Key={secret}");

@@ -11,19 +11,18 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use tempfile::TempDir;
-
+use crate::evidence::TestDir;
 use crate::process::BIPLANE;
 
 const LIMIT: Duration = Duration::from_secs(120);
 
 /// A directory in which commands run as in the guide: with `biplane` on the path, and the source
 /// tree's `config`. `data` has the tests' own files.
-struct Desk(TempDir);
+struct Desk(TestDir);
 
 impl Desk {
     fn new() -> Self {
-        let (dir, tree) = (tempfile::tempdir().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")));
+        let (dir, tree) = (TestDir::new(), Path::new(env!("CARGO_MANIFEST_DIR")));
         for (from, to) in [("config", "config"), ("tests/data/chart", "data")] {
             std::os::unix::fs::symlink(tree.join(from), dir.path().join(to)).unwrap();
         }

@@ -4,10 +4,11 @@ use std::process::Command;
 
 use super::super::process::{BIPLANE, Running, until};
 use super::super::world::{EAST, LIMIT, World};
+use crate::evidence::TestDir;
 
 /// A CLI client with its own configuration directory.
 pub(super) struct Client {
-    dir: tempfile::TempDir,
+    dir: TestDir,
 }
 
 impl Client {
@@ -19,7 +20,7 @@ impl Client {
     }
 
     fn of(world: &World, credential: &str) -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let text = std::fs::read_to_string(world.file("client.toml")).unwrap();
         let lines = text.lines().filter(|line| !line.starts_with("token"));
         let text: String = lines.map(|line| format!("{line}\n")).collect();

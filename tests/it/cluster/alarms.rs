@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::config::{in_force, run_ok, written};
+use crate::evidence::TestDir;
 
 const SECRET: &str = "a secret of more than sixteen bytes";
 
@@ -218,7 +219,7 @@ fn timed_freeze_expires_and_shows_its_author() {
 fn failed_logins_are_logged_and_raise_alarm() {
     let world = World::steady();
     run_ok(&world, &["status"]);
-    let bad = tempfile::tempdir().unwrap();
+    let bad = TestDir::new();
     for file in ["client.toml", "ca.crt"] {
         std::fs::copy(world.file(file), bad.path().join(file)).unwrap();
     }

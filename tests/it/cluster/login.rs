@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::console::page::{DESKTOP, Page};
 use crate::console::{run, token};
+use crate::evidence::TestDir;
 use crate::process::{BIPLANE, Running, until};
 use crate::world::{LIMIT, WEST, World};
 use provider::{Path, Provider};
@@ -249,7 +250,7 @@ fn expired_foreign_and_altered_tokens_and_tickets_are_refused() {
 
 #[test]
 fn config_check_finds_faults_in_oidc_and_never_shows_a_pasted_secret() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let cluster = dir.path().join("cluster");
     let made = Command::new(BIPLANE).arg("init").arg(&cluster).output().unwrap();
     assert!(made.status.success(), "{made:?}");

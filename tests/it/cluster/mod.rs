@@ -48,6 +48,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::world::{EAST, WEST, World};
+use crate::evidence::TestDir;
 
 /// Asserts that there were exactly `count` switchovers, and that the last was automatic, completed
 /// and backed by at least two health votes. Returns its record.
@@ -104,7 +105,7 @@ fn cli_distinguishes_wrong_port_ca_and_token() {
     changed("client.toml", &client(world.member(0)), "not the `peer` one");
     changed("client.toml", &client(world.gateway()), "does not speak TLS");
     changed("token", "bp_another\n", "token");
-    let other = tempfile::tempdir().unwrap();
+    let other = TestDir::new();
     let new = other.path().join("other");
     let mut init = std::process::Command::new(super::process::BIPLANE);
     assert!(

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, NODES, World};
+use crate::evidence::TestDir;
 
 /// Returns the permission bits of `dir` and of everything below it.
 fn modes(dir: &Path) -> Vec<(PathBuf, u32)> {
@@ -30,7 +31,7 @@ fn is_public(path: &Path) -> bool {
 
 #[test]
 fn secrets_and_node_data_are_owner_only_regardless_of_umask() {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     let dir = temp.path().join("new");
     let made = Command::new("sh")
         .args(["-c", "umask 000; exec \"$@\"", "sh", BIPLANE, "init"])

@@ -42,7 +42,7 @@ fn differing_cluster_file_is_reported_in_log_and_status() {
     let mut world = World::steady();
     let file = world.file("cluster.toml");
     let whole = fs::read_to_string(&file).unwrap();
-    let other = whole.replacen("fall = 2", "fall = 5", 1);
+    let other = whole.replacen("fall = 3", "fall = 5", 1);
     assert_ne!(whole, other);
     world.kill_node(2);
     fs::write(&file, other).unwrap();

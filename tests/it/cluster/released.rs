@@ -10,8 +10,8 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use serde_json::Value;
-use tempfile::TempDir;
 
+use crate::evidence::TestDir;
 use crate::process::{BIPLANE, Running, until};
 use crate::room::in_own_namespaces;
 
@@ -36,7 +36,7 @@ const GROWING: &[&str] =
 
 /// An unpacked archive of recorded data directories.
 struct Released {
-    dir: TempDir,
+    dir: TestDir,
     /// The last responses of the released binary, by API path.
     answers: Value,
 }
@@ -44,7 +44,7 @@ struct Released {
 impl Released {
     fn unpack(name: &str) -> Self {
         let archive = format!("{}/tests/data/released/{name}.tar.xz", env!("CARGO_MANIFEST_DIR"));
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         succeed(Command::new("tar").args(["-xJf", &archive]).current_dir(&dir));
         let answers = fs::read(dir.path().join("answers.json")).unwrap();
         let released = Self { dir, answers: serde_json::from_slice(&answers).unwrap() };

@@ -8,12 +8,13 @@ use rustix::process::Signal;
 
 use super::super::process::{BIPLANE, Running};
 use super::super::world::{EAST, LIMIT, NODES, World};
+use crate::evidence::TestDir;
 
 #[test]
 fn node_sends_ready_watchdog_and_stopping_notifications() {
     let mut world = World::steady();
     world.kill_node(0);
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let path = dir.path().join("notify");
     let manager = UnixDatagram::bind(&path).unwrap();
     manager.set_read_timeout(Some(LIMIT)).unwrap();

@@ -88,12 +88,7 @@ impl Storefront {
             let own = format!("upstream = {{ east = \"{east_at}\", west = \"{west_at}\" }}");
             // The users' threads compete with the controllers, so these get more time.
             let text = text
-                .replace(upstream, &own)
-                .replace("election_min = \"200ms\"", "election_min = \"1s\"")
-                .replace("election_max = \"400ms\"", "election_max = \"2s\"")
-                .replace("observer_silence = \"1s\"", "observer_silence = \"5s\"")
-                .replace("request_timeout = \"2s\"", "request_timeout = \"5s\"")
-                .replace("timeout = \"200ms\"", "timeout = \"1s\"")
+                .replace(upstream, &own).replace("[timing]\n", "[timing]\nelection_min = \"1s\"\nelection_max = \"2s\"\nobserver_silence = \"5s\"\n")
                 .replace("\ninterval = \"200ms\"", "\ninterval = \"1s\"");
             text.replace("[groups.shop]\n", &format!("[groups.shop]\n{group_keys}\n"))
                 + "[comparison]\nwindow = \"1s\"\nlearn = 10\n"

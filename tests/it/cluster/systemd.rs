@@ -8,6 +8,7 @@ use rustix::process::getuid;
 
 use super::super::process::{BIPLANE, Running, until};
 use super::super::world::{LIMIT, World};
+use crate::evidence::TestDir;
 
 /// Timeout for the restart of a hung unit. It covers `WatchdogSec`, `RestartSec` and the startup.
 const HANGS: Duration = Duration::from_secs(60);
@@ -20,13 +21,13 @@ struct Machine {
     _unshare: Running,
     /// The pid of the container's systemd, as seen from the host.
     one: String,
-    _dir: tempfile::TempDir,
+    _dir: TestDir,
 }
 
 impl Machine {
     /// Boots the container with copies of `files` in its `/root`.
     fn boot(files: &[&Path]) -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let root = dir.path().join("seed/root");
         std::fs::create_dir_all(&root).unwrap();
         std::fs::create_dir(dir.path().join("over")).unwrap();
@@ -113,7 +114,7 @@ fn node_unit_is_sandboxed_and_restarts_after_hang() {
     require_systemd();
     let mut world = World::steady();
     world.kill_node(0);
-    let prod = tempfile::tempdir().unwrap();
+    let prod = TestDir::new();
     let prod = prod.path().join("prod");
     let copied = Command::new("cp").arg("-a").arg(world.cluster_dir()).arg(&prod).status().unwrap();
     assert!(copied.success());
@@ -165,7 +166,7 @@ fn agent_unit_controls_another_unit_and_restarts_after_hang() {
         hook("stop"),
         hook("is-active"),
     );
-    let seed = tempfile::tempdir().unwrap();
+    let seed = TestDir::new();
     let file = |name: &str| seed.path().join(name);
     std::fs::write(file("agent.toml"), text).unwrap();
     std::fs::write(file("writer.service"), WRITER).unwrap();
@@ -203,7 +204,7 @@ fn agent_unit_controls_another_unit_and_restarts_after_hang() {
 fn driver_unit_writes_files_only_where_drop_in_allows() {
     require_systemd();
     let world = World::steady();
-    let seed = tempfile::tempdir().unwrap();
+    let seed = TestDir::new();
     let file = seed.path().join("driver.toml");
     let text = format!(
         "name = 'edge'\nowner = 'world'\ncontrollers = ['{}']\nca = 'ca.crt'\ntoken = 'gateway.token'\n\

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, WEST, World};
+use crate::evidence::TestDir;
 
 /// The tolerance between a replay and the recording. Health checks run late on a busy machine, but
 /// not in the simulator.
@@ -20,9 +21,7 @@ pub(super) const CLOSE_MS: u64 = 1_500;
 /// either faster or slower.
 fn world(mode: &str) -> World {
     let edit = |text: String| {
-        let text = text
-            .replace("fall = 2", "fall = 20")
-            .replace("timeout = \"200ms\"", "timeout = \"1s\"");
+        let text = text.replace("fall = 3", "fall = 20");
         text.replace("mode = \"auto\"", &format!("mode = \"{mode}\""))
     };
     World::steady_of(edit)
@@ -134,7 +133,7 @@ fn assert_monthly_report_compares_downtime(world: &World) {
 /// incomplete.
 fn assert_truncated_journal_is_reported(world: &World, journal: &Path) {
     let first = std::fs::read_dir(journal).unwrap().map(|it| it.unwrap().path()).min().unwrap();
-    let (whole, dir) = (std::fs::read(&first).unwrap(), tempfile::tempdir().unwrap());
+    let (whole, dir) = (std::fs::read(&first).unwrap(), TestDir::new());
     let (cut, args) = (
         dir.path().join(first.file_name().unwrap()),
         [dir.path().to_str().unwrap(), "--set", "mode=observe"],

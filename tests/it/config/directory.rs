@@ -4,7 +4,8 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use biplane::config::parse_cluster;
-use tempfile::TempDir;
+
+use crate::evidence::TestDir;
 
 const HEAD: &str = r#"cluster = "test"
 planes.east.site = "east"
@@ -22,12 +23,12 @@ fn team(name: &str) -> String {
     )
 }
 
-struct Teams(TempDir);
+struct Teams(TestDir);
 
 impl Teams {
     /// Creates the directory `teams`, with the head `main.toml` and the teams `pay` and `shop`.
     fn new() -> Self {
-        let this = Self(tempfile::tempdir().unwrap());
+        let this = Self(TestDir::new());
         std::fs::create_dir(this.0.path().join("teams")).unwrap();
         this.write("main.toml", HEAD);
         ["pay", "shop"].into_iter().for_each(|it| this.write(&format!("{it}.toml"), team(it)));

@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::page::{PHONE, Page};
 use super::{admin, cluster, run};
 use crate::cluster::senses::Prometheus;
+use crate::evidence::TestDir;
 use crate::process::until;
 use crate::world::{LIMIT, World};
 
@@ -86,7 +87,7 @@ fn says(world: &World, command: &[&str], texts: &[&str]) {
 #[test]
 #[ignore = "needs prometheus, chromium and BIPLANE_AXE"]
 fn slow_service_is_reported_everywhere_and_finding_survives_restart() {
-    let (dir, slow) = (tempfile::tempdir().unwrap(), Arc::new(AtomicBool::new(false)));
+    let (dir, slow) = (TestDir::new(), Arc::new(AtomicBool::new(false)));
     let prometheus = Prometheus::start(dir.path(), Some(mesh(Arc::clone(&slow))));
     let mut world = World::steady_of(|text| settings(text, prometheus.address));
     says(&world, &["status", "--all"], &["plane comparison: 1 group still learning"]);

@@ -28,16 +28,13 @@ pub(crate) fn cluster(text: String) -> String {
     let names = name("pay") + &name("cart") + "[timing]";
     let changes = [
         ("[timing]", names.as_str()),
+        (
+            "[timing]\n",
+            "[timing]\nelection_min = \"1s\"\nelection_max = \"2s\"\nobserver_silence = \"4s\"\n",
+        ),
         ("cluster = \"world\"", "cluster = \"shop-prod\""),
         ("[groups.shop]\nservices = [\"web\", \"cart\", \"pay\"]\nmode = \"auto\"", groups),
         ("interval = \"200ms\"", "interval = \"1s\""),
-        ("timeout = \"200ms\"", "timeout = \"1s\""),
-        ("fall = 2", "fall = 3"),
-        ("election_min = \"200ms\"", "election_min = \"1s\""),
-        ("election_max = \"400ms\"", "election_max = \"2s\""),
-        ("observer_silence = \"1s\"", "observer_silence = \"4s\""),
-        ("verify_timeout = \"3s\"", "verify_timeout = \"10s\""),
-        ("request_timeout = \"2s\"", "request_timeout = \"5s\""),
     ];
     changes.into_iter().fold(text, |text, (old, new)| {
         assert!(text.contains(old), "{old}");

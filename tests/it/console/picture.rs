@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::page::{DESKTOP, PHONE, Page};
 use super::{admin, cluster};
+use crate::evidence::TestDir;
 use crate::process::{Running, until};
 use crate::world::{EAST, LIMIT, World};
 
@@ -218,7 +219,7 @@ fn picture_shows_a_split_a_broken_path_and_totals_of_unlisted_groups() {
 #[test]
 #[ignore = "needs PostgreSQL, chromium and BIPLANE_AXE"]
 fn picture_follows_a_database_failover() {
-    let keep = tempfile::tempdir().unwrap();
+    let keep = TestDir::new();
     let dir = keep.path().to_str().unwrap();
     let mut demo = Running::biplane(&["demo", "--database", "--stay", "--keep", dir]);
     let link = demo.wait_for_line("#login=", Duration::from_secs(180));

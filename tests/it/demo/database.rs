@@ -8,6 +8,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::{logs, replays, shell};
+use crate::evidence::TestDir;
 use crate::process::{BIPLANE, Running, until};
 use crate::room::in_own_namespaces;
 
@@ -34,7 +35,7 @@ fn processes_in(dir: &Path) -> Vec<String> {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn client_confirms_what_biplane_reports_as_lost() {
-    let keep = tempfile::tempdir().unwrap();
+    let keep = TestDir::new();
     let mut demo = start(keep.path(), &["--once", "--json"]);
     let status = demo.ended(STORY);
     let output = demo.said.join("\n");
@@ -70,7 +71,7 @@ fn client_confirms_what_biplane_reports_as_lost() {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn killed_demo_leaves_no_server_agent_or_guard() {
-    let keep = tempfile::tempdir().unwrap();
+    let keep = TestDir::new();
     let mut demo = start(keep.path(), &["--once"]);
     demo.wait_for_line("ok  start", STORY);
     let running = processes_in(keep.path()).join("\n");
@@ -85,7 +86,7 @@ fn killed_demo_leaves_no_server_agent_or_guard() {
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn printed_commands_work_verbatim_and_ctrl_c_ends_everything() {
-    let keep = tempfile::tempdir().unwrap();
+    let keep = TestDir::new();
     let mut demo = start(keep.path(), &["--stay"]);
     demo.wait_for_line("Try it, in another terminal", STORY);
     let from = demo.said.len();

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::evidence::TestDir;
 use crate::process::Running;
 
 #[test]
 #[ignore = "needs namespaces and nftables"]
 fn isolation_drill_names_the_page_and_its_server_and_no_user_fails() {
-    let keep = tempfile::tempdir().unwrap();
+    let keep = TestDir::new();
     let mut demo = Running::biplane(&[
         "demo",
         "--isolation",

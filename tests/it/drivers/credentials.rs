@@ -15,6 +15,7 @@ use super::route53::{
 };
 use super::server::{Daemon, IPS, LIMIT, http, write};
 use super::with_groups;
+use crate::evidence::TestDir;
 use crate::process::{BIPLANE, Running, until};
 use crate::room::{in_own_namespaces, override_system_file};
 use crate::world::{EAST, PLANES, WEST, World};
@@ -139,7 +140,7 @@ fn check(command: &Command) -> Value {
 #[ignore = "needs namespaces, curl and ministack"]
 fn credentials_are_renewed_and_outlast_an_outage_of_their_issuer() {
     in_own_namespaces(|| {
-        let temporary = tempfile::tempdir().unwrap();
+        let temporary = TestDir::new();
         let dir = temporary.path();
         let set = |name: &str, text: &str| write(dir.join(name), text);
         let set_token = |token: &str| {
@@ -255,7 +256,7 @@ fn sts_and_route53_use_the_proxy_but_a_container_endpoint_does_not() {
     in_own_namespaces(|| {
         // Nothing listens in these namespaces, so each failure shows where the connection went.
         override_system_file("/etc/hosts", "127.0.0.1 aws.test\n");
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         write_credentials(dir.path().to_str().unwrap(), true);
         write(dir.path().join("token"), "token");
         write(dir.path().join("pod"), "[default]\nrole_arn = r\nweb_identity_token_file = token\n");

@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::server::{Daemon, LIMIT, Server, find, output, plane_in, run, shipped, write};
+use crate::evidence::TestDir;
 use crate::process::until;
 use crate::room::in_own_namespaces;
 use crate::world::{EAST, PLANES, WEST};
@@ -153,7 +154,7 @@ impl Server for ExternalDns {
 #[ignore = "needs namespaces and python3"]
 fn external_dns_program_does_not_overtake_the_write_of_a_killed_call() {
     in_own_namespaces(|| {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let file = |name: &str| dir.path().join(name);
         let server = external_dns(dir.path());
         let _provider = Daemon::start(&server.command(), &file("log"));
@@ -180,7 +181,7 @@ fn external_dns_program_does_not_overtake_the_write_of_a_killed_call() {
 #[ignore = "needs namespaces and python3"]
 fn external_dns_program_moves_between_addresses_and_a_cname() {
     in_own_namespaces(|| {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let (server, path) = (external_dns(dir.path()), dir.path().to_str().unwrap());
         let _provider = Daemon::start(&server.command(), &dir.path().join("log"));
         until(LIMIT, || server.is_up());

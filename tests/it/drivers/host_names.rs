@@ -16,6 +16,7 @@ use super::rig::head;
 use super::route53::{self, plain_records, sets_of, upsert};
 use super::server::{ADDRESSES, Daemon, LIMIT, Server, output, write};
 use super::{kubernetes, reconfigure};
+use crate::evidence::TestDir;
 use crate::process::{Running, until};
 use crate::room::{in_own_namespaces, override_system_file};
 use crate::world::{EAST, World};
@@ -88,7 +89,7 @@ fn start(server: &dyn Server, dir: &Path) -> Daemon {
 }
 
 fn cname_cases(set_up: fn(&Path) -> Box<dyn Server>, port: u16) {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let server = set_up(dir.path());
     let _daemon = start(&*server, dir.path());
     let open =
@@ -153,7 +154,7 @@ fn cname_follows_a_failover_and_is_verified_only_if_a_health_check_covers_it() {
         let hosts = "127.0.0.11 lb-east.example.com\n127.0.0.12 lb-west.example.com\n";
         override_system_file("/etc/hosts", hosts);
         let mut world = World::steady();
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let _bind = start(&*dns::bind(dir.path()), dir.path());
         nsupdate(5301, "del www.example.com CNAME");
         let file = dir.path().join("driver.toml");
@@ -194,7 +195,7 @@ fn cname_follows_a_failover_and_is_verified_only_if_a_health_check_covers_it() {
 #[ignore = "needs namespaces, kube-apiserver and etcd"]
 fn dnsendpoint_moves_between_a_cname_and_addresses() {
     in_own_namespaces(|| {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let (api, url) = (ApiServer::start(dir.path()), ApiServer::URL);
         kubernetes::define_resources(&api);
         let path = "/apis/externaldns.k8s.io/v1alpha1/namespaces/default/dnsendpoints";
@@ -237,7 +238,7 @@ fn route53_name_moves_between_aliases_cnames_and_addresses() {
         "aliases.east = { name = 'dualstack.East.elb.example.', zone_id = 'ZE', ipv6 = true }";
     const WEST_LB: &str = "aliases.west = { name = 'west.elb.example', zone_id = 'ZW' }";
     in_own_namespaces(|| {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let path = dir.path().to_str().unwrap();
         route53::write_credentials(path, true);
         let _emulator = route53::start_emulator(dir.path());

@@ -5,6 +5,7 @@ use std::net::TcpListener;
 
 use super::rig::head;
 use super::server::{LIMIT, http, write};
+use crate::evidence::TestDir;
 use crate::process::{Running, until};
 use crate::world::{WEST, World};
 
@@ -28,7 +29,7 @@ const TARGETS: &str = "
 #[test]
 fn target_follows_route_while_another_hangs_and_controller_dies() {
     let mut world = World::steady();
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let file = dir.path().join("driver.toml").display().to_string();
     write(&file, &(head(&world.cluster_dir(), "edge", port) + TARGETS));
@@ -69,7 +70,7 @@ fn target_follows_route_while_another_hangs_and_controller_dies() {
 #[test]
 fn target_of_a_renamed_route_raises_an_alarm_until_the_route_returns() {
     let world = World::steady_of(|text| super::with_groups(&text, &["site"]));
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let file = dir.path().join("driver.toml").display().to_string();
     let target =

@@ -10,6 +10,7 @@ use biplane_harness::wait::block_on;
 use super::rig::head;
 use super::server::{Daemon, LIMIT, http, run, write};
 use super::{dns, reconfigure, with_groups};
+use crate::evidence::TestDir;
 use crate::process::{BIPLANE, Running, until};
 use crate::room::in_own_namespaces;
 use crate::world::World;
@@ -41,7 +42,7 @@ fn name_survives_a_cut_off_driver_and_a_lost_server() {
             // The switchover waits this long for the lost server.
             text.replace("verify_timeout = '5m'", "verify_timeout = '15s'") + route
         });
-        let dirs = PORTS.map(|_| tempfile::tempdir().unwrap());
+        let dirs = PORTS.map(|_| TestDir::new());
         let servers = [0, 1].map(|index| dns::bind_at(dirs[index].path(), PORTS[index]));
         let start = |index: usize| {
             Daemon::start(&servers[index].command(), &dirs[index].path().join("log"))

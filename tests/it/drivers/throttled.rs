@@ -25,6 +25,7 @@ use super::route53::{
 };
 use super::server::{Daemon, IPS, LIMIT, http, write};
 use super::{setting, with_groups};
+use crate::evidence::TestDir;
 use crate::process::{Running, until};
 use crate::room::in_own_namespaces;
 use crate::world::{WEST, World};
@@ -87,7 +88,7 @@ fn three_drivers_move_many_names_within_the_rate_limit() {
     in_own_namespaces(|| {
         let names = setting("BIPLANE_NAMES").unwrap_or(100) as usize;
         let rest = setting("BIPLANE_REST").unwrap_or(12);
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let account = Account::start(dir.path());
         let world = World::steady_of(|text| with_groups(&text, &["site"]));
         let zones = 0..setting("BIPLANE_ZONES").unwrap_or(1);
@@ -167,7 +168,7 @@ fn three_drivers_move_many_names_within_the_rate_limit() {
 #[ignore = "needs namespaces and ministack"]
 fn refused_or_changed_name_does_not_fail_the_others_in_its_batch() {
     in_own_namespaces(|| {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let account = Account::start(dir.path());
         let zone = create_zone("example.com");
         let mut text = "name = 'd'\nowner = 'world'\ncontrollers = ['127.0.0.1:1']\nca = 'ca'\n\

@@ -10,6 +10,7 @@ use std::time::Instant;
 
 use serde_json::Value;
 
+use crate::evidence::TestDir;
 use crate::hostile::wire::{connect, exchange};
 use crate::process::{Running, until};
 use crate::world::{EAST, LIMIT, NODES, WEST, World};
@@ -210,7 +211,7 @@ pub(super) fn alertmanager_with(
 fn real_alertmanager_with_basic_authentication_accepts_only_the_right_password() {
     // The bcrypt hash of "open sesame".
     const USERS: &str = "basic_auth_users: { biplane: '$2b$04$lD7DbqZvxUUZEAyg64DrgubDGbKwaohexf6XxG13vNMlb/gmmgqFe' }";
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let (_alertmanager, address) = alertmanager(dir.path(), USERS);
     let receiver = format!("\n[notify.am]\nwebhook = 'http://{address}/api/v2/alerts'\n");
     let world = World::steady_of(|text| text + &receiver);
@@ -228,7 +229,7 @@ fn real_alertmanager_with_basic_authentication_accepts_only_the_right_password()
 #[test]
 #[ignore = "needs prometheus-alertmanager"]
 fn real_alertmanager_receives_alarm_and_its_resolution() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let (_alertmanager, address) = alertmanager(dir.path(), "{}");
     until(LIMIT, || active(address).map(drop));
     let url = format!("http://{address}/api/v2/alerts");

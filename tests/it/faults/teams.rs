@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::notices::{Receivers, alertmanager_with};
 use crate::console::{run, token};
+use crate::evidence::TestDir;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
@@ -76,7 +77,7 @@ fn groups_on_west(world: &World) -> BTreeSet<String> {
 #[test]
 #[ignore = "needs prometheus-alertmanager"]
 fn lost_site_pages_each_team_once_and_each_approves_in_one_step() {
-    let (dir, pagers) = (tempfile::tempdir().unwrap(), Receivers::start(|_, _| true));
+    let (dir, pagers) = (TestDir::new(), Receivers::start(|_, _| true));
     let mut routes =
         "route:\n  receiver: nobody\n  group_by: [team]\n  group_wait: 3s\n  routes:\n".to_owned();
     let mut receivers = "receivers:\n  - name: nobody\n".to_owned();

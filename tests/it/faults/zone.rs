@@ -9,8 +9,8 @@ use std::time::Duration;
 use biplane_harness::cluster::init;
 use domain::base::{Message, MessageBuilder, Name, ParsedName, Rtype};
 use domain::rdata::AllRecordData;
-use tempfile::TempDir;
 
+use crate::evidence::TestDir;
 use crate::process::{BIPLANE, Running, until};
 use crate::room::in_own_namespaces;
 
@@ -53,14 +53,14 @@ west = ["198.51.100.20"]
 
 /// A single-node cluster.
 struct Site {
-    dir: TempDir,
+    dir: TestDir,
     _node: Running,
 }
 
 impl Site {
     /// Starts the node with its DNS server on `dns_listen`.
     fn start(dns_listen: &str) -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let (file, made) = (dir.path().join("cluster.toml"), dir.path().join("c"));
         fs::write(&file, CLUSTER).unwrap();
         init(Command::new(BIPLANE), &made, &file, &[]).unwrap();

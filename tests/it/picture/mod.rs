@@ -12,6 +12,7 @@ use biplane::sim::picture::{Class, Fate, Head, Recorder, html};
 use biplane_harness::chromium::{self, Tab};
 use serde_json::{Value, json};
 
+use crate::evidence::TestDir;
 use crate::process::{BIPLANE, until};
 
 const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -71,7 +72,7 @@ fn settled_position(tab: &mut Tab, of: &str) -> (f64, f64) {
 #[ignore = "needs chromium"]
 fn trace_page_shows_routes_and_supports_search_and_zoom() {
     let mut tab = browser();
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     tab.load(&written(dir.path()));
 
     // The leader, west, is partitioned from 10 s to 20 s, and shows east until it learns of the
@@ -184,7 +185,7 @@ fn page_with_100_000_events_loads_quickly_and_escapes_markup() {
     let head = Head { title: hostile.to_owned(), ..Head::default() };
     let page = html(&head, &recorder.finish(MANY * 600));
     assert!(page.len() <= BYTES_MAX, "{} bytes", page.len());
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let path = dir.path().join("many.html");
     std::fs::write(&path, &page).unwrap();
 

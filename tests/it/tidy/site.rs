@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::links::{beside, links};
 use super::{assert_no_faults, manual, root};
+use crate::evidence::TestDir;
 use crate::process::require_programs;
 
 const SUMMARY: &str = "docs/SUMMARY.md";
@@ -170,7 +171,7 @@ fn headings_with<'a>(search: &'a Value, word: &str) -> Vec<&'a str> {
 #[ignore = "needs mdbook"]
 fn site_has_every_page_working_links_and_a_search_index() {
     require_programs(&["mdbook"]);
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let mut mdbook = Command::new("mdbook");
     mdbook.args(["build", "docs", "--dest-dir"]).arg(dir.path()).current_dir(root());
     let built = mdbook.env("MDBOOK_LOG", "warn").output().unwrap();

@@ -89,11 +89,7 @@ impl Api {
         let settings = parse_client(&file, &std::fs::read_to_string(&file).unwrap()).unwrap();
         let controllers = only.map_or(settings.controllers, |only| vec![only.into()]);
         let (tls, token) = (files.tls().unwrap(), files.token().unwrap());
-        let times = ClientTimes {
-            connect: USER_TIMEOUT,
-            answer: Duration::from_secs(5),
-            ..ClientTimes::default()
-        };
+        let times = ClientTimes { connect: USER_TIMEOUT, ..ClientTimes::default() };
         Self { client: ApiClient::new(controllers, Some(tls), token).with_times(times) }
     }
 

@@ -3,6 +3,7 @@
 //! same outputs.
 
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use serde_json::Value;
 
@@ -12,6 +13,8 @@ use super::{LIMIT, NODES, World};
 impl Drop for World {
     fn drop(&mut self) {
         if std::thread::panicking() {
+            // Journals are flushed once a second, and must contain what led to the failure.
+            std::thread::sleep(Duration::from_millis(1_500));
             return;
         }
         // Wait for a non-empty journal: it is flushed once a second, and some tests are shorter.

@@ -15,7 +15,6 @@ use biplane_harness::installation::Installation;
 use biplane_harness::wait::try_until;
 use rustix::process::Signal;
 use serde_json::Value;
-use tempfile::TempDir;
 
 pub(crate) use ask::{Api, UserOutcome, get};
 pub(crate) use biplane_harness::cluster::{NODES, PLANES};
@@ -26,6 +25,7 @@ use planes::Plane;
 use ports::Ports;
 
 use super::process::{BIPLANE, Running, until};
+use crate::evidence::TestDir;
 
 /// The DNS name that users resolve.
 pub(crate) const NAME: &str = "shop.world.test";
@@ -36,7 +36,6 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 /// replay.
 #[derive(Debug)]
 pub(crate) struct World {
-    dir: TempDir,
     files: Installation,
     nodes: [Option<Running>; 3],
     planes: [Option<Plane>; 2],
@@ -45,6 +44,7 @@ pub(crate) struct World {
     observers: BTreeMap<String, Running>,
     /// The nodes that serve neither DNS nor the API.
     witnesses: Vec<usize>,
+    dir: TestDir,
     /// Declared last so that it is dropped last: the processes must end before another test claims
     /// their ports.
     ports: Ports,
@@ -99,7 +99,7 @@ impl World {
     }
 
     fn without_processes(init: &[&str], edit: impl FnOnce(String) -> String) -> Self {
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let ports = Ports::claim();
         let text = edit(ports.cluster_file());
         let cluster = parse_cluster("given.toml", &text).unwrap().cluster;

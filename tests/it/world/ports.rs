@@ -59,14 +59,15 @@ impl Ports {
     }
 
     /// Returns the default cluster file: automatic failover, three sites and frequent health
-    /// checks.
+    /// checks. No timeout is shorter than its default: a killed process refuses at once anyway.
     pub(super) fn cluster_file(&self) -> String {
         let mut text = file_head("world", |node| self.on_loopback(node));
         let both = |service: usize| {
             let (east, west) = (self.service(0, service), self.service(1, service));
             format!("{{ east = \"{east}\", west = \"{west}\" }}")
         };
-        let eager = "interval = \"200ms\"\nfast_interval = \"100ms\"\ntimeout = \"200ms\"\nfall = 2\nrise = 2";
+        let eager =
+            "interval = \"200ms\"\nfast_interval = \"100ms\"\ntimeout = \"1s\"\nfall = 3\nrise = 2";
         for (index, service) in SERVICES.iter().enumerate() {
             let endpoints = both(index);
             let _ = writeln!(
@@ -83,8 +84,7 @@ impl Ports {
              [zones.\"world.test\"]\nttl = 1\nname_servers = {{ \"ns1.world.test\" = [\"127.0.0.1\"] }}\n\
              mname = \"ns1.world.test\"\nrname = \"ops.world.test\"\n\
              [zones.\"world.test\".names.\"{NAME}\"]\ngroup = \"shop\"\neast = [\"127.0.0.11\"]\nwest = [\"127.0.0.12\"]\n\
-             [timing]\ntick = \"10ms\"\nheartbeat = \"50ms\"\nelection_min = \"200ms\"\nelection_max = \"400ms\"\n\
-             observer_silence = \"1s\"\nreference_interval = \"500ms\"\nverify_timeout = \"3s\"\nrequest_timeout = \"2s\"\n"
+             [timing]\nreference_interval = \"500ms\"\n"
         );
         text
     }

@@ -168,6 +168,8 @@ impl Site {
 impl Drop for Site {
     fn drop(&mut self) {
         if std::thread::panicking() {
+            self.directory.disable_cleanup(true);
+            println!("kept: {}", self.directory.path().display());
             let log = fs::read_to_string(self.directory.path().join("log.err"));
             eprintln!("{}", log.unwrap_or_default());
         }

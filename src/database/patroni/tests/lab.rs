@@ -100,6 +100,8 @@ impl Drop for Lab {
         }
         self.etcd.kill().and_then(|()| self.etcd.wait()).unwrap();
         if std::thread::panicking() {
+            self.directory.disable_cleanup(true);
+            println!("kept: {}", self.directory.path().display());
             let mut logs = Command::new("sh");
             logs.args(["-c", "for log in *.log; do echo $log; grep -v 'Lock owner\\|no action' $log | tail -n 40; done"]);
             let logs = logs.current_dir(self.directory.path()).output().unwrap();

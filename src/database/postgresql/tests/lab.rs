@@ -237,7 +237,16 @@ impl Site {
 pub(super) struct Lab {
     pub(super) east: Site,
     pub(super) west: Site,
-    _root: TempDir,
+    root: TempDir,
+}
+
+impl Drop for Lab {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.root.disable_cleanup(true);
+            println!("kept: {}", self.root.path().display());
+        }
+    }
 }
 
 impl Lab {
@@ -279,6 +288,6 @@ impl Lab {
         let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let [one, two] = listeners.map(|listener| listener.local_addr().unwrap().port());
         let east = Site::new(path, "east", one, two, style);
-        Self { east, west: Site::new(path, "west", two, one, style), _root: root }
+        Self { east, west: Site::new(path, "west", two, one, style), root }
     }
 }

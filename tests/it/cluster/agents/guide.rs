@@ -7,10 +7,10 @@ use std::process::Command;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
-use tempfile::TempDir;
 
 use super::super::super::process::{BIPLANE, until};
 use super::super::super::world::{Block, LIMIT};
+use crate::evidence::TestDir;
 
 const GUIDE: &str =
     include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/exclusive-groups.md"));
@@ -25,7 +25,7 @@ fn commands(from: &str, to: &str) -> String {
 
 /// A temporary directory in which the example runs.
 struct ExampleDir {
-    dir: TempDir,
+    dir: TestDir,
     shell: Option<u32>,
 }
 
@@ -69,7 +69,7 @@ impl Drop for ExampleDir {
 #[test]
 fn exclusive_group_example_behaves_as_the_guide_says() {
     let block = Block::claim();
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = TestDir::new();
     let mut example = ExampleDir { dir, shell: None };
     let script = block.remap_ports(&commands("## Try it", "Some seconds later"));
     let log = std::fs::File::create(example.dir.path().join("log")).expect("it is mine");

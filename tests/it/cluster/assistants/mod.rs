@@ -12,11 +12,7 @@ fn quiet_world() -> World {
     World::steady_of(|text| {
         let changes = [
             ("mode = \"auto\"", "mode = \"observe\""),
-            ("timeout = \"200ms\"", "timeout = \"1s\""),
             ("interval = \"200ms\"", "interval = \"1s\""),
-            ("election_min = \"200ms\"", "election_min = \"500ms\""),
-            ("election_max = \"400ms\"", "election_max = \"1s\""),
-            ("observer_silence = \"1s\"", "observer_silence = \"4s\""),
         ];
         changes.into_iter().fold(text, |text, (old, new)| {
             assert!(text.contains(old), "{old}");

@@ -9,6 +9,7 @@ use biplane::kernel::domain::legible::steers;
 use serde_json::{Value, json};
 
 use super::{admin, client, quiet_world};
+use crate::evidence::TestDir;
 use crate::process::{BIPLANE, until};
 use crate::world::{EAST, LIMIT, WEST, World};
 
@@ -109,7 +110,7 @@ fn is_clean(value: &Value) -> bool {
 
 #[test]
 fn server_lists_tools_and_survives_bad_input_without_cluster() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let mut session = Session::start(dir.path());
     let tools = session.ask("tools/list", &json!({}))["result"]["tools"].clone();
     let guide = include_str!("../../../../docs/guides/assistants.md");

@@ -9,6 +9,7 @@ use biplane::edge::identity::api_client_tls;
 use serde_json::{Value, json};
 
 use super::{admin, quiet_world, token};
+use crate::evidence::TestDir;
 use crate::hostile::wire::{connect_tls, exchange};
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
@@ -35,7 +36,7 @@ fn send(world: &World, node: usize, token: &str, line: &str, body: &str) -> (u16
 
 /// Returns the commands in the audit log whose author is `name`.
 fn logged_by(world: &World, name: &str) -> Vec<String> {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = TestDir::new();
     let file = dir.path().join("audit");
     admin(world, &["audit", "export", file.to_str().unwrap()]);
     let export = std::fs::read_to_string(file).unwrap();

@@ -13,6 +13,7 @@ use super::super::super::process::BIPLANE;
 use super::super::super::world::{NODES, World};
 use super::super::config::in_force;
 use super::{done, with_observer, write};
+use crate::evidence::TestDir;
 
 fn biplane(dir: &Path, args: &[&str]) -> (Option<i32>, String) {
     let ended = Command::new(BIPLANE).args(args).current_dir(dir).output().unwrap();
@@ -21,7 +22,7 @@ fn biplane(dir: &Path, args: &[&str]) -> (Option<i32>, String) {
 
 #[test]
 fn config_check_warns_of_unusable_files_and_ignored_settings() {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     assert_eq!(biplane(temp.path(), &["init", "prod"]).0, Some(0));
     let dir = temp.path().join("prod");
     let read = |file: &str| fs::read_to_string(dir.join(file)).unwrap();
@@ -69,7 +70,7 @@ fn config_check_warns_of_unusable_files_and_ignored_settings() {
 
 #[test]
 fn config_check_warns_of_a_data_directory_that_prevents_the_start() {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     assert_eq!(biplane(temp.path(), &["init", "template"]).0, Some(0));
     let cluster = fs::read_to_string(temp.path().join("template/cluster.toml")).unwrap();
     fs::write(temp.path().join("given.toml"), with_observer(cluster)).unwrap();
@@ -127,7 +128,7 @@ fn expiring_authority() -> (String, String) {
 
 #[test]
 fn warning_of_expiry_does_not_hide_an_error_at_the_start() {
-    let temp = tempfile::tempdir().unwrap();
+    let temp = TestDir::new();
     assert_eq!(biplane(temp.path(), &["init", "prod", "--cluster", "shop"]).0, Some(0));
     let dir = temp.path().join("prod");
     let (ca, key) = expiring_authority();

@@ -60,10 +60,7 @@ pub(super) fn with_observer(text: String) -> String {
 pub(super) fn with_tolerant_timers(text: String) -> String {
     let lease = "{ length = \"15s\", stop = \"300ms\", renew = \"500ms\", start = \"5s\" }";
     let changes = [
-        ("fall = 2", "fall = 10".to_owned()),
-        ("election_min = \"200ms\"", "election_min = \"600ms\"".to_owned()),
-        ("election_max = \"400ms\"", "election_max = \"1200ms\"".to_owned()),
-        ("observer_silence = \"1s\"", "observer_silence = \"3s\"".to_owned()),
+        ("fall = 3", "fall = 10".to_owned()),
         ("mode = \"auto\"", format!("mode = \"auto\"\nkind = \"exclusive\"\nlease = {lease}")),
     ];
     changes.iter().fold(text, |text, (from, to)| {

@@ -8,6 +8,7 @@ use super::super::super::world::{EAST, LIMIT, NODES, World};
 use super::{
     PAST, authority, done, install, of_member, read, wait_for_certificate_days, with_observer,
 };
+use crate::evidence::TestDir;
 
 #[test]
 fn renew_revives_running_cluster_after_all_certificates_expired() {
@@ -41,7 +42,7 @@ fn renew_revives_running_cluster_after_all_certificates_expired() {
 
 #[test]
 fn renew_keeps_permissions_and_refuses_unknown_names_and_foreign_key() {
-    let home = tempfile::tempdir().unwrap();
+    let home = TestDir::new();
     let run = |line: &str| {
         let ended =
             Command::new(BIPLANE).args(line.split(' ')).current_dir(&home).output().unwrap();

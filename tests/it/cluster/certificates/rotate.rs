@@ -18,6 +18,7 @@ use super::{
     FAR, authority, connect, done, east_is_active, install, own_ca_for_gateway, presents, read,
     start_agent, with_observer, with_tolerant_timers, write,
 };
+use crate::evidence::TestDir;
 
 /// Every copy of `ca.crt`, with the party that uses it.
 const BUNDLES: [(&str, &str); 8] = [
@@ -193,7 +194,7 @@ fn rotation_steps_name_lagging_parties_and_retire_old_ca() {
 
 #[test]
 fn ca_with_lost_key_is_replaced_offline() {
-    let home = tempfile::tempdir().unwrap();
+    let home = TestDir::new();
     let run = |line: &str| {
         let mut command = std::process::Command::new(BIPLANE);
         let ended = command.args(line.split(' ')).current_dir(&home).output().unwrap();

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::{sleeping, wait_for_words};
 use crate::drivers::apiserver::ApiServer;
+use crate::evidence::TestDir;
 use crate::process::{require_programs, until};
 use crate::room::in_own_namespaces;
 use crate::world::{EAST, LIMIT, WEST};
@@ -93,7 +94,7 @@ fn assert_late_runs_change_nothing(api: &ApiServer, dir: &Path) {
 fn example_scales_a_deployment_up_for_a_drill_and_down_after_it() {
     in_own_namespaces(|| {
         require_programs(&[ApiServer::PROGRAMS, &["jq"]].concat());
-        let dir = tempfile::tempdir().unwrap();
+        let dir = TestDir::new();
         let api = api_with_deployment(dir.path());
         let program = format!("\"/HOOKS/hook.sh\", \"{}\", \"default/web\"", dir.path().display());
         let hooks = format!("wake = [{program}, \"3\"]\nafter = [{program}, \"0\"]");
