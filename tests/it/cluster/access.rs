@@ -110,6 +110,10 @@ fn token_is_limited_by_role_and_revoked_on_every_node() {
 fn assert_restarted_node_refuses_revoked_token(world: &mut World) {
     let second = admin(world, &["token", "create", "second", "--role", "admin"]);
     let second = Client::with_token(world, &second);
+    // A node that has answered a linearizable read knows the new token.
+    for node in 1..3 {
+        until(LIMIT, || world.api_of(node).get("/v1/tokens"));
+    }
     world.kill_node(0);
     let (code, output) = second.run(&["token", "revoke", "admin"]);
     assert_eq!(code, Some(0), "{output}");

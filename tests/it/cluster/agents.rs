@@ -20,12 +20,12 @@ use super::super::process::{Running, until};
 use super::super::world::{EAST, LIMIT, WEST, World};
 
 /// How long the cluster waits for a silent lease holder (an agent or a gateway) in these tests: the
-/// 4 s lease, plus clock drift and margin.
-pub(super) const WAIT_MS: u64 = 4_104;
+/// 5 s lease, plus clock drift and margin.
+pub(super) const WAIT_MS: u64 = 5_105;
 
 /// Makes the group in a cluster file exclusive.
 pub(super) fn exclusive(text: String) -> String {
-    let lease = "{ length = \"4s\", stop = \"300ms\", renew = \"200ms\", timeout = \"200ms\", start = \"5s\" }";
+    let lease = "{ length = \"5s\", renew = \"200ms\", start = \"5s\" }";
     text.replacen(
         "[groups.shop]\n",
         &format!("[groups.shop]\nkind = \"exclusive\"\nlease = {lease}\n"),
@@ -120,10 +120,18 @@ fn start(file: &Path) -> Running {
 /// Starts a cluster with an exclusive group and an agent on each plane, and waits until east
 /// writes.
 fn with_agents() -> (World, Storage, [Running; 2]) {
-    let world = World::steady_of(exclusive);
+    start_agents(World::steady_of(exclusive))
+}
+
+/// Starts an agent on each plane, and waits until east writes and its `activate` hook has ended.
+fn start_agents(world: World) -> (World, Storage, [Running; 2]) {
     let storage = Storage(world.file("storage"));
     let agents = ["east", "west"].map(|plane| start(&agent_file(&world, plane, &storage)));
     storage.wait_for_writes("east");
+    until(LIMIT, || match may_act(&world, "east") {
+        reported if reported["may_act"] == true => Ok(()),
+        reported => Err(reported.to_string()),
+    });
     (world, storage, agents)
 }
 

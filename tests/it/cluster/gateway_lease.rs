@@ -112,7 +112,8 @@ fn with_stores() -> (World, Stores, Running, Writer) {
     let stores = Stores::start();
     let [east, west] = stores.addresses;
     let world = World::steady_of(|text| {
-        let lease = "{ length = \"4s\", stop = \"300ms\", renew = \"200ms\", timeout = \"200ms\", start = \"5s\", enforcement = \"bounded\" }";
+        let lease =
+            "{ length = \"5s\", renew = \"200ms\", start = \"5s\", enforcement = \"bounded\" }";
         let kind = format!("[groups.shop]\nkind = \"exclusive\"\nlease = {lease}\n");
         let route = format!(
             "[routes.store]\ngroup = \"shop\"\nupstream = {{ east = \"{east}\", west = \"{west}\" }}\n"

@@ -103,7 +103,11 @@ fn gateway_agent_and_client_follow_moved_controllers_also_after_restart() {
         world.biplane(&["switch", "shop", "--to", "west"]);
         world.through_gateway().is(WEST)
     });
-    assert!(read(&world, "west.hooks").ends_with("activate\n"));
+    // The restarted agent may register after the gateway has completed the switchover.
+    until(LIMIT, || {
+        let hooks = read(&world, "west.hooks");
+        if hooks.ends_with("activate\n") { Ok(()) } else { Err(hooks) }
+    });
     until(2 * LIMIT, || {
         let plane = read(&world, "lb.plane");
         if plane == "west" { Ok(()) } else { Err(plane) }

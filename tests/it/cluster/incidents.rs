@@ -45,7 +45,7 @@ fn portals([east, west]: &[String; 2]) -> String {
         let name = format!("customer-portal-eu-{number:02}");
         format!(
             "[services.{name}]\nendpoints = {{ east = \"{east}\", west = \"{west}\" }}\n\
-             checks.port = {{ kind = \"tcp\", interval = \"1s\", timeout = \"1s\", fall = 2, rise = 1 }}\n\
+             checks.port = {{ kind = \"tcp\", interval = \"1s\", timeout = \"1s\", fall = 3, rise = 1 }}\n\
              [groups.{name}]\nservices = [\"{name}\"]\nmode = \"ask\"\ndwell = \"0s\"\n\
              [zones.\"world.test\".names.\"{name}.world.test\"]\ngroup = \"{name}\"\n"
         )

@@ -46,16 +46,21 @@ fn journal_has_contiguous_segments_and_replay_detects_corruption() {
         assert!(NODES.iter().all(|node| bytes(&world.journal(node)) <= 1 << 20));
         if most >= 3 { Ok(()) } else { Err(format!("{most} segments after {round} rounds")) }
     });
-    // Replay while the nodes are running.
-    let replayed = world.replay_all();
-    let follow = replayed.iter().flat_map(|journal| journal.segments().windows(2));
-    let followed = follow.filter(|pair| pair[0]["end"] == "continued" && pair[1]["gap"].is_null());
-    for pair in followed.clone() {
-        let next = pair[0]["inputs_before"].as_u64().unwrap() + pair[0]["inputs"].as_u64().unwrap();
-        assert_eq!(pair[1]["inputs_before"], next, "{pair:#?}");
-        assert_eq!(pair[1]["from_start"], false);
-    }
-    assert!(followed.count() >= 2, "{replayed:#?}");
+    // Replay while the nodes are running. The newest segment may not have been flushed yet.
+    until(LIMIT, || {
+        let replayed = world.replay_all();
+        let follow = replayed.iter().flat_map(|journal| journal.segments().windows(2));
+        let followed =
+            follow.filter(|pair| pair[0]["end"] == "continued" && pair[1]["gap"].is_null());
+        for pair in followed.clone() {
+            let next =
+                pair[0]["inputs_before"].as_u64().unwrap() + pair[0]["inputs"].as_u64().unwrap();
+            assert_eq!(pair[1]["inputs_before"], next, "{pair:#?}");
+            assert_eq!(pair[1]["from_start"], false);
+        }
+        let pairs = followed.count();
+        if pairs >= 2 { Ok(()) } else { Err(format!("{replayed:#?}")) }
+    });
     // Replay after a kill, when the journal has segments of two processes.
     world.kill_node(0);
     world.start_node(0);

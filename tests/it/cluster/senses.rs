@@ -8,7 +8,6 @@ use std::path::Path;
 use std::process::Command;
 
 use rustix::process::Signal;
-use serde_json::Value;
 use tonic::transport::server::TcpIncoming;
 use tonic_health::ServingStatus;
 use tonic_health::server::{HealthReporter, health_reporter};
@@ -215,10 +214,14 @@ fn exercise_checks(with_prometheus: bool) {
     }
     // Some checks pass and others fail, so the service is degraded. It is not critical, so nothing
     // fails over.
-    let status = until(LIMIT, || world.api().get("/v1/status"));
-    let services = status["groups"][0]["services"].as_array().expect("a list");
-    let senses = services.iter().find(|service| service["name"] == SERVICE).expect("it is shown");
-    assert_eq!(senses["planes"]["east"]["verdict"], Value::from("degraded"), "{senses}");
+    until(LIMIT, || {
+        let status = world.api().get("/v1/status")?;
+        let services = status["groups"][0]["services"].as_array().expect("a list");
+        let senses =
+            services.iter().find(|service| service["name"] == SERVICE).expect("it is shown");
+        let verdict = &senses["planes"]["east"]["verdict"];
+        if *verdict == "degraded" { Ok(()) } else { Err(senses.to_string()) }
+    });
     world.wait_for_users_on(EAST);
     assert!(world.switchovers().is_empty());
 

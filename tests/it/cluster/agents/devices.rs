@@ -16,12 +16,10 @@ use super::{Storage, agent_file, start, waited};
 const LEASE_MS: u64 = 120_000;
 
 fn exclusive(on_loss: &str, device: bool) -> impl FnOnce(String) -> String {
-    let lease = format!(
-        "{{ length = \"{LEASE_MS}ms\", stop = \"300ms\", renew = \"200ms\", timeout = \"200ms\", start = \"5s\", \
-         on_loss = \"{on_loss}\" }}"
-    );
+    let lease =
+        format!("{{ length = \"{LEASE_MS}ms\", renew = \"200ms\", on_loss = \"{on_loss}\" }}");
     let device = if device {
-        "\n[devices.rack]\nhosts = [\"host-east\", \"host-west\"]\ntimeout = \"3s\"\nafter = \"200ms\"\n"
+        "\n[devices.rack]\nhosts = [\"host-east\", \"host-west\"]\ntimeout = \"3s\"\n"
     } else {
         ""
     };

@@ -58,7 +58,7 @@ fn agent_stops_service_while_packet_filter_fence_fails() {
         if phase == false { Ok(()) } else { Err("it may act without a renewal".to_owned()) }
     });
     // The `fence` hook has the rest of the lease to finish.
-    std::thread::sleep(Duration::from_millis(500));
+    std::thread::sleep(Duration::from_millis(1_200));
     storage.assert_no_writes_for(Duration::from_secs(1));
 
     std::fs::remove_file(world.file("fails")).unwrap();

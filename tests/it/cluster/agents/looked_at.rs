@@ -72,13 +72,13 @@ fn failing_check_is_reported_and_stops_service_only_if_configured() {
     });
     check_is(&world, None);
     std::fs::remove_file(&sick).unwrap();
-    storage.assert_no_writes_for(Duration::from_secs(5));
+    storage.assert_no_writes_for(Duration::from_millis(WAIT_MS + 1_000));
 }
 
 /// Makes the group exclusive, with lease timers that leave room for a watchdog timeout in whole
 /// seconds.
 fn for_a_watchdog(text: String) -> String {
-    exclusive(text).replace("\"4s\", stop = \"300ms\"", "\"4500ms\", stop = \"600ms\"")
+    exclusive(text).replace("length = \"5s\"", "length = \"4500ms\"")
 }
 
 /// A fake watchdog device, and the bytes that were written to it.

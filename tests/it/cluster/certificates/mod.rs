@@ -58,7 +58,7 @@ pub(super) fn with_observer(text: String) -> String {
 /// Makes the group exclusive, with checks, elections and leases that tolerate a busy machine. Only
 /// a bug in Biplane can then cause a failover.
 pub(super) fn with_tolerant_timers(text: String) -> String {
-    let lease = "{ length = \"15s\", stop = \"300ms\", renew = \"500ms\", start = \"5s\" }";
+    let lease = "{ length = \"15s\", start = \"5s\" }";
     let changes = [
         ("fall = 3", "fall = 10".to_owned()),
         ("mode = \"auto\"", format!("mode = \"auto\"\nkind = \"exclusive\"\nlease = {lease}")),
