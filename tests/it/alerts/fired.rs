@@ -69,6 +69,8 @@ fn world() -> World {
             ("services = [\"web\", \"cart\", \"pay\"]", "services = [\"web\"]"),
             ("switches = 500", "switches = 1"),
             ("downs = 50, window = \"1s\"", "downs = 2, window = \"1h\""),
+            // Two switchovers must run into this timeout.
+            ("[timing]\n", "[timing]\nverify_timeout = \"3s\"\n"),
         ] {
             let changed = text.replacen(from, to, 1);
             assert_ne!(changed, text, "{from} stands there");
@@ -216,6 +218,12 @@ fn trigger_member_alerts(world: &mut World, prometheus: &mut Prometheus) {
         world.signal_node(leader, Signal::STOP);
         // This fixed sleep is deliberate: the alert measures the length of the stall.
         std::thread::sleep(Duration::from_millis(1_500));
+        // Each pause must also cause an election, which can take longer.
+        until(LIMIT, || {
+            let status = world.api_of((leader + 1) % NODES.len()).get("/v1/status")?;
+            let is_replaced = status["leader"].as_str().is_some_and(|name| name != NODES[leader]);
+            if is_replaced { Ok(()) } else { Err(format!("the leader is {}", status["leader"])) }
+        });
         world.signal_node(leader, Signal::CONT);
         world.leader();
     }

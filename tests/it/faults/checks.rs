@@ -263,12 +263,17 @@ fn node_as_pid_1_reaps_timed_out_checks() {
             let found = String::from_utf8_lossy(&found.stdout).trim().to_owned();
             if found.is_empty() { Err("no controller".to_owned()) } else { Ok(found) }
         });
+        until(LIMIT, || {
+            let why = ask(&dir, &["explain", "shop"])?;
+            if why.contains("timed out") { Ok(()) } else { Err(why) }
+        });
+        // Give zombies time to pile up.
         std::thread::sleep(Duration::from_secs(4));
         // One or two checks may have ended a moment ago.
         let left = zombies(&node);
         assert!(left <= 2, "{left} zombies");
         let why = ask(&dir, &["explain", "shop"]).unwrap();
-        assert!(why.contains("timed out"), "{why}");
+        assert!(why.contains("timed out"), "the checks still run: {why}");
         drop(outer);
     });
 }

@@ -97,8 +97,14 @@ fn check_that_no_observer_can_run_raises_alarm() {
 #[test]
 fn dead_gateway_raises_alarm_until_operator_removes_it() {
     let world = World::steady();
-    let status = until(LIMIT, || world.api().get("/v1/status"));
-    let name = status["gateways"][0]["name"].as_str().expect("it is heard").to_owned();
+    // A gateway can serve users before its first report has reached each controller.
+    let [name, ..] = [0, 1, 2].map(|node| {
+        until(LIMIT, || {
+            let status = world.api_of(node).get("/v1/status")?;
+            let name = status["gateways"][0]["name"].as_str();
+            name.map(str::to_owned).ok_or_else(|| format!("{} knows no gateway", NODES[node]))
+        })
+    });
     let remove = || world.biplane(&["gateway", "remove", &name, "--reason", "sold"]);
     let (code, output) = remove();
     assert!(code == Some(1) && output.contains("is still reporting"), "{output}");

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use super::health::ResourceBaseline;
-use super::wire::{ATTACKER, connect, idle, noise};
+use super::wire::{ATTACKER, IO_TIMEOUT, connect, idle, noise};
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
@@ -19,6 +19,9 @@ enum ExpectedReply {
     /// Either no response, or this response code.
     AtMost(u8),
 }
+
+/// A message without a response for this time counts as ignored.
+const SILENCE: Duration = Duration::from_millis(500);
 
 const FORMERR: u8 = 1;
 const NOTIMP: u8 = 4;
@@ -132,13 +135,13 @@ fn table() -> Vec<(&'static str, Vec<u8>, ExpectedReply)> {
 fn udp(to: SocketAddr) -> UdpSocket {
     let socket = UdpSocket::bind((ATTACKER, 0)).unwrap();
     socket.connect(to).unwrap();
-    socket.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
     socket
 }
 
 /// Sends a message over UDP, and returns the response code if there is a response.
-fn ask_udp(to: SocketAddr, bytes: &[u8]) -> Option<u8> {
+fn ask_udp(to: SocketAddr, bytes: &[u8], timeout: Duration) -> Option<u8> {
     let socket = udp(to);
+    socket.set_read_timeout(Some(timeout)).unwrap();
     socket.send(bytes).unwrap();
     let mut answer = [0; 4096];
     let len = socket.recv(&mut answer).ok()?;
@@ -159,12 +162,12 @@ fn check(what: &str, got: Option<u8>, due: ExpectedReply) {
 
 /// Sends a message over a new TCP connection, and returns the response code. Returns `None` if
 /// there is no response.
-fn ask_tcp(to: SocketAddr, bytes: &[u8]) -> Option<u8> {
+fn ask_tcp(to: SocketAddr, bytes: &[u8], timeout: Duration) -> Option<u8> {
     let mut stream = connect(to).ok()?;
     let length = u16::try_from(bytes.len()).ok()?;
     stream.write_all(&[&length.to_be_bytes(), bytes].concat()).ok()?;
     let mut head = [0; 2];
-    stream.set_read_timeout(Some(Duration::from_millis(500))).unwrap();
+    stream.set_read_timeout(Some(timeout)).unwrap();
     stream.read_exact(&mut head).ok()?;
     let mut answer = vec![0; u16::from_be_bytes(head).into()];
     stream.read_exact(&mut answer).ok()?;
@@ -173,12 +176,12 @@ fn ask_tcp(to: SocketAddr, bytes: &[u8]) -> Option<u8> {
 
 fn answers(to: SocketAddr) {
     until(LIMIT, || {
-        ask_udp(to, &good())
+        ask_udp(to, &good(), SILENCE)
             .filter(|code| *code == 0)
             .ok_or_else(|| "no answer over UDP".to_owned())
     });
     until(LIMIT, || {
-        ask_tcp(to, &good())
+        ask_tcp(to, &good(), SILENCE)
             .filter(|code| *code == 0)
             .ok_or_else(|| "no answer over TCP".to_owned())
     });
@@ -191,9 +194,11 @@ fn hostile_queries_get_error_code_or_silence_and_leak_nothing() {
     let before = ResourceBaseline::of(world.node(0));
     answers(to);
     for (what, bytes, due) in table() {
-        check(what, ask_udp(to, &bytes), due);
+        // A response that is due may be slow on a busy machine.
+        let timeout = if matches!(due, ExpectedReply::Code(_)) { IO_TIMEOUT } else { SILENCE };
+        check(what, ask_udp(to, &bytes, timeout), due);
         if bytes.len() >= 12 {
-            let over_tcp = ask_tcp(to, &bytes);
+            let over_tcp = ask_tcp(to, &bytes, timeout);
             // Skip oversized messages and zone transfers, which may be valid over TCP.
             if bytes.len() < 512 && due != ExpectedReply::Code(&[FORMERR, NOTIMP, REFUSED]) {
                 check(&format!("{what}, over TCP"), over_tcp, due);
@@ -271,8 +276,8 @@ fn forged_and_damaged_transfer_requests_get_no_zone() {
     let before = ResourceBaseline::of(world.node(0));
     let whole = message(0, [1, 0, 0, 0], b"\x05world\x04test\x00\x00\xfc\x00\x01");
     for ask in [ask_udp, ask_tcp] {
-        assert_eq!(until(LIMIT, || ask(to, &forged).ok_or_else(String::new)), NOTAUTH);
-        assert_eq!(until(LIMIT, || ask(to, &whole).ok_or_else(String::new)), REFUSED);
+        assert_eq!(until(LIMIT, || ask(to, &forged, SILENCE).ok_or_else(String::new)), NOTAUTH);
+        assert_eq!(until(LIMIT, || ask(to, &whole, SILENCE).ok_or_else(String::new)), REFUSED);
     }
     // Corrupt only the bytes after the question, so that each message remains a transfer request.
     for at in 28..forged.len() {
@@ -280,8 +285,8 @@ fn forged_and_damaged_transfer_requests_get_no_zone() {
             let mut damaged = forged.clone();
             damaged[at] = octet;
             for bytes in [&damaged[..], &damaged[..=at]] {
-                assert_ne!(ask_tcp(to, bytes), Some(0), "{bytes:?}");
-                assert_ne!(ask_udp(to, bytes), Some(0), "{bytes:?}");
+                assert_ne!(ask_tcp(to, bytes, SILENCE), Some(0), "{bytes:?}");
+                assert_ne!(ask_udp(to, bytes, SILENCE), Some(0), "{bytes:?}");
             }
         }
     }
