@@ -15,11 +15,11 @@ use biplane_kernel::lease::{Proof, RegisteredHolder};
 use biplane_kernel::ledger::HookReceipt;
 use biplane_kernel::switchover::{Hook, Intervention};
 
-/// Returns the committed golden file. If the environment variable `REWRITE` is set, overwrites it
-/// with `now` first.
+/// Returns the committed golden file. If the environment variable `REWRITE` is set, a missing file
+/// is created from `now`. An existing one may be of a released ruleset, so it is never overwritten.
 pub(super) fn golden(name: &str, now: &[u8]) -> Vec<u8> {
     let path = PathBuf::from("../../tests/data/golden/ledger").join(name);
-    if std::env::var_os("REWRITE").is_some() {
+    if std::env::var_os("REWRITE").is_some() && !path.exists() {
         std::fs::write(&path, now).expect("tests/data/golden can be written");
     }
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
