@@ -8,6 +8,7 @@ pub mod as_text;
 mod base64;
 pub mod bits;
 mod certificate;
+mod collect;
 mod compat;
 mod database;
 mod decimal;
@@ -52,6 +53,7 @@ pub use base64::base64;
 pub use certificate::{
     CERTIFICATE_DAYS, CERTIFICATES_REPORTED, Expiry, Fingerprint, WatchedCertificate,
 };
+pub use collect::Collect;
 pub use database::{
     Concern, ConcernKind, DATABASE_TEXT, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss,
 };

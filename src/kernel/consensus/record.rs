@@ -1,9 +1,8 @@
 //! The records that consensus stores on disk. They contain no protobuf types.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
-use biplane_model::Incarnation;
+use biplane_model::{Collect as _, Incarnation};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -57,9 +56,8 @@ impl Membership {
     /// Returns whether both have the same members. Raft keeps them in sets, so order is ignored.
     pub fn same_as(&self, other: &Self) -> bool {
         let Self { voters, learners, voters_outgoing, learners_next, auto_leave } = other;
-        let same = |mine: &[u64], theirs: &[u64]| {
-            mine.iter().collect::<BTreeSet<_>>() == theirs.iter().collect::<BTreeSet<_>>()
-        };
+        let same =
+            |mine: &[u64], theirs: &[u64]| mine.iter().collect_set() == theirs.iter().collect_set();
         same(&self.voters, voters)
             && same(&self.learners, learners)
             && same(&self.voters_outgoing, voters_outgoing)
@@ -79,9 +77,8 @@ impl Membership {
 
     /// Returns whether a correct leader could have produced this membership. Raft panics on others.
     pub(super) fn is_sound(&self) -> bool {
-        let distinct = |ids: &[u64]| {
-            !ids.contains(&0) && ids.iter().collect::<BTreeSet<_>>().len() == ids.len()
-        };
+        let distinct =
+            |ids: &[u64]| !ids.contains(&0) && ids.iter().collect_set().len() == ids.len();
         [&self.voters, &self.learners, &self.voters_outgoing].into_iter().all(|ids| distinct(ids))
             && !self.voters.is_empty()
             && !self.learners.iter().any(|id| self.has_voter(*id))
@@ -98,7 +95,7 @@ impl fmt::Display for Membership {
             (" and learners", &self.learners),
         ];
         for (name, ids) in parts.into_iter().filter(|(_, ids)| !ids.is_empty()) {
-            write!(f, "{name} {:?}", ids.iter().collect::<BTreeSet<_>>())?;
+            write!(f, "{name} {:?}", ids.iter().collect_set())?;
         }
         Ok(())
     }

@@ -20,7 +20,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_model::{Address, GroupName, MemberId, Moment, Route, is_before_restore};
+use biplane_model::{Address, Collect as _, GroupName, MemberId, Moment, Route, is_before_restore};
 
 use super::limits::{IN_TOUCH_WINS, RELAYED, ZONES_ASKED};
 use crate::controller::view::names::NameTable;
@@ -373,7 +373,7 @@ impl Following {
             elsewhere.is_some_and(|serial| is_newer(*serial, zone.serial))
                 || (self.blank && self.has_others())
         });
-        let withheld = withheld.map(|(origin, _)| origin.clone()).collect();
+        let withheld = withheld.map(|(origin, _)| origin.clone()).collect_set();
         ServedZones { zones, withheld: Arc::new(withheld) }
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_model::SwitchoverId;
+use biplane_model::{Collect as _, SwitchoverId};
 
 use super::member::identity::identity_warnings;
 use super::member::participation::{BEHIND, SLOW_DISK};
@@ -99,7 +99,7 @@ impl Controller {
                 .iter()
                 .copied()
                 .chain(self.participation.stands_apart().then_some(self.cx.me))
-                .collect(),
+                .collect_set(),
             applied_by: self.soft.peers.applied().clone(),
             warnings,
             awaited: self.soft.awaited.shown(),

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use biplane_model::{Endpoint, Epoch, GroupName, PlaneName, RouteEntry, ServiceName, legible};
+use biplane_model::{
+    Collect as _, Endpoint, Epoch, GroupName, PlaneName, RouteEntry, ServiceName, legible,
+};
 use sha2::{Digest as _, Sha256};
 
 use super::limits;
@@ -54,7 +56,11 @@ impl Wanted {
             epoch: entry.epoch,
             revision: 0,
             plane: entry.plane.clone(),
-            weights: entry.upstream.keys().map(|plane| (plane.clone(), weight(plane))).collect(),
+            weights: entry
+                .upstream
+                .keys()
+                .map(|plane| (plane.clone(), weight(plane)))
+                .collect_map(),
             upstream: entry.upstream.clone(),
             exclusive: entry.exclusive,
         })
@@ -87,7 +93,7 @@ impl Wanted {
     /// Returns this route as it would be after a switchover to `plane`.
     pub fn switched_to(&self, plane: &PlaneName) -> Self {
         let weight = |it: &PlaneName| (it.clone(), if it == plane { 100 } else { 0 });
-        let weights = self.weights.keys().map(weight).collect();
+        let weights = self.weights.keys().map(weight).collect_map();
         Self { plane: plane.clone(), weights, ..self.clone() }
     }
 

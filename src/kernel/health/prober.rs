@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_model::{
-    CheckName, Endpoint, HealthState, Moment, PlaneName, ProbeFault, ProbeId, ProbeOrder,
-    ProbeResult, ServiceName, StatePair,
+    CheckName, Collect as _, Endpoint, HealthState, Moment, PlaneName, ProbeFault, ProbeId,
+    ProbeOrder, ProbeResult, ServiceName, StatePair,
 };
 use serde::{Deserialize, Serialize};
 
@@ -119,12 +119,12 @@ impl Prober {
                 target
             })
             .collect();
-        self.queue = self.targets.iter().enumerate().map(|(n, t)| (t.due, n)).collect();
+        self.queue = self.targets.iter().enumerate().map(|(n, t)| (t.due, n)).collect_set();
         let flying = self.targets.iter().enumerate();
         let ids = |t: &Target| t.in_flight.map(|flight| flight.id).into_iter().chain(t.older);
-        self.in_flight = flying.flat_map(|(n, t)| ids(t).map(move |id| (id, n))).collect();
+        self.in_flight = flying.flat_map(|(n, t)| ids(t).map(move |id| (id, n))).collect_map();
         let unmade = self.targets.iter().enumerate().filter(|(_, t)| t.cannot_run);
-        self.unmade = unmade.map(|(number, _)| number).collect();
+        self.unmade = unmade.map(|(number, _)| number).collect_set();
         self.given_up.clear();
         self.layout = Arc::new(layout);
         self.recompute_reports();
@@ -441,7 +441,7 @@ impl Prober {
                 let seen = self.targets[number].seen(&self.layout.specs[number], now);
                 Some((name.clone(), seen))
             });
-            seen.collect()
+            seen.collect_map()
         }))
     }
 
@@ -457,7 +457,7 @@ impl Prober {
                 );
                 (name.clone(), known)
             });
-            words.collect()
+            words.collect_map()
         }))
     }
 }

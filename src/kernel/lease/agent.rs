@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{DatabaseState, Epoch, GroupName, Moment, PlaneName};
+use biplane_model::{Collect as _, DatabaseState, Epoch, GroupName, Moment, PlaneName};
 use exchange::RETRY_INTERVAL;
 use held::AgentGroup;
 use serde::{Deserialize, Serialize};
@@ -110,7 +110,7 @@ impl Agent {
             plane: plane.clone(),
             patience,
             now,
-            groups: fenced.into_iter().map(held).collect(),
+            groups: fenced.into_iter().map(held).collect_map(),
             registering: RetriedRequest::default(),
             starting: RetriedRequest::default(),
             ailing: RetriedRequest::default(),
@@ -331,7 +331,7 @@ impl Agent {
             AgentInput::Marked { group, marks } => {
                 if let Some(server) = self.groups.get_mut(&group).and_then(|it| it.server.as_mut())
                 {
-                    server.marks = marks.into_iter().take(MARKS).collect();
+                    server.marks = marks.into_iter().take(MARKS).collect_set();
                 }
             }
             AgentInput::Kept { group, epoch } => {
@@ -452,7 +452,7 @@ impl Agent {
             .iter()
             .filter(|(_, held)| held.seated)
             .filter_map(|(group, held)| Some((group.clone(), (plane.clone(), held.acts?))));
-        let acts: BTreeMap<GroupName, (PlaneName, Epoch)> = acts.collect();
+        let acts: BTreeMap<GroupName, (PlaneName, Epoch)> = acts.collect_map();
         if self.starting.is_due(&acts.keys().cloned().collect(), self.now) {
             self.outputs.push_back(AgentOutput::Started(acts));
         }
@@ -462,7 +462,7 @@ impl Agent {
         let seated = self.groups.iter().filter(|(_, held)| held.seated);
         let reports =
             seated.filter_map(|(group, held)| Some((group.clone(), held.unwell.clone()?)));
-        let reports: BTreeMap<GroupName, Unwell> = reports.collect();
+        let reports: BTreeMap<GroupName, Unwell> = reports.collect_map();
         if self.ailing.is_due(&reports.keys().cloned().collect(), self.now) {
             self.outputs.push_back(AgentOutput::Unwell(reports));
         }
@@ -479,7 +479,7 @@ impl Agent {
             }
             Some((group.clone(), held.hold.owed()?))
         });
-        let fences: BTreeMap<GroupName, u64> = fences.collect();
+        let fences: BTreeMap<GroupName, u64> = fences.collect_map();
         if self.returning.is_due(&fences.keys().cloned().collect(), self.now) {
             self.outputs.push_back(AgentOutput::Return(fences));
         }

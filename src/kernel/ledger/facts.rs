@@ -7,7 +7,9 @@
 use std::collections::BTreeSet;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName};
+use biplane_model::{
+    Collect as _, GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName,
+};
 
 use super::round::verdicts::Evidence;
 use super::since::{DATABASES_SINCE, OWN_COOLDOWN_SINCE, SHARED_ENTRY_SINCE};
@@ -154,7 +156,7 @@ impl Ledger {
             let planes = config.planes.each_ref().map(|plane| (group.clone(), plane.name.clone()));
             planes.into_iter().filter(|(group, plane)| self.unstable(group, plane))
         };
-        flapping.into_iter().flat_map(both).collect()
+        flapping.into_iter().flat_map(both).collect_set()
     }
 }
 
@@ -187,7 +189,7 @@ fn two_sites_voted(
             critical().any(|name| against(ledger.voice(*id, name, source, evidence)))
         })
         .map(|(_, _, site)| site)
-        .collect();
+        .collect_set();
     sites.len() >= 2 && sites.iter().any(|site| *site != target_site)
 }
 

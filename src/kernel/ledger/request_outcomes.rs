@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
+use biplane_model::{Collect as _, Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
 use serde::{Deserialize, Serialize};
 
 use super::{ClientKey, Outcome, RefusalReason, RequestKey, limits};
@@ -44,8 +44,8 @@ struct Written {
 
 impl From<Written> for RequestOutcomes {
     fn from(Written { requests, keys }: Written) -> Self {
-        let requests_by_age = requests.iter().map(|(key, (at, _))| (*at, *key)).collect();
-        let keys_by_age = keys.iter().map(|(key, (at, _, _))| (*at, key.clone())).collect();
+        let requests_by_age = requests.iter().map(|(key, (at, _))| (*at, *key)).collect_set();
+        let keys_by_age = keys.iter().map(|(key, (at, _, _))| (*at, key.clone())).collect_set();
         Self { requests, keys, requests_by_age, keys_by_age }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{Epoch, GroupName, Route};
+use biplane_model::{Collect as _, Epoch, GroupName, Route};
 
 use super::store::store;
 use super::{Cluster, Restored, limits};
@@ -34,7 +34,7 @@ impl RouteStore {
                 (route.share, route.home) = (*share, Some(group.home.clone()));
             }
         }
-        self.serials = cluster.zones.keys().map(|origin| (origin.clone(), 1)).collect();
+        self.serials = cluster.zones.keys().map(|origin| (origin.clone(), 1)).collect_map();
     }
 
     /// Begins a generation with the entry at `index`, and advances every zone serial by more than

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_model::{Epoch, PlaneName};
+use biplane_model::{Collect as _, Epoch, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use super::totals::Share;
@@ -121,7 +121,7 @@ impl Tally {
         Self {
             answered: self.answered.saturating_sub(earlier.answered),
             failed: self.failed.saturating_sub(earlier.failed),
-            waits: Waits(self.waits.buckets().map(new).collect()),
+            waits: Waits(self.waits.buckets().map(new).collect_map()),
         }
     }
 

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{Epoch, GroupName, PlaneName, Route, ShareEnd};
+use biplane_model::{Collect as _, Epoch, GroupName, PlaneName, Route, ShareEnd};
 use serde::{Deserialize, Serialize};
 
 use super::EPOCH_LABEL;
@@ -287,7 +287,7 @@ impl<'a> Target<'a> {
             Self::Addresses(all) => (all, None),
             Self::Alias(target) => (&[][..], Some(target.clone())),
         };
-        for address in addresses.iter().collect::<BTreeSet<_>>() {
+        for address in addresses.iter().collect_set() {
             match address {
                 IpAddr::V4(v4) => a.push(*v4),
                 IpAddr::V6(v6) => aaaa.push(*v6),

@@ -19,7 +19,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use biplane_model::{Incarnation, packed};
+use biplane_model::{Collect as _, Incarnation, packed};
 use raft::eraftpb as pb;
 use raft::{Inflights, Progress, ProgressState, Raft, RawNode, StateRole};
 use serde::de::Error as _;
@@ -223,7 +223,7 @@ fn save_raft(raw: &RawNode<MemoryLog>) -> Option<SavedRaft> {
         pending_request_snapshot: raft.pending_request_snapshot,
         election_elapsed: raft.election_elapsed,
         heartbeat_elapsed: raft.heartbeat_elapsed(),
-        votes: raft.prs().votes().iter().map(|(id, vote)| (*id, *vote)).collect(),
+        votes: raft.prs().votes().iter().map(|(id, vote)| (*id, *vote)).collect_map(),
         progress,
         reads: save_reads(raw),
     })

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{AlarmId, MemberId, Moment, pairs, reasons};
+use biplane_model::{AlarmId, Collect as _, MemberId, Moment, pairs, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::conditions::{AlarmKey, Conditions};
@@ -133,7 +133,7 @@ impl Alarming {
             .open
             .values()
             .map(|alarm| (alarm.condition.kind, alarm.condition.subject.as_str()))
-            .collect();
+            .collect_set();
         let now = cx.now;
         let seen = &mut self.seen;
         seen.retain(|about, _| conditions.0.contains_key(about));
@@ -186,7 +186,7 @@ impl Alarming {
         left_out: &LeftOut,
     ) -> Vec<AlarmId> {
         let kept = Arc::clone(cx.ledger.alarms_kept());
-        let more: BTreeSet<&str> = left_out.keys().map(|kind| kind.as_str()).collect();
+        let more: BTreeSet<&str> = left_out.keys().map(|kind| kind.as_str()).collect_set();
         let stands = |alarm: &Alarm| {
             let condition = &alarm.condition;
             let about = (condition.kind, condition.subject.clone());

@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use biplane_model::{
-    AlarmId, Field, GroupName, MemberId, Moment, ProbeFault, Reason, ServiceName, SiteName, reasons,
+    AlarmId, Collect as _, Field, GroupName, MemberId, Moment, ProbeFault, Reason, ServiceName,
+    SiteName, reasons,
 };
 use serde::{Deserialize, Serialize};
 
@@ -105,7 +106,7 @@ pub(crate) fn clear_sites_last(ledger: &Ledger, all: &Conditions, cleared: &mut 
     let ending = kept.covered.iter().filter(|(id, _)| {
         !cleared.contains(id) && kept.open.get(*id).is_some_and(|alarm| !stands(&alarm.condition))
     });
-    let waiting: BTreeSet<AlarmId> = ending.map(|(_, site)| *site).collect();
+    let waiting: BTreeSet<AlarmId> = ending.map(|(_, site)| *site).collect_set();
     cleared.retain(|id| !waiting.contains(id));
 }
 

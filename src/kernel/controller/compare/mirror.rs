@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use biplane_model::{GroupName, Moment, PlaneName, Reason, Reasons, Route, reasons};
+use biplane_model::{Collect as _, GroupName, Moment, PlaneName, Reason, Reasons, Route, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::limits;
@@ -186,7 +186,9 @@ fn named_paths(
         found.iter().any(|(other, _)| **other != path && other.starts_with(&below))
     };
     let own = found.iter().filter(|(path, _)| !is_explained(path));
-    own.take(limits::PATHS_NAMED).map(|(path, it)| ((**path).to_owned(), (*it).clone())).collect()
+    own.take(limits::PATHS_NAMED)
+        .map(|(path, it)| ((**path).to_owned(), (*it).clone()))
+        .collect_map()
 }
 
 #[cfg(test)]

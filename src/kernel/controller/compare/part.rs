@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_model::{
-    DrillId, GatewayName, GroupName, HealthState, Moment, ProbeFault, ProbeResult, ServiceName,
+    Collect as _, DrillId, GatewayName, GroupName, HealthState, Moment, ProbeFault, ProbeResult,
+    ServiceName,
 };
 use serde::{Deserialize, Serialize};
 
@@ -111,7 +112,7 @@ impl Comparing {
     /// Records a gateway's counts of mirrored requests.
     pub(crate) fn on_mirrored(&mut self, cx: &Context, report: &CarrierReport) {
         let totals = report.mirrored.iter().map(|(group, it)| (group.clone(), it.totals.clone()));
-        self.mirrored.on_traffic(cx, &report.gateway, &totals.collect());
+        self.mirrored.on_traffic(cx, &report.gateway, &totals.collect_map());
     }
 
     /// Handles the receipt of a query. Returns false for any other receipt.
@@ -252,7 +253,7 @@ impl ClosedWindow {
 
 /// Returns the call graph within a group, from the configuration and the `calls` query.
 fn calls(config: &Cluster, group: &Group, queries: &Queries) -> Calls {
-    let places: BTreeMap<&ServiceName, usize> = compared_services(group).zip(0..).collect();
+    let places: BTreeMap<&ServiceName, usize> = compared_services(group).zip(0..).collect_map();
     let mut calls = Calls::default();
     for (name, caller) in &places {
         let configured = config.services.get(*name).into_iter().flat_map(|it| &it.calls);

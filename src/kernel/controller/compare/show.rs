@@ -1,6 +1,6 @@
 //! Renders the plane comparison for the API.
 
-use biplane_model::{GroupName, PlaneName, Reasons, ServiceName, reasons, whole_ms};
+use biplane_model::{Collect as _, GroupName, PlaneName, Reasons, ServiceName, reasons, whole_ms};
 
 use super::advice;
 use super::group::{GapKind, GroupComparisonState, compared_services};
@@ -28,7 +28,7 @@ impl View {
         let services = compared.measurements().filter_map(|(source, service, planes)| {
             let planes = config.planes.iter().zip(planes);
             let planes =
-                planes.filter_map(|(plane, seen)| Some((plane.name.clone(), seen?))).collect();
+                planes.filter_map(|(plane, seen)| Some((plane.name.clone(), seen?))).collect_map();
             Some(ServiceMeasured { service: (*names.get(service)?).clone(), source, planes })
         });
         let advice = advice::now(&self.ledger, &self.learned, group).map(Advice::from);
@@ -134,7 +134,7 @@ impl View {
             expected_milli,
             proven_milli: planes
                 .filter_map(|(at, it)| Some((it.name.clone(), load.served(at)?)))
-                .collect(),
+                .collect_map(),
             enough,
             text: text.to_string(),
         })

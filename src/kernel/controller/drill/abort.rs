@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use biplane_model::{DrillId, GroupName, Moment, Reason, reasons};
+use biplane_model::{Collect as _, DrillId, GroupName, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::retry::Retry;
@@ -73,7 +73,7 @@ impl DrillAborts {
         let live = drills.running();
         let away = live.filter(|drill| drill.state == State::Away || drill.live_fault().is_some());
         let away = away.filter(|drill| abort_rule(cx, &drill.group).is_some());
-        let away: BTreeMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect();
+        let away: BTreeMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect_map();
         self.0.retain(|id, _| away.contains_key(id));
         for (id, group) in away {
             self.watch_drill(cx, out, losses, shifting, id, group);

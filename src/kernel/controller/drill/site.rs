@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_model::{GroupName, Moment, Reason, Verdict, WallTime, reasons};
+use biplane_model::{Collect as _, GroupName, Moment, Reason, Verdict, WallTime, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::alarm::conditions::Conditions;
@@ -71,13 +71,13 @@ fn about_cut(
     let confirms =
         |it: &&Agent<'_>| it.silence <= AGENT_SILENCE && it.report.round == Some(cut.round);
     let confirming: BTreeSet<_> =
-        agents.iter().filter(confirms).map(|it| &it.report.agent).collect();
+        agents.iter().filter(confirms).map(|it| &it.report.agent).collect_set();
     let Some(made) = cut.made else {
         let mut expected = agents.iter().map(|it| &it.report.agent).chain(&drill.agents);
         let is_made = !confirming.is_empty() && expected.all(|it| confirming.contains(it));
         return is_made.then(|| StandbyNews::CutMade {
             round: cut.round,
-            agents: confirming.into_iter().cloned().collect(),
+            agents: confirming.into_iter().cloned().collect_set(),
             by_hook: agents.iter().any(|it| !it.report.watches),
             hosts_without_agent: survey.hosts_without_agent(&drill.plane),
         });

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_model::{Epoch, GatewayName, GroupName, Moment};
+use biplane_model::{Collect as _, Epoch, GatewayName, GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::duplicates::Twins;
@@ -202,7 +202,7 @@ impl Gateways {
             }
             (name.clone(), (groups, at))
         });
-        Arc::new(all.collect())
+        Arc::new(all.collect_map())
     }
 
     pub(crate) fn cache_shown(&mut self) {

@@ -10,7 +10,7 @@ mod rewind;
 use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
+use biplane_model::{Collect as _, GroupName, MemberId, Moment, Reason, ServiceName, Timer};
 use bootstrap::Bootstrap;
 use office::Office;
 use rewind::Rewinding;
@@ -258,7 +258,7 @@ impl Leader {
         let mut cleared = self.alarming.newly_cleared(cx, &conditions, &left_out);
         clear_sites_last(&cx.ledger, &conditions, &mut cleared);
         let ahead = raised.iter().filter(|condition| condition.kind == AlarmKind::Ahead);
-        let ahead = ahead.map(|condition| condition.subject.clone()).collect();
+        let ahead = ahead.map(|condition| condition.subject.clone()).collect_set();
         outrank_newer(&cx.ledger, out, &soft.gateways, &ahead);
         if !raised.is_empty() || !cleared.is_empty() {
             out.propose(Command::Alarms { raised, cleared });

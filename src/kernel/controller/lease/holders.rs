@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use biplane_model::{GroupName, Moment};
+use biplane_model::{Collect as _, GroupName, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::contacts::HolderLiveness;
@@ -67,7 +67,7 @@ impl Holders {
             return;
         }
         let holders = cx.ledger.tenures().values().flat_map(|lease| lease.seats().keys());
-        let seated: BTreeSet<&Holder> = holders.map(|registered| &registered.holder).collect();
+        let seated: BTreeSet<&Holder> = holders.map(|registered| &registered.holder).collect_set();
         if self.contacts.0.keys().any(|holder| !seated.contains(holder)) {
             let contacts = Arc::make_mut(&mut self.contacts);
             contacts.0.retain(|holder, _| seated.contains(holder));

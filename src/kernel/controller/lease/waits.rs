@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{GroupName, Moment, Reason, reasons};
+use biplane_model::{Collect as _, GroupName, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::{Context, limits};
@@ -47,7 +47,7 @@ impl LeaseWaits {
             let buried = lease.buried().map(|(_, since)| since);
             buried.chain(fence).map(|index| (group.clone(), index)).collect::<Vec<_>>()
         });
-        let waits: BTreeSet<(GroupName, u64)> = waits.collect();
+        let waits: BTreeSet<(GroupName, u64)> = waits.collect_set();
         self.0.keep_only(|group, index| waits.contains(&(group.clone(), index)));
         for (group, index) in waits {
             if mutants::active(Mutant::M61SnapshotCountsAsWaited) {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_model::{
-    Incarnation, MemberId, MemberName, Moment, Reason, WallTime, reasons, whole_ms,
+    Collect as _, Incarnation, MemberId, MemberName, Moment, Reason, WallTime, reasons, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -185,7 +185,7 @@ impl Cards {
         let own = MemberHealth { certificate_until, ..self.own.card(Duration::ZERO) };
         let history =
             self.histories.iter().map(|(id, history)| (*id, history.card(cx.distances.to(*id))));
-        Arc::new(history.chain([(cx.me, own)]).collect())
+        Arc::new(history.chain([(cx.me, own)]).collect_map())
     }
 }
 

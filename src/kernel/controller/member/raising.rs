@@ -6,7 +6,7 @@
 //! configured.
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{MemberId, MemberName, Moment, reasons};
+use biplane_model::{Collect as _, MemberId, MemberName, Moment, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
@@ -84,7 +84,7 @@ impl Raising {
     }
 
     pub(crate) fn shown(&self, cx: &Context, peers: &Peers, own: u32) -> UpgradeShown {
-        let known = known(cx, peers, own).filter(|(_, ruleset)| *ruleset > 0).collect();
+        let known = known(cx, peers, own).filter(|(_, ruleset)| *ruleset > 0).collect_map();
         UpgradeShown { known, raise: self.raise, ready: self.ready }
     }
 }

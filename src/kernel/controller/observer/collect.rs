@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_model::{GroupName, MemberId, Moment};
+use biplane_model::{Collect as _, GroupName, MemberId, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::turn::LocalObserver;
@@ -58,7 +58,7 @@ impl Explaining {
         let waiting: BTreeSet<MemberId> = controllers
             .chain(observers.into_iter().flatten())
             .filter(|observer| !peers.is_silent(cx, *observer))
-            .collect();
+            .collect_set();
         let frame = PeerMessage::WantSeen { ask, group: group.clone() }.encode();
         for to in waiting.iter().copied() {
             out.send(to, frame.clone());

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use biplane_model::{
-    Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName, WallTime,
-    read_json, whole_ms,
+    Collect as _, Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName,
+    WallTime, read_json, whole_ms,
 };
 use bytes::Bytes;
 
@@ -326,7 +326,8 @@ impl Observer {
             let stays = was.is_none_or(|was| was.member_address == logged.member_address);
             (*id, self.members.get(id).filter(|_| stays).unwrap_or(logged).clone())
         };
-        let controllers: BTreeMap<MemberId, Member> = cluster.members.iter().map(reached).collect();
+        let controllers: BTreeMap<MemberId, Member> =
+            cluster.members.iter().map(reached).collect_map();
         if controllers != self.members {
             self.outputs
                 .push_back(ObserverOutput::Members(controllers.values().cloned().collect()));

@@ -1,6 +1,6 @@
 //! Summarises an observer's recent check results for other controllers.
 
-use biplane_model::{GroupName, HealthState, Moment, ServiceName};
+use biplane_model::{Collect as _, GroupName, HealthState, Moment, ServiceName};
 use bytes::Bytes;
 
 use crate::controller::limits;
@@ -39,10 +39,10 @@ pub(crate) fn seen_of(
     services
         .filter_map(|service| {
             let seen = prober.seen(service, now)?;
-            let by_plane = planes.into_iter().cloned().zip(seen).collect();
+            let by_plane = planes.into_iter().cloned().zip(seen).collect_map();
             Some((service.clone(), by_plane))
         })
-        .collect()
+        .collect_map()
 }
 
 /// Encodes the response to another controller's request for these results (`WantSeen`).

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_model::{
-    CheckName, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, reasons,
+    CheckName, Collect as _, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, reasons,
 };
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -110,7 +110,7 @@ impl UnrunnableChecks {
         let fresh = |at: Moment| cx.now.since(at) <= limits::CARD * limits::UNMADE_CARDS;
         let reported = self.reported.iter().filter(|(_, (at, _))| fresh(*at));
         let mut reported: BTreeMap<MemberId, Arc<ObservedChecks>> =
-            reported.map(|(id, (_, seen))| (*id, Arc::clone(seen))).collect();
+            reported.map(|(id, (_, seen))| (*id, Arc::clone(seen))).collect_map();
         reported.insert(cx.me, Arc::new(unmade_of(local.prober(), config, cx.now)));
         for (id, name, _) in config.all_observers() {
             let Some(seen) = reported.get(&id) else { continue };
@@ -186,8 +186,11 @@ fn unmade_in_words(
 ) -> Reason {
     let (service, plane, check) = which;
     let config = ledger.config();
-    let observers: BTreeSet<&MemberName> =
-        config.iter().flat_map(|config| config.all_observers()).map(|(_, name, _)| name).collect();
+    let observers: BTreeSet<&MemberName> = config
+        .iter()
+        .flat_map(|config| config.all_observers())
+        .map(|(_, name, _)| name)
+        .collect_set();
     let names = who;
     if who.len() == observers.len() {
         return reasons::check_runs_nowhere(&check, &service, &plane, &names, &why);

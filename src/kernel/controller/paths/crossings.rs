@@ -6,7 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use biplane_model::{
-    Endpoint, GroupName, Network, PlaneName, ProbeKind, Reason, ServiceName, Url, reasons,
+    Collect as _, Endpoint, GroupName, Network, PlaneName, ProbeKind, Reason, ServiceName, Url,
+    reasons,
 };
 
 use super::survey::Survey;
@@ -92,9 +93,9 @@ impl<'a> Survey<'a> {
     fn networks_of(&self, plane: &Plane) -> BTreeSet<Network> {
         let [one, other] = &self.config.planes;
         if !plane.networks.is_empty() || one.site == other.site {
-            return plane.networks.iter().copied().collect();
+            return plane.networks.iter().copied().collect_set();
         }
-        self.addresses_at(&plane.site).map(Network::from).collect()
+        self.addresses_at(&plane.site).map(Network::from).collect_set()
     }
 
     fn ips_of(&self, host: &str) -> Vec<IpAddr> {
@@ -121,7 +122,9 @@ impl<'a> Survey<'a> {
             databases.filter_map(|it| Some((it.endpoints.get(plane)?.endpoint(), &it.name)));
         // A later entry replaces an earlier one.
         let all = upstreams.chain(checked).chain(databases);
-        Servers(all.flat_map(|(at, name)| self.sockets_of(&at).map(move |at| (at, name))).collect())
+        Servers(
+            all.flat_map(|(at, name)| self.sockets_of(&at).map(move |at| (at, name))).collect_map(),
+        )
     }
 
     /// Returns the servers that no program could do without, and that need no failover of their own.
@@ -149,10 +152,10 @@ impl<'a> Survey<'a> {
         let gateways = routes.flat_map(|route| {
             self.reports.last_reports().filter_map(move |it| it.ports.get(route)).flatten()
         });
-        let ports: BTreeSet<u16> = gateways.copied().collect();
+        let ports: BTreeSet<u16> = gateways.copied().collect_set();
         let checks = super::location::checks_of(self.config, group);
         let checked = checks.filter_map(|it| Some(it.targets.get(plane)?.endpoint.port));
-        if ports.is_empty() { checked.collect() } else { ports }
+        if ports.is_empty() { checked.collect_set() } else { ports }
     }
 
     /// Returns the further servers that controllers and gateways connect to.
@@ -183,7 +186,7 @@ impl<'a> Survey<'a> {
         let within = |servers: Vec<Endpoint>| {
             let sockets = servers.iter().flat_map(|it| self.sockets_of(it));
             let there = sockets.filter(|at| networks.iter().any(|it| it.contains(at.ip())));
-            there.map(|at| Exception::of(at.ip(), at.port())).collect::<BTreeSet<_>>()
+            there.map(|at| Exception::of(at.ip(), at.port())).collect_set()
         };
         let mut passes = within(self.own_servers(&other.name));
         passes.extend(other.may_cross.iter().map(|(exception, _)| exception));
@@ -213,10 +216,10 @@ impl<'a> Survey<'a> {
     /// Returns the hosts of a plane's services on which no agent can make a cut.
     pub(crate) fn hosts_without_agent(&self, plane: &PlaneName) -> BTreeSet<String> {
         let covered: BTreeSet<IpAddr> =
-            self.agents_on(plane).flat_map(|it| &it.report.addresses).copied().collect();
+            self.agents_on(plane).flat_map(|it| &it.report.addresses).copied().collect_set();
         let hosts = self.servers(plane).0.into_keys().map(|server| server.ip());
         let others = hosts.filter(|host| !covered.contains(host) && !host.is_loopback());
-        others.take(crate::drill::limits::CROSSINGS_SEARCHED).map(|it| it.to_string()).collect()
+        others.take(crate::drill::limits::CROSSINGS_SEARCHED).map(|it| it.to_string()).collect_set()
     }
 
     /// Returns the servers of the other plane to which a plane's hosts have connected `within` a time.
@@ -227,6 +230,6 @@ impl<'a> Survey<'a> {
                 silence.saturating_add(Duration::from_millis(it.age_ms)) <= within
             })
         });
-        seen.map(|it| it.crossing).collect()
+        seen.map(|it| it.crossing).collect_set()
     }
 }

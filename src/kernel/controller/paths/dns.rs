@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-use biplane_model::{MemberId, reasons};
+use biplane_model::{Collect as _, MemberId, reasons};
 
 use super::carriers::NAME_THE_PLANE;
 use super::finding::Finding;
@@ -146,7 +146,7 @@ impl Survey<'_> {
             || self.carriers(target).filter_map(|carrier| self.reports.last_of(carrier.name));
         let endpoints = public.chain(reports().flat_map(|it| &it.listeners));
         let addresses = reports().flat_map(|it| &it.addresses).map(ToString::to_string);
-        endpoints.map(|endpoint| endpoint.host.clone()).chain(addresses).collect()
+        endpoints.map(|endpoint| endpoint.host.clone()).chain(addresses).collect_set()
     }
 
     /// Judges whether each name server responds to queries from other hosts.

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use biplane_model::{
-    GatewayName, GroupName, MemberId, Moment, PlaneName, WatchedCertificate, legible, whole_ms,
+    Collect as _, GatewayName, GroupName, MemberId, Moment, PlaneName, WatchedCertificate, legible,
+    whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -201,7 +202,7 @@ fn is_outdated(report: &CarrierReport, known: &Received<CarrierReport>, now: Mom
 /// that exist.
 fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
     let is_plane = |plane: &PlaneName| config.plane_index(plane).is_some();
-    report.routes = report.routes.into_iter().take(limits::ROUTES_CHECKED).collect();
+    report.routes = report.routes.into_iter().take(limits::ROUTES_CHECKED).collect_map();
     for route in report.routes.values_mut() {
         route.planes.retain(|plane, _| is_plane(plane));
         for checked in route.planes.values_mut() {
@@ -230,7 +231,7 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
             shorten(&mut path);
             (path, seen)
         });
-        mirrored.paths = paths.collect();
+        mirrored.paths = paths.collect_map();
     }
     if let Some(copies) = &mut report.under_cut {
         let mut room = drill::limits::PAGES_JUDGED;

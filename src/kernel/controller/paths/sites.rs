@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use biplane_model::{GatewayName, GroupName, ProbeKind, ServiceName, SiteName, Url, nearest};
+use biplane_model::{
+    Collect as _, GatewayName, GroupName, ProbeKind, ServiceName, SiteName, Url, nearest,
+};
 
 use super::carriers::Carrier;
 use super::report::CarrierReport;
@@ -139,7 +141,7 @@ impl Survey<'_> {
                 }
             }
             let place = |it: &CarrierReport| (it.gateway.clone(), self.place(&resolved, it));
-            Placements { carriers: self.reports.last_reports().map(place).collect(), resolved }
+            Placements { carriers: self.reports.last_reports().map(place).collect_map(), resolved }
         })
     }
 
@@ -161,7 +163,8 @@ impl Survey<'_> {
             return derived.map_or(Placement::Unknown, |site| Placement::At(site.clone()));
         };
         let planes = self.config.planes.iter().map(|plane| &plane.site);
-        let known: BTreeSet<&SiteName> = planes.chain(self.config.sites().into_keys()).collect();
+        let known: BTreeSet<&SiteName> =
+            planes.chain(self.config.sites().into_keys()).collect_set();
         let meant = nearest(named.as_str(), self.config.planes.iter().map(|it| it.site.as_str()));
         let meant = known.iter().find(|it| !known.contains(&named) && Some(it.as_str()) == meant);
         let beside = clue.as_ref().filter(|it| it.used_as == Use::Controller).and_then(Clue::site);

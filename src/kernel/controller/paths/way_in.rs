@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_model::{GroupName, PlaneName};
+use biplane_model::{Collect as _, GroupName, PlaneName};
 
 use super::location::Location;
 use super::report::{
@@ -128,7 +128,7 @@ impl Survey<'_> {
         }
         // Users of a plane's own host may connect to the service, and not to a gateway beside it.
         let is_covered = self.locator(group).host(plane, host) == Location::Own;
-        let ports: BTreeSet<u16> = listeners().map(|(_, port)| port).collect();
+        let ports: BTreeSet<u16> = listeners().map(|(_, port)| port).collect_set();
         if !is_covered && !ports.is_empty() {
             let ports = ports.into_iter().take(limits::PORTS_CHECKED).collect();
             return entrance(ports, Listener::Gateway, check(in_http_mode));

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_model::{
-    Endpoint, GroupName, HttpProbe, PlaneName, ProbeKind, ProbeTarget, ServiceName,
+    Collect as _, Endpoint, GroupName, HttpProbe, PlaneName, ProbeKind, ProbeTarget, ServiceName,
 };
 
 use super::location::{Location, Locator, checks_of};
@@ -93,8 +93,8 @@ impl Wiring {
 pub(super) fn hosts_of(name: &ZoneName) -> BTreeMap<PlaneName, BTreeSet<String>> {
     let addresses = name.addresses.iter();
     let mut hosts: BTreeMap<_, BTreeSet<_>> = addresses
-        .map(|(plane, ips)| (plane.clone(), ips.iter().map(ToString::to_string).collect()))
-        .collect();
+        .map(|(plane, ips)| (plane.clone(), ips.iter().map(ToString::to_string).collect_set()))
+        .collect_map();
     for (plane, alias) in &name.aliases {
         hosts.entry(plane.clone()).or_default().insert(alias.clone());
     }
@@ -174,7 +174,7 @@ pub(crate) fn route_checks(
     let best = (usable.clone().find(|check| at_upstream(check) && names_plane(check)))
         .or_else(|| usable.clone().find(|check| at_upstream(check)))
         .or_else(|| usable.clone().find(|check| !covered && names_plane(check)));
-    route.upstream.keys().map(|plane| (plane.clone(), path_check(best, plane))).collect()
+    route.upstream.keys().map(|plane| (plane.clone(), path_check(best, plane))).collect_map()
 }
 
 fn address_checks(config: &Cluster, name: &GroupName, group: &GroupWiring) -> Vec<AddressCheck> {
@@ -205,8 +205,8 @@ pub(super) fn user_ports(
     let routed = routes.flat_map(|route| route.front_door.iter().chain(route.upstream.get(plane)));
     let checked = checks_of(config, name).filter_map(|check| check.targets.get(plane));
     let known = routed.chain(checked.map(|target| &target.endpoint));
-    let ports: BTreeSet<u16> = known.map(|endpoint: &Endpoint| endpoint.port).collect();
+    let ports: BTreeSet<u16> = known.map(|endpoint: &Endpoint| endpoint.port).collect_set();
     let ports: BTreeSet<u16> =
-        ports.into_iter().take(limits::PORTS_CHECKED).chain([80, 443]).collect();
+        ports.into_iter().take(limits::PORTS_CHECKED).chain([80, 443]).collect_set();
     ports.into_iter().collect()
 }

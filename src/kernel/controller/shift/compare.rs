@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, reasons,
+    Collect as _, Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route,
+    ShiftId, reasons,
 };
 use serde::{Deserialize, Serialize};
 
@@ -198,7 +199,7 @@ impl Shifting {
                 },
             ))
         });
-        so_far.collect()
+        so_far.collect_map()
     }
 
     fn compared(

@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    Endpoint, GroupName, MemberId, Moment, ProbeTarget, Quorum, Reason, SwitchoverId, Verification,
-    VerificationResult, pairs, reasons,
+    Collect as _, Endpoint, GroupName, MemberId, Moment, ProbeTarget, Quorum, Reason, SwitchoverId,
+    Verification, VerificationResult, pairs, reasons,
 };
 use serde::{Deserialize, Serialize};
 
@@ -155,7 +155,7 @@ impl Verifying {
         let zones = wiring.group(&switchover.group).into_iter().flat_map(|group| &group.zones);
         let serial = |zone: &String| Some((zone.clone(), *cx.ledger.serials().get(zone)?));
         let running = RunningVerification {
-            serials: zones.filter_map(serial).collect(),
+            serials: zones.filter_map(serial).collect_map(),
             absent: BTreeSet::new(),
             answered: BTreeSet::new(),
             since: cx.ledger.index(),
@@ -293,7 +293,7 @@ impl Verifying {
             }
             Some((*id, missing.iter().map(ToString::to_string).collect()))
         };
-        self.running.iter().take(limits::AWAITED_TOLD).filter_map(of).collect()
+        self.running.iter().take(limits::AWAITED_TOLD).filter_map(of).collect_map()
     }
 
     fn ask_vantages(
@@ -575,7 +575,7 @@ fn all_vantages(config: &Cluster) -> BTreeMap<GroupName, Arc<[Vantage]>> {
         let public_endpoint = route.front_door.clone().map(Vantage::FrontDoor);
         vantages.entry(route.group.clone()).or_default().extend(public_endpoint);
     }
-    vantages.into_iter().map(|(group, vantages)| (group, vantages.into())).collect()
+    vantages.into_iter().map(|(group, vantages)| (group, vantages.into())).collect_map()
 }
 
 #[cfg(test)]

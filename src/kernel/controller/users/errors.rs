@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_model::{GatewayName, GroupName, Moment, PlaneName};
+use biplane_model::{Collect as _, GatewayName, GroupName, Moment, PlaneName};
 use serde::{Deserialize, Serialize};
 
 use super::outages::UserOutages;
@@ -91,7 +91,7 @@ impl UserReports {
             let Some(route) = cx.ledger.routes().get(&group) else { continue };
             let news = config.planes.iter().find_map(|plane| {
                 let gateways = self.observations(cx, &group, &plane.name);
-                let gateways = gateways.map(|(name, it)| (name.clone(), it.clone())).collect();
+                let gateways = gateways.map(|(name, it)| (name.clone(), it.clone())).collect_map();
                 let context = records.context(cx, &group, &plane.name, route);
                 let is_proven = || {
                     cx.ledger

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_model::{GroupName, Moment, OutageId, WallTime, whole_ms};
+use biplane_model::{Collect as _, GroupName, Moment, OutageId, WallTime, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::errors::UserReports;
@@ -145,7 +145,7 @@ impl Subject<'_> {
             impact.last_failure = Some(last);
         }
         let silent = self.record.unknown_since(self.cx, after).cloned();
-        let unknown: BTreeSet<_> = impact.unknown.into_iter().chain(silent).collect();
+        let unknown: BTreeSet<_> = impact.unknown.into_iter().chain(silent).collect_set();
         impact.unknown = unknown.into_iter().take(limits::OVERVIEW_ITEMS).collect();
         UserImpact { counted_until: until.max(after), ..impact }
     }

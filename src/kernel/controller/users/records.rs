@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_model::{
-    GatewayName, GroupName, Incarnation, Moment, PlaneName, PrincipalName, Reason, Route, WallTime,
-    legible, reasons, whole_ms,
+    Collect as _, GatewayName, GroupName, Incarnation, Moment, PlaneName, PrincipalName, Reason,
+    Route, WallTime, legible, reasons, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -183,10 +183,10 @@ impl UserRecords {
                 && reads < u64::from(percent) * 10_000
                 && writes.ppm() > 4 * reads,
             allows_steps: allows_steps(totals.plane, record.rates(now).per_minute, spread),
-            checks: checks.collect(),
+            checks: checks.collect_map(),
             credentials: (record.feeds.iter())
                 .filter_map(|feed| Some((feed.gateway.clone(), feed.credential.clone()?)))
-                .collect(),
+                .collect_map(),
         })
     }
 

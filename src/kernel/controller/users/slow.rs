@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_model::{DrillId, Epoch, GroupName, MemberId, Moment, Reason, reasons};
+use biplane_model::{Collect as _, DrillId, Epoch, GroupName, MemberId, Moment, Reason, reasons};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::compare::learned::Learned;
@@ -59,7 +59,7 @@ impl SlowPlanes {
             let (epoch, drill) = (cx.ledger.routes().get(group)?.epoch, cx.ledger.injecting(group));
             Some((group.clone(), Finding { epoch, drill, text }))
         });
-        let findings: BTreeMap<_, _> = findings.take(limits::SLOW_GROUPS).collect();
+        let findings: BTreeMap<_, _> = findings.take(limits::SLOW_GROUPS).collect_map();
         pass_on(cx, out, peers, &findings, PeerMessage::Slow);
         self.on_findings(cx, cx.me, findings);
     }
@@ -116,7 +116,7 @@ impl SlowPlanes {
             base,
             drill,
             finding: findings.clone().next()?.1.text.clone(),
-            members: findings.map(|(controller, _)| controller).collect(),
+            members: findings.map(|(controller, _)| controller).collect_set(),
             capacity_proven: learned.standby_has_capacity(&cx.ledger, group),
         })
     }

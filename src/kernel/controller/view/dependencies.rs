@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_model::{GroupName, HolderName, PlaneName, ServiceName, SiteName, named};
+use biplane_model::{Collect as _, GroupName, HolderName, PlaneName, ServiceName, SiteName, named};
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
@@ -133,9 +133,9 @@ impl View {
             .groups
             .iter()
             .flat_map(|(name, it)| it.services.iter().map(move |it| (it, name)));
-        let graph = Graph { view: self, survey, config, groups: services.collect() };
+        let graph = Graph { view: self, survey, config, groups: services.collect_map() };
         let observed = config.planes.iter().flat_map(|plane| graph.observed(plane));
-        let edges: BTreeSet<_> = observed.chain(graph.configured()).take(EDGES).collect();
+        let edges: BTreeSet<_> = observed.chain(graph.configured()).take(EDGES).collect_set();
         let agents = config.planes.iter().flat_map(|plane| graph.survey.agents_on(&plane.name));
         let agents = agents.map(|it| {
             let CrossingReport { agent, plane, watches, fault, .. } = it.report;
@@ -144,7 +144,7 @@ impl View {
                 CuttingAgent { plane: plane.clone(), watches: *watches, fault: fault.clone() },
             )
         });
-        Dependencies { edges: edges.into_iter().collect(), agents: agents.collect() }
+        Dependencies { edges: edges.into_iter().collect(), agents: agents.collect_map() }
     }
 
     /// Returns the rules for an agent of `plane`, or `None` for an unknown plane.
@@ -188,7 +188,7 @@ impl View {
             warnings.extend(self.open_findings(&plane));
         }
         Ok(SiteDrillPlan {
-            agents: agents().map(|it| it.agent.clone()).collect(),
+            agents: agents().map(|it| it.agent.clone()).collect_set(),
             cut: survey.cut_order(&plane).filter(|_| wish.cuts),
             obstacles: obstacles.map(|it| it.to_string()).collect(),
             warnings,
@@ -257,7 +257,7 @@ impl Graph<'_> {
         let checks =
             self.config.services.get(service).into_iter().flat_map(|it| it.checks.values());
         let hosts = checks.flat_map(|it| it.targets.values()).map(|it| &it.endpoint.host);
-        let mut sites: BTreeSet<_> = hosts.map(|host| self.survey.site_of_host(host)).collect();
+        let mut sites: BTreeSet<_> = hosts.map(|host| self.survey.site_of_host(host)).collect_set();
         let lost_with = sites.pop_first().filter(|_| sites.is_empty()).flatten();
         let edge = Dependency::between(caller, caller, kind, detail);
         Dependency { to: service.to_string(), callee: None, lost_with, ..edge }

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_model::{
-    CheckName, Field as _, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName,
-    Reasons, RuleName, ServiceName, SiteName, StatePair,
+    CheckName, Collect as _, Field as _, GroupName, HealthState, MemberId, MemberName, Moment,
+    PlaneName, Reasons, RuleName, ServiceName, SiteName, StatePair,
 };
 
 use super::conditions::condition_statuses;
@@ -114,7 +114,7 @@ impl View {
 
     fn would_switch_if(&self, facts: &Facts<'_>, group: &GroupName) -> Vec<String> {
         let barring = self.ledger.rules_against(group, &facts.target_name, true);
-        would_switch_if(facts, &barring.into_iter().map(|(rule, _)| rule).collect())
+        would_switch_if(facts, &barring.into_iter().map(|(rule, _)| rule).collect_set())
     }
 
     fn probe_words(&self, config: &Cluster, group: &GroupName) -> ProbeWords {
@@ -126,7 +126,7 @@ impl View {
             let Some([first, second]) = details.prober.describe(service) else { continue };
             let [one, two] = &config.planes;
             let planes = [(one.name.clone(), first), (two.name.clone(), second)];
-            words.insert(service.clone(), planes.into_iter().collect());
+            words.insert(service.clone(), planes.into_iter().collect_map());
         }
         words
     }
@@ -151,7 +151,7 @@ impl View {
             None => self.ledger.sum(group, at, evidence).words(),
         };
         let planes = config.planes.iter().enumerate();
-        planes.map(|(at, plane)| (plane.name.clone(), sum(at))).collect()
+        planes.map(|(at, plane)| (plane.name.clone(), sum(at))).collect_map()
     }
 
     fn observers_explained(
@@ -163,7 +163,7 @@ impl View {
         let one = |id: MemberId, name: &MemberName, site: &SiteName| {
             (name.clone(), self.observer_explained(config, group, now, (id, site)))
         };
-        config.all_observers().map(|(id, name, site)| one(id, name, site)).collect()
+        config.all_observers().map(|(id, name, site)| one(id, name, site)).collect_map()
     }
 
     fn observer_explained(
@@ -184,11 +184,11 @@ impl View {
         let services = config.groups.get(group).map_or(&[][..], |group| &group.services);
         let by_plane = |pair: StatePair| -> BTreeMap<PlaneName, HealthState> {
             let planes = config.planes.each_ref().map(|plane| plane.name.clone());
-            planes.into_iter().zip(pair.0).collect()
+            planes.into_iter().zip(pair.0).collect_map()
         };
         let of = |states: &BTreeMap<ServiceName, StatePair>| -> States {
             let state = |service| states.get(service).copied().unwrap_or_default();
-            services.iter().map(|service| (service.clone(), by_plane(state(service)))).collect()
+            services.iter().map(|service| (service.clone(), by_plane(state(service)))).collect_map()
         };
         let round = self.ledger.groups().get(group).and_then(|state| state.question);
         let round = round.and_then(|id| self.ledger.questions().get(&id));

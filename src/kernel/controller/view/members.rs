@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use biplane_model::{Address, Lineage, MemberId, MemberName, Moment, SiteName, WallTime};
+use biplane_model::{
+    Address, Collect as _, Lineage, MemberId, MemberName, Moment, SiteName, WallTime,
+};
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
@@ -70,7 +72,7 @@ impl View {
         Some(MemberChanges {
             next_id: controllers.next_id(config),
             lineage,
-            addresses: addresses.collect(),
+            addresses: addresses.collect_map(),
             replacement: self.replacement(now),
             retired: controllers.retired.clone(),
         })

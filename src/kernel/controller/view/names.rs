@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_model::{GroupName, Route};
+use biplane_model::{Collect as _, GroupName, Route};
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
@@ -40,7 +40,7 @@ impl NameTable {
             revision: self.revision,
             config: self.config,
             serials: self.serials.clone(),
-            groups: changed.map(|(group, route)| (group.clone(), route.clone())).collect(),
+            groups: changed.map(|(group, route)| (group.clone(), route.clone())).collect_map(),
             change: true,
         }
     }
@@ -77,7 +77,7 @@ impl View {
             revision: self.ledger.revision(),
             config: self.ledger.config_version(),
             serials: self.ledger.serials().clone(),
-            groups: named.into_iter().filter_map(routed).collect(),
+            groups: named.into_iter().filter_map(routed).collect_map(),
             change: false,
         }
     }

@@ -4,7 +4,7 @@ use crate::served::PagesToCheck;
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-use biplane_model::{Endpoint, GatewayName, GroupName, Moment, PlaneName};
+use biplane_model::{Collect as _, Endpoint, GatewayName, GroupName, Moment, PlaneName};
 
 use super::published::View;
 use crate::controller::lease::contacts::HolderLiveness;
@@ -113,10 +113,10 @@ impl View {
         Some(CarrierChecks {
             accepts_served: self.ledger.ruleset() >= crate::ledger::SERVED_SINCE,
             usual: self.paths.usual_routes(|group| groups.contains(group), self.made),
-            pages: groups.iter().filter_map(pages).collect(),
+            pages: groups.iter().filter_map(pages).collect_map(),
             controller: config.name_of(self.member)?.clone(),
             config: self.ledger.config_version(),
-            routes: routes.collect(),
+            routes: routes.collect_map(),
         })
     }
 }

@@ -6,8 +6,9 @@ mod records;
 use std::collections::BTreeMap;
 
 use biplane_model::{
-    Field as _, GroupName, HealthState, Isolation, MemberId, MemberName, Moment, OnSwitch,
-    PlaneName, QuestionId, Reason, Reasons, RouteEntry, ServiceName, WallTime, reasons, whole_ms,
+    Collect as _, Field as _, GroupName, HealthState, Isolation, MemberId, MemberName, Moment,
+    OnSwitch, PlaneName, QuestionId, Reason, Reasons, RouteEntry, ServiceName, WallTime, reasons,
+    whole_ms,
 };
 
 use super::database::DatabaseView;
@@ -469,13 +470,13 @@ impl View {
                 .map(|(id, observer, _)| {
                     (observer.clone(), self.ledger.voice(id, name, plane, Evidence::Reports))
                 })
-                .collect(),
+                .collect_map(),
         };
         let planes = config.planes.iter().enumerate();
         Some(ServiceStatus {
             name: name.clone(),
             critical: service.critical,
-            planes: planes.map(|(at, plane)| (plane.name.clone(), on_plane(at))).collect(),
+            planes: planes.map(|(at, plane)| (plane.name.clone(), on_plane(at))).collect_map(),
         })
     }
 

@@ -1,6 +1,6 @@
 //! Shows the standing split of a group.
 
-use biplane_model::{GroupName, LedgerTime, WallTime, spoken_span};
+use biplane_model::{Collect as _, GroupName, LedgerTime, WallTime, spoken_span};
 
 use crate::controller::View;
 use crate::ledger::{SplitStatus, SplitWait, percentages};
@@ -16,7 +16,7 @@ impl View {
         let planes = config.planes.iter().map(|plane| &plane.name);
         let wait = self.ledger.split_wait(group);
         Some(SplitStatus {
-            current: planes.map(|plane| (plane.clone(), route.percent_on(plane))).collect(),
+            current: planes.map(|plane| (plane.clone(), route.percent_on(plane))).collect_map(),
             configured: configured.clone(),
             returns: wait.is_some(),
             returns_at: match wait {

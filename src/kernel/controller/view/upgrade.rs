@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_model::{MemberName, Moment, spoken_span, whole_ms};
+use biplane_model::{Collect as _, MemberName, Moment, spoken_span, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
@@ -41,7 +41,9 @@ impl View {
         let controllers = self.cluster.iter().flat_map(|cluster| cluster.members.values());
         UpgradeStatus {
             ruleset,
-            known: controllers.map(|it| (it.name.clone(), known.get(&it.id).copied())).collect(),
+            known: controllers
+                .map(|it| (it.name.clone(), known.get(&it.id).copied()))
+                .collect_map(),
             ready: ready.map(|(ready, _)| ready),
             raise_in_ms: left.map(whole_ms),
         }

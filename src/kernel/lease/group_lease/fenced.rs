@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{HostName, PlaneName};
+use biplane_model::{Collect as _, HostName, PlaneName};
 
 use super::GroupLease;
 use crate::lease::fenced_by::DeviceRequestId;
@@ -17,7 +17,7 @@ impl GroupLease {
             return BTreeSet::new();
         };
         let waited_for = self.seats.iter().filter(|(holder, _)| holder.plane == fence.plane);
-        waited_for.map(|(_, known)| &known.host).collect()
+        waited_for.map(|(_, known)| &known.host).collect_set()
     }
 
     /// Returns the latest device request to cut off `host`.
@@ -97,7 +97,7 @@ impl GroupLease {
         let stands = self.fence.as_ref().filter(|fence| fence.plane == *plane);
         let index = stands.ok_or(TenureError::NotFenced {})?.index;
         self.fence_in_progress(named.unwrap_or(index))?;
-        let hosts: BTreeSet<HostName> = self.hosts_waited_for().into_iter().cloned().collect();
+        let hosts: BTreeSet<HostName> = self.hosts_waited_for().into_iter().cloned().collect_set();
         let nobody = hosts.is_empty() && !self.awaits_certificate();
         if nobody { Err(TenureError::NobodyWaitedFor {}) } else { Ok((index, hosts)) }
     }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_model::{AlarmId, GroupName, SiteName};
+use biplane_model::{AlarmId, Collect as _, GroupName, SiteName};
 
 use super::apply::needs_each_alarm;
 use super::kind::AlarmKind;
@@ -56,5 +56,9 @@ pub(super) fn needing_person(
             && ledger.site_behind(it).is_some_and(|site| site.as_str() == lost.subject)
             && ledger.alarms_kept().about(it.kind, &it.subject).is_none()
     };
-    raised.iter().filter(is_covered).filter_map(|it| Some((it.group.clone()?, it.kind))).collect()
+    raised
+        .iter()
+        .filter(is_covered)
+        .filter_map(|it| Some((it.group.clone()?, it.kind)))
+        .collect_map()
 }

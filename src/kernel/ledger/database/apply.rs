@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_model::{DATABASE_TEXT, DatabaseRole, Fork, GroupName, PlaneName, reasons};
+use biplane_model::{
+    Collect as _, DATABASE_TEXT, DatabaseRole, Fork, GroupName, PlaneName, reasons,
+};
 
 use super::order::review_order;
 use super::state::{DatabaseKey, DatabaseStatus, Logged};
@@ -125,7 +127,7 @@ pub(crate) fn report(
         report.replication.iter_mut().for_each(|it| it.is_partial = false);
     }
     report.state = report.state.bounded();
-    report.marks = report.marks.into_iter().take(MARKS).collect();
+    report.marks = report.marks.into_iter().take(MARKS).collect_set();
     for text in report.replication.iter_mut().map(|it| &mut it.history).chain([&mut report.key]) {
         if text.len() > DATABASE_TEXT {
             text.clear();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_model::{
-    Concern, ConcernKind, DatabaseState, GroupName, LedgerTime, PlaneName, WallTime,
+    Collect as _, Concern, ConcernKind, DatabaseState, GroupName, LedgerTime, PlaneName, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -72,7 +72,7 @@ impl Ledger {
             engine: settings.engine,
             endpoints: settings.endpoints.clone(),
             agents: settings.agents.clone(),
-            keys: keys.filter(|(_, key)| !key.is_empty()).collect(),
+            keys: keys.filter(|(_, key)| !key.is_empty()).collect_map(),
             max_loss: settings.max_loss,
             peer: settings.peer,
             promise: status.promise,

@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_model::{Field, GroupName, PlaneName, Reason, ShiftId, SwitchoverId, reasons};
+use biplane_model::{
+    Collect as _, Field, GroupName, PlaneName, Reason, ShiftId, SwitchoverId, reasons,
+};
 
 use crate::ledger::conditions::rules::{gives_way, goes_before};
 use crate::ledger::facts::is_out;
@@ -60,7 +62,7 @@ impl Ledger {
     /// would leave, or with the reason that it would stay.
     pub fn evacuation_plan(&self, plane: &PlaneName) -> BTreeMap<GroupName, Option<String>> {
         let plan = self.departures(plane, Purpose::Leave).into_iter();
-        plan.map(|(group, why)| (group, why.map(|why| why.to_string()))).collect()
+        plan.map(|(group, why)| (group, why.map(|why| why.to_string()))).collect_map()
     }
 
     pub(crate) fn departures(

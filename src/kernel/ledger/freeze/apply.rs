@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    FreezeName, GroupName, LedgerTime, Reason, SwitchoverId, WallTime, reasons, whole_ms,
+    Collect as _, FreezeName, GroupName, LedgerTime, Reason, SwitchoverId, WallTime, reasons,
+    whole_ms,
 };
 
 use super::restriction::{CALENDAR, CoveredFreeze, FreezeKey, Restriction};
@@ -295,7 +296,7 @@ pub(super) fn forget_votes_about(
     let asked: BTreeSet<_> = thawed
         .iter()
         .filter_map(|group| ledger.groups().get(group).and_then(|state| state.question))
-        .collect();
+        .collect_set();
     close_rounds(ledger, entry, |id, _| asked.contains(&id));
 }
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    Epoch, GroupName, Incarnation, Lineage, MemberId, MemberName, PlaneName, RESTORE_GAP, Route,
-    Verdict, WallTime, reasons,
+    Collect as _, Epoch, GroupName, Incarnation, Lineage, MemberId, MemberName, PlaneName,
+    RESTORE_GAP, Route, Verdict, WallTime, reasons,
 };
 
 use super::record::{Restored, TOKENS_RESTORED};
@@ -200,7 +200,7 @@ impl Restore {
             by: self.by.clone(),
             reason: shortened(self.reason.clone()),
             routes,
-            members: config.members.iter().map(|(id, it)| (*id, it.name.clone())).collect(),
+            members: config.members.iter().map(|(id, it)| (*id, it.name.clone())).collect_map(),
         }
     }
 

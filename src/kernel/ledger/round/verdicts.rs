@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{GroupName, HealthState, MemberId, QuestionId, ServiceName, StatePair};
+use biplane_model::{
+    Collect as _, GroupName, HealthState, MemberId, QuestionId, ServiceName, StatePair,
+};
 
 use crate::health::{Verdict, verdict};
 use crate::ledger::Ledger;
@@ -122,12 +124,12 @@ pub(crate) fn votes_about(
     let Some(round) = ledger.questions().get(&round) else { return BTreeMap::new() };
     let about = |states: &BTreeMap<ServiceName, StatePair>| {
         let pair = |service: &ServiceName| states.get(service).map(|p| (service.clone(), *p));
-        services.iter().filter_map(pair).collect()
+        services.iter().filter_map(pair).collect_map()
     };
     round
         .ballots
         .iter()
         .filter(|(_, vote)| !vote.isolated)
         .map(|(controller, vote)| (*controller, about(&vote.states)))
-        .collect()
+        .collect_map()
 }

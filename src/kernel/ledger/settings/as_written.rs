@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_model::{
-    BasicAuth, Decimal, Endpoint, OnSwitch, PlaneName, ProbeKind, ProbeTarget, RequestFields,
+    BasicAuth, Collect as _, Decimal, Endpoint, OnSwitch, PlaneName, ProbeKind, ProbeTarget,
+    RequestFields,
 };
 use serde_json::{Map, Value, json};
 use values::{filled, named, put, span, table};
@@ -107,7 +108,7 @@ fn member(controller: &Member) -> Value {
 type Endpoints<'a> = BTreeMap<&'a PlaneName, &'a Endpoint>;
 
 fn endpoints(check: &Check) -> Endpoints<'_> {
-    check.targets.iter().map(|(plane, target)| (plane, &target.endpoint)).collect()
+    check.targets.iter().map(|(plane, target)| (plane, &target.endpoint)).collect_map()
 }
 
 fn freeze(window: &FreezeWindow) -> Value {

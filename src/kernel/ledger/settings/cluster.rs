@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use biplane_model::{
-    Address, Affinity, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
-    Network, NotifyName, OnSwitch, PlaneName, ProbeKind, ProxyProtocol, Quorum, RuleName,
-    ServiceName, SiteName, TeamName, named,
+    Address, Affinity, Collect as _, DeviceName, Endpoint, FreezeName, GroupName, HostName,
+    MemberId, MemberName, Network, NotifyName, OnSwitch, PlaneName, ProbeKind, ProxyProtocol,
+    Quorum, RuleName, ServiceName, SiteName, TeamName, named,
 };
 use serde::{Deserialize, Serialize};
 
@@ -407,7 +407,7 @@ impl Cluster {
 
     /// Returns the teams that have a group.
     pub fn teams(&self) -> BTreeSet<&TeamName> {
-        self.groups.values().filter_map(|group| group.team.as_ref()).collect()
+        self.groups.values().filter_map(|group| group.team.as_ref()).collect_set()
     }
 
     /// Returns the controllers that serve DNS and the API.

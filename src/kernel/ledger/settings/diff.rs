@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use biplane_model::GroupName;
+use biplane_model::{Collect as _, GroupName};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -123,7 +123,7 @@ fn order_only_changes(old: &Cluster, new: &Cluster, found: &[Change]) -> Vec<Cha
 }
 
 fn tables(path: &str, was: &Map<String, Value>, is: &Map<String, Value>, found: &mut Vec<Change>) {
-    let keys: BTreeSet<&String> = was.keys().chain(is.keys()).collect();
+    let keys: BTreeSet<&String> = was.keys().chain(is.keys()).collect_set();
     for key in keys {
         let written = key_as_written(key);
         let path = if path.is_empty() { written } else { format!("{path}.{written}") };
@@ -160,7 +160,7 @@ fn change(path: String, key: &str, was: Option<&Value>, is: Option<&Value>) -> C
 fn elements(was: &[Value], is: &[Value]) -> (Vec<Value>, Vec<Value>) {
     // The lists in the cluster file contain strings.
     let texts =
-        |list: &[Value]| -> BTreeSet<String> { list.iter().map(Value::to_string).collect() };
+        |list: &[Value]| -> BTreeSet<String> { list.iter().map(Value::to_string).collect_set() };
     let before = texts(was);
     let after = texts(is);
     let beside = |list: &[Value], other: &BTreeSet<String>, inside: bool| -> Vec<Value> {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-use biplane_model::{GroupName, reasons, spoken_span};
+use biplane_model::{Collect as _, GroupName, reasons, spoken_span};
 
 use super::cluster::{Cluster, Group};
 use super::diff::{Change, changes_with_renames};
@@ -202,7 +202,7 @@ fn ended_routes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
 }
 
 fn ended_names(old: &Cluster, new: &Cluster) -> Vec<String> {
-    let kept: BTreeSet<String> = new.zones.values().flat_map(dns_entries).collect();
+    let kept: BTreeSet<String> = new.zones.values().flat_map(dns_entries).collect_set();
     let zones = gone(&old.zones, &new.zones);
     let zones =
         zones.map(|(origin, _)| format!("zone {origin}: controllers stop answering for it"));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_model::{Epoch, GroupName, PlaneName, Reason, ServiceName, reasons};
+use biplane_model::{Collect as _, Epoch, GroupName, PlaneName, Reason, ServiceName, reasons};
 use serde::{Deserialize, Serialize};
 
 use super::cluster::Cluster;
@@ -111,7 +111,7 @@ pub(super) fn record_of(
                 .map(|it| Arc::new(Wakings { running: None, ..it.clone() })),
             ..GroupState::default()
         },
-        anchors: anchors.into_iter().take(limits::ANCHORS_KEPT).collect(),
+        anchors: anchors.into_iter().take(limits::ANCHORS_KEPT).collect_set(),
     })
 }
 
@@ -123,7 +123,7 @@ pub(super) fn forget_oldest(removed: &mut RemovedGroups, version: u64) {
         return;
     }
     let older = removed.iter().filter(|(_, it)| it.version < version);
-    let by_age: BTreeSet<_> = older.map(|(name, it)| (it.version, name.clone())).collect();
+    let by_age: BTreeSet<_> = older.map(|(name, it)| (it.version, name.clone())).collect_set();
     for (_, name) in by_age.into_iter().take(excess) {
         removed.remove(&name);
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{Epoch, GroupName, PlaneName, Reason, Route, reasons};
+use biplane_model::{Collect as _, Epoch, GroupName, PlaneName, Reason, Route, reasons};
 
 use super::cluster::Cluster;
 use super::removed::{Anchor, RemovedGroup, forget_oldest, last_plane, record_of};
@@ -41,7 +41,7 @@ impl<'a> Succession<'a> {
         }
         let removed = ledger.settings.removed();
         let leaving = this.leaving().filter_map(|name| ledger.groups().get_key_value(name));
-        let leaving: BTreeMap<&GroupName, &GroupState> = leaving.collect();
+        let leaving: BTreeMap<&GroupName, &GroupState> = leaving.collect_map();
         let leaving_by_former = by_former_name(leaving.iter().map(|(name, it)| (*name, *it)));
         let removed_by_former = by_former_name(removed.iter().map(|(name, it)| (name, &it.state)));
         let declared = |name: &GroupName| new.groups.get(name)?.renamed_from.clone();
@@ -199,7 +199,7 @@ impl<'a> Succession<'a> {
         removed.values_mut().for_each(|it| it.state.former_names.retain(|name| !taken(name)));
         let records: BTreeMap<&GroupName, RemovedGroup> = (self.predecessors.iter())
             .filter_map(|(name, earlier)| Some((name, removed.remove(earlier)?)))
-            .collect();
+            .collect_map();
         for name in self.added() {
             // Gateways also remember the epochs of a removed group with the same name.
             let namesake = removed.remove(name).map(|it| it.epoch);
@@ -274,7 +274,7 @@ fn pending_after_hook(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
 fn by_former_name<'a>(
     groups: impl Iterator<Item = (&'a GroupName, &'a GroupState)>,
 ) -> BTreeMap<&'a GroupName, &'a GroupName> {
-    groups.flat_map(|(name, it)| it.former_names.iter().map(move |old| (old, name))).collect()
+    groups.flat_map(|(name, it)| it.former_names.iter().map(move |old| (old, name))).collect_map()
 }
 
 /// Emits an event for each of the first [`limits::GROUP_CHANGES_TOLD`] changes, and one that counts

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_model::{GroupName, PlaneName, ServiceName};
+use biplane_model::{Collect as _, GroupName, PlaneName, ServiceName};
 
 use super::removed::Anchor;
 use super::succession::Succession;
@@ -76,7 +76,7 @@ fn groups_with_inherited_users<'a>(change: &Succession<'a>) -> BTreeSet<&'a Grou
     if change.added().next().is_none() {
         return BTreeSet::new();
     }
-    let had: BTreeSet<Anchor> = Anchor::by_group(change.old).into_values().flatten().collect();
+    let had: BTreeSet<Anchor> = Anchor::by_group(change.old).into_values().flatten().collect_set();
     let has = Anchor::by_group(change.new).into_iter();
     has.filter(|(_, anchors)| !anchors.is_disjoint(&had)).map(|(group, _)| group).collect()
 }
@@ -113,7 +113,8 @@ pub(crate) fn note_passed(ledger: &mut Ledger, service: &ServiceName) {
     let passes = ledger
         .verdicts(service)
         .map(|verdict| verdict == Verdict::Up || (verdict == Verdict::Degraded && !strict));
-    let left: BTreeSet<usize> = planes.iter().copied().filter(|plane| !passes[*plane]).collect();
+    let left: BTreeSet<usize> =
+        planes.iter().copied().filter(|plane| !passes[*plane]).collect_set();
     if left == *planes {
         return;
     }

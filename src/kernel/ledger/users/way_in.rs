@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use biplane_model::{
-    GroupName, LedgerTime, MemberId, PlaneName, Reason, Stamp, WallTime, reasons, whole_ms,
+    Collect as _, GroupName, LedgerTime, MemberId, PlaneName, Reason, Stamp, WallTime, reasons,
+    whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
@@ -65,7 +66,7 @@ impl Ledger {
         let voters = votes.controllers.iter().filter(is_live);
         let voters: Vec<_> = voters.filter_map(|id| config.members.get(id)).collect();
         let names: Vec<_> = voters.iter().map(|it| &it.name).collect();
-        let sites: BTreeSet<_> = voters.iter().map(|it| &it.site).collect();
+        let sites: BTreeSet<_> = voters.iter().map(|it| &it.site).collect_set();
         let text = reasons::way_in_dead(&votes.address, &votes.plane, &names, &votes.why);
         config.voting().reached(voters.len()).then(|| DeadWayIn {
             plane: votes.plane.clone(),

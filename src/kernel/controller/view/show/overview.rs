@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use biplane_model::{
-    GroupName, HealthState, Moment, PlaneName, ServiceName, TeamName, WallTime, whole_ms,
+    Collect as _, GroupName, HealthState, Moment, PlaneName, ServiceName, TeamName, WallTime,
+    whole_ms,
 };
 
 use crate::controller::drill::next::next_drill;
@@ -320,7 +321,7 @@ impl OverviewBuilder<'_> {
                 lag_ms: database.lag_ms.map(|ms| ms / 1_000 * 1_000),
                 ..database
             }),
-            health: health.collect(),
+            health: health.collect_map(),
             users: self.view.paths.users(name, self.now).map(|it| it.rates),
             users_failing: ledger
                 .failing(name)

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use biplane_model::{
-    HealthState, PlaneName, Reason, ReasonKind, Reasons, ServiceName, StatePair, SwitchoverId,
-    reasons,
+    Collect as _, HealthState, PlaneName, Reason, ReasonKind, Reasons, ServiceName, StatePair,
+    SwitchoverId, reasons,
 };
 
 use crate::controller::compare::advice;
@@ -46,10 +46,10 @@ impl View {
         let planes = self.cluster.as_ref().map(|config| config.planes.each_ref().map(|p| &p.name));
         let by_plane = |pair: &StatePair| -> BTreeMap<PlaneName, HealthState> {
             let names = planes.into_iter().flatten();
-            names.zip(pair.0).map(|(plane, state)| (plane.clone(), state)).collect()
+            names.zip(pair.0).map(|(plane, state)| (plane.clone(), state)).collect_map()
         };
         let by_service = |states: &BTreeMap<ServiceName, StatePair>| {
-            states.iter().map(|(service, pair)| (service.clone(), by_plane(pair))).collect()
+            states.iter().map(|(service, pair)| (service.clone(), by_plane(pair))).collect_map()
         };
         SwitchoverRecord {
             id: s.id.to_string(),
@@ -66,7 +66,7 @@ impl View {
                 .ballots
                 .iter()
                 .map(|(controller, states)| (self.controller_name(*controller), by_service(states)))
-                .collect(),
+                .collect_map(),
             decided: DecisionRecord {
                 ruleset: s.guards.as_ref().map(|conditions| conditions.ruleset),
                 config_version: s.guards.as_ref().map(|conditions| conditions.config),
