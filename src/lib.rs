@@ -28,8 +28,8 @@
 //! ```
 //!
 //! These keep their shape. A new option comes as a new type or method, and a new type is
-//! `#[non_exhaustive]`. A response may gain a field or a variant, which the changelog then names, so
-//! write `..` and `_` in patterns.
+//! `#[non_exhaustive]`. A response may gain a field or a variant, and so may a parsed cluster or
+//! scenario. The changelog then names it, so write `..` and `_` in patterns.
 //!
 //! # Internal
 //!
