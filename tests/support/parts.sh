@@ -5,10 +5,17 @@
 # Cargo's profile, and the directory of its results.
 if ((level >= ALL)); then profile=ci built=$target/ci; else profile=dev built=$target/debug; fi
 biplane=$built/biplane
+# The OpenAPI test needs the schemas. They add less to this build than a second build for that test would cost.
+cargo_options=(--profile "$profile" --locked)
+((level < ALL)) || cargo_options+=(--features biplane-api/schemas)
+# CI upgrades from this commit, and compares the library with it.
+last_release=9c50c772
 # Links to the test programs. They run without cargo, which would wait for its lock.
 export BIPLANE_PROGRAMS=$logs/programs
 
 prepare() {
+    # Failed and interrupted parts have left these.
+    find "$(scratch_root)" -maxdepth 1 -name 'biplane-test.????' -user "$(id -u)" -mtime +2 -exec rm -rf {} +
     # Tests that need a tool or root are `#[ignore]`d.
     test_options=(--show-output)
     # Above `--long`, the part "scenarios" runs every file.
@@ -49,13 +56,12 @@ cargo() {
     MALLOC_CONF=thp:always,metadata_thp:always command cargo "$@"
 }
 
-# build WORDS…: builds with cargo, and links each test program by its name. Always for the whole workspace: for a single package,
-# cargo would select other features, and build the dependencies again.
+# build WORDS…: builds with cargo, and links each test program by its name.
 build() {
     local program name
     ((level < ALL)) || tests/support/dependencies.sh restore || return 1
     mkdir -p "$BIPLANE_PROGRAMS"
-    cargo "$@" --profile "$profile" --workspace --locked --message-format json-render-diagnostics |
+    cargo "$@" "${cargo_options[@]}" --message-format json-render-diagnostics |
         sed -n 's|.*"executable":"\([^"]*/deps/[^"]*\)".*|\1|p' |
         while IFS= read -r program; do
             name=${program##*/}
@@ -63,19 +69,38 @@ build() {
         done
 }
 
-build_unit_tests() {
-    RUSTC_WRAPPER=$PWD/tests/support/unoptimised-tests.sh build test --lib --no-run
+# build_tests PACKAGE TARGET…: the other two packages turn on the features of the whole workspace. With fewer, cargo would build the
+# dependencies again.
+build_tests() {
+    RUSTC_WRAPPER=$PWD/tests/support/unoptimised-tests.sh build test --no-run -p biplane -p biplane-harness -p "$@"
 }
 
 # `--all-targets` leaves out the campaigns, which have `test = false`, and overrides any `--test` beside it.
 lints() {
-    cargo clippy --quiet --profile "$profile" --workspace --all-targets -- -D warnings &&
-        cargo clippy --quiet --profile "$profile" --workspace --test chaos --test fence --test model --test peers -- -D warnings
+    cargo clippy --quiet "${cargo_options[@]}" --workspace --all-targets -- -D warnings &&
+        cargo clippy --quiet "${cargo_options[@]}" --workspace --test chaos --test fence --test model --test peers -- -D warnings
 }
 
 # Advisories are left out, because their database is on the internet.
 check_licences() {
     cargo fetch --locked && cargo-deny --locked check licenses bans sources
+}
+
+# Prints the directory for the tests' files: in memory if that has room, because a sync on the compiler's disk can take seconds.
+scratch_root() {
+    if [[ -z ${TMPDIR-} && -w /dev/shm ]] && ! grep -qs ' /dev/shm .*noexec' /proc/mounts &&
+        (($(df -Pm /dev/shm | awk 'END { print $4 }') >= 2048)); then echo /dev/shm; else echo "${TMPDIR:-/tmp}"; fi
+}
+
+# Creates a part's directory, which stays if the part fails. Servers under test run as other users.
+new_scratch() {
+    local scratch
+    scratch=$(mktemp -d "$(scratch_root)/biplane-test.XXXX") && chmod 1777 "$scratch" && echo "$scratch"
+}
+
+# with_own_ports COMMAND…: runs it in a network namespace, if we may create one. A user namespace would change who owns files.
+with_own_ports() {
+    if unshare --net ip link set lo up 2>/dev/null; then unshare --net sh -c 'ip link set lo up && exec "$@"' - "$@"; else "$@"; fi
 }
 
 # run_tests PROGRAM THREADS [NAME…]: runs the named tests, or all. With `--failed`, only those that failed.
@@ -84,12 +109,15 @@ run_tests() {
     local failed=()
     [[ $action != failed || ! -e $logs/$part.failed ]] || mapfile -t -s 1 failed <"$logs/$part.failed"
     [ "${#failed[@]}" -eq 0 ] || only=("${failed[@]}")
-    "$BIPLANE_PROGRAMS/$1" "${test_options[@]}" "--test-threads=$2" --exact "${only[@]}"
+    local scratch
+    scratch=$(new_scratch) || return 1
+    TMPDIR=$scratch with_own_ports "$BIPLANE_PROGRAMS/$1" "${test_options[@]}" "--test-threads=$2" --exact "${only[@]}" || return 1
+    rm -rf "$scratch" || true
 }
 
-# unit_tests CRATE THREADS
-unit_tests() {
-    cd "src/$1" && run_tests "biplane_$1" "$2"
+# crate_tests CRATE PROGRAM THREADS
+crate_tests() {
+    cd "src/$1" && run_tests "$2" "$3"
 }
 
 # process_tests PATTERN TAKEN: runs the tests of `tests/it` that match the first pattern, and not the second.
@@ -159,33 +187,39 @@ part shared-build $QUICK free '' tests/support/dependencies.sh shared
 part tools $ALL free '' install_tools
 part licences $ALL free tools check_licences
 
-part build $QUICK cargo '' build build --bins --test it
-part build-campaigns $ALL cargo build build build --test chaos --test fence --test model --example mutants
-part build-unit-tests $QUICK cargo build build_unit_tests
-part build-benchmarks $CAMPAIGNS cargo build build build --bench bench
+part build $QUICK cargo '' build build --workspace --bins --test it
+part build-campaigns $ALL cargo build build build --workspace --test chaos --test fence --test model --example mutants
+part build-kernel $QUICK cargo build build_tests biplane-kernel --test kernel
+# The simulator comes first, because its tests run longest.
+crates=(sim)
+for manifest in src/*/Cargo.toml; do [[ $manifest = src/sim/* ]] || crates+=("$(basename "${manifest%/*}")"); done
+for crate in "${crates[@]}"; do part "build-unit-$crate" $QUICK cargo build build_tests "biplane-$crate" --lib; done
+part build-unit-root $QUICK cargo build build_tests biplane --lib
+part build-benchmarks $CAMPAIGNS cargo build build build --workspace --bench bench
 part lints $LONG cargo '' lints
-part build-released $ALL cargo build tests/campaigns/upgrade/build-released ede3ff92
-part doctests $LONG cargo build cargo test --profile "$profile" --workspace --doc
-part cache $ALL cargo 'build-unit-tests lints' tests/support/dependencies.sh save
+part build-released $ALL cargo build tests/campaigns/upgrade/build-released $last_release
+part doctests $LONG cargo build cargo test "${cargo_options[@]}" --workspace --doc
+part public-api $ALL cargo build tests/support/public-api.py check "${cargo_options[@]}"
+part cache $ALL cargo "build-kernel ${crates[*]/#/build-unit-} lints" tests/support/dependencies.sh save
 part rustdoc $CAMPAIGNS cargo '' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --profile "$profile" --workspace --no-deps
 
 part seeds $QUICK compute build simulate_seeds
-part unit-kernel $QUICK compute build-unit-tests unit_tests kernel "$(nproc)"
-part unit-sim $QUICK compute build-unit-tests unit_tests sim "$(nproc)"
+part kernel $QUICK compute build-kernel crate_tests kernel kernel "$(nproc)"
+for crate in sim kernel; do part "unit-$crate" $QUICK compute "build-unit-$crate" crate_tests $crate "biplane_$crate" "$(nproc)"; done
 part scenarios $ALL compute build simulate_scenarios
 part explore $ALL compute build explore
 part model $ALL compute build-campaigns model_check
 part mutants $ALL compute build-campaigns "$built/examples/mutants" 50 --only M1,M3,M8,M19,M24,M27,M35,M42
 
 processes structure $QUICK timed 'config::|exits::|reference::|released_paths::|runner::|tidy::|manual::(coverage|pages)::'
-for manifest in src/*/Cargo.toml; do
-    crate=$(basename "${manifest%/*}")
-    [[ $crate =~ ^(kernel|sim)$ ]] || part "unit-$crate" $QUICK timed 'build-unit-tests tools' unit_tests "$crate" 2
+for crate in "${crates[@]}"; do
+    [[ $crate =~ ^(kernel|sim)$ ]] || part "unit-$crate" $QUICK timed "build-unit-$crate tools" crate_tests "$crate" "biplane_$crate" 2
 done
-part unit-root $QUICK timed build-unit-tests run_tests biplane 2
+part unit-root $QUICK timed build-unit-root run_tests biplane 2
 processes failover $QUICK timed 'library::|cluster::([^:]*$|leader::(new_leader_completes|failover_succeeds))'
 processes tutorial $QUICK timed 'manual::tutorial::'
 processes released-data $QUICK timed 'cluster::released::'
+# Biplane must tell a slow plane by its response times.
 processes mirror $LONG alone 'cluster::mirror::'
 processes manual-databases $LONG timed 'manual::(mysql|patroni|postgresql|valkey)::'
 processes manual-traffic $LONG timed 'manual::(certbot|dns|followers|haproxy|http|proxies|recipes)::'
@@ -193,8 +227,8 @@ processes manual $LONG timed 'manual::'
 processes drivers $LONG timed 'drivers::'
 processes console $LONG timed 'console::|picture::|cluster::login::'
 processes alerts $LONG timed 'alerts::'
-# With `--profile fast`, a plane that gets no processor for 200 ms counts as down.
-processes demo-fast $LONG alone 'demo::demo_fails_over_from_(hanging|blackholed|plane_that_returns)'
+# With `--profile fast`, every probe must be answered within 100 ms.
+processes demo-fast $LONG alone 'demo::demo_fails_over_from_plane_that_returns'
 processes demo $LONG timed 'demo::'
 processes faults $LONG timed 'faults::'
 processes agents $LONG timed 'cluster::(agents|gateway_lease)::'
@@ -204,14 +238,14 @@ processes cluster $LONG timed 'cluster::'
 processes chart $LONG timed 'chart::'
 processes other $LONG timed '.'
 
-# In the switchovers of these two, a whole WAL segment must pass the relay that delays packets within two seconds, which needs free cores.
+# These two judge how long users are without service, and how soon an alarm opens.
 part production $ALL alone 'build tools' tests/campaign production quick --binary "$biplane"
 part partial $ALL alone 'build tools' tests/campaign production partial quarter-500/small --binary "$biplane"
 part chaos $ALL timed 'build-campaigns tools' tests/campaign chaos 2 40
 part fence $ALL timed 'build-campaigns tools' tests/campaign fence 4
 part postgresql $ALL timed 'build tools' tests/campaign databases quick --engine postgresql --seed 1 --binary "$biplane"
 part mysql $ALL timed 'build tools' tests/campaign databases quick --engine mysql --seed 1 --binary "$biplane"
-part upgrade $ALL timed 'build-released tools' upgrade_from ede3ff92 quick
+part upgrade $ALL timed 'build-released tools' upgrade_from $last_release quick
 
 # Each campaign that CI runs must fail when the kernel has a fault of the kind that it looks for.
 part planted-chaos $CAMPAIGNS timed 'build-campaigns tools' finds M12 'no order fits' tests/campaign chaos 2 40
@@ -220,7 +254,7 @@ for engine in postgresql mysql; do
     part "planted-$engine" $CAMPAIGNS timed 'build tools' finds M124 'rows .*are lost' \
         tests/campaign databases scenarios planned-while-lagging --engine $engine --seed 1 --binary "$biplane"
 done
-part planted-upgrade $CAMPAIGNS timed 'build-released tools' finds M35 'differs from the majority' upgrade_from ede3ff92 quick
+part planted-upgrade $CAMPAIGNS timed 'build-released tools' finds M35 'differs from the majority' upgrade_from $last_release quick
 
 part all-mutants $CAMPAIGNS compute build-campaigns "$built/examples/mutants"
 part comparison $CAMPAIGNS compute build "$biplane" simulate --compare --seeds 1..100
@@ -228,7 +262,8 @@ part crashes $CAMPAIGNS compute build-benchmarks tests/campaign crashes 20
 part shrink $CAMPAIGNS compute build-campaigns "$built/examples/mutants" --shrink "$logs"
 part digests $CAMPAIGNS cargo '' tests/campaign digests
 
-for commit in 6d0a95c 1e29183; do
+# A full round fails unless the cluster answers 500 requests a second.
+for commit in 6d0a95c 1e29183 ede3ff92; do
     part "build-$commit" $CAMPAIGNS cargo build tests/campaigns/upgrade/build-released $commit
     part "upgrade-$commit" $CAMPAIGNS alone "build-$commit tools" upgrade_from $commit 1
 done
@@ -242,6 +277,7 @@ part fence-times $CAMPAIGNS timed 'build-campaigns tools' tests/campaign fence-t
 part resolver $CAMPAIGNS timed 'build-campaigns tools' tests/campaign resolver 40
 part distance $CAMPAIGNS timed 'build tools' tests/campaign distance --quick --binary "$biplane"
 part api $CAMPAIGNS timed 'build tools' tests/campaigns/fuzz-api.sh "$biplane" 30
+part kubernetes $CAMPAIGNS timed 'build tools' tests/campaign kubernetes "$biplane"
 part package $CAMPAIGNS timed 'build tools' tests/campaign package --quick "$biplane"
 
 # These judge response times or load, which other parts would disturb.
@@ -250,7 +286,6 @@ part differential $CAMPAIGNS alone 'build tools' tests/campaign differential --b
 part users $CAMPAIGNS alone 'build tools' tests/campaign users errors slow calm --rounds 1 --seconds 120 --binary "$biplane"
 part slowdowns $CAMPAIGNS alone 'build tools' tests/campaign slowdowns 2 20 --binary "$biplane"
 part standby $CAMPAIGNS alone 'build tools' tests/campaign production standby --binary "$biplane"
-part kubernetes $CAMPAIGNS alone 'build tools' tests/campaign kubernetes "$biplane"
 for benchmark in 'outage 1' 'decision 5' 'console 1' 'grants 5' 'comparison-cost 1' 'endurance 1 2000' 'scale 1 2000' 'load 1'; do
     # shellcheck disable=SC2086 # a name and its numbers
     part "bench-${benchmark%% *}" $CAMPAIGNS alone 'build-benchmarks tools' tests/campaign $benchmark
