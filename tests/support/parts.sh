@@ -18,6 +18,11 @@ prepare() {
     find "$(scratch_root)" -maxdepth 1 -name 'biplane-test.????' -user "$(id -u)" -mtime +2 -exec rm -rf {} +
     # Tests that need a tool or root are `#[ignore]`d.
     test_options=(--show-output)
+    if ((level == QUICK)); then
+        mapfile -t -O 1 test_options < <(sed -n 's/^[a-z]/--skip=&/p' tests/support/long-tests.txt)
+        # The ledger's tests do not repeat each log under rulesets 8 and 9.
+        export BIPLANE_QUICK=1
+    fi
     # Above `--long`, the part "scenarios" runs every file.
     ((level == LONG)) || export BIPLANE_FEWER_SCENARIOS=1
     ((level >= ALL)) || return 0

@@ -197,6 +197,3 @@ const fn halvings(mut largest: u64) -> u32 {
     }
     halvings
 }
-
-#[cfg(test)]
-mod tests;

@@ -9,3 +9,4 @@
 mod controller;
 mod insight;
 mod ledger;
+mod shift;

@@ -174,6 +174,16 @@ fn guarantees_name_only_proofs_that_exist() {
 }
 
 #[test]
+fn list_of_long_tests_names_only_tests_that_exist() {
+    let list = include_str!("../../support/long-tests.txt");
+    let tests: Vec<String> =
+        sources("src").iter().chain(&sources("tests")).flat_map(|s| s.test_names()).collect();
+    let names = list.lines().filter_map(|line| Some(line.rsplit_once("::")?.1));
+    let unknown = names.filter(|name| !tests.iter().any(|test| test == name));
+    assert_no_faults(unknown.map(|name| format!("there is no test {name}")).collect());
+}
+
+#[test]
 fn internal_limits_page_lists_every_bound() {
     let found: Vec<_> = sources("src").iter().flat_map(bounds::bounds).collect();
     assert!(found.len() > 200, "the bounds were not found");

@@ -5,7 +5,7 @@ mod database_answers;
 pub(super) mod fixture;
 mod lone;
 #[path = "../../tests/controller/settings.rs"]
-#[expect(dead_code, reason = "only the tests of whole clusters add groups")]
+#[expect(dead_code, reason = "some functions serve only the tests of whole clusters")]
 mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,8 @@
 //! Tests of diverging states and unknown rulesets.
 
-use super::*;
 use biplane_kernel::ledger::RULESET;
+
+use super::*;
 
 /// Appends `count` log entries by freezing and thawing.
 fn entries(trio: &mut Trio, count: u64) {

@@ -1,10 +1,10 @@
 //! Tests of approval requests, alarms and notifications, with three controllers and across changes
 //! of leader.
 
+use biplane_kernel::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
 use biplane_model::{AlarmId, AskId, NotifyName};
 
 use super::*;
-use biplane_kernel::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
 
 /// Returns a cluster that sends alarms and heartbeats to the receiver `pager`.
 pub(super) fn with_pager(mode: Mode) -> Trio {

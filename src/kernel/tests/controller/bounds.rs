@@ -2,12 +2,12 @@
 //!
 //! A command's *weight* is its approximate size.
 
+use biplane_kernel::ledger::{Command, Envelope};
+use biplane_kernel::switchover::{Event, State};
 use biplane_model::ServiceName;
 
 use super::settings::many;
 use super::*;
-use biplane_kernel::ledger::{Command, Envelope};
-use biplane_kernel::switchover::{Event, State};
 
 /// Returns a running trio with this many groups and both planes up.
 fn steady(groups: usize, mode: Mode) -> Trio {
@@ -179,15 +179,19 @@ fn log_of(trio: &Trio) -> (usize, usize) {
 
 #[test]
 fn log_is_compacted_at_entry_limit() {
-    let mut trio = Trio::steady(Mode::Auto);
+    let mut trio = Trio::new(Mode::Auto);
+    trio.log_entries = 2 * biplane_kernel::consensus::limits::TAIL as usize;
+    (1..=3).for_each(|id| trio.restart(MemberId(id)));
+    trio.run_until("a leader with a configuration", |t| t.leader().is_some() && t.configured());
+    trio.run(Duration::from_secs(5));
     let before = log_of(&trio).0;
     let mut most = before;
     while log_of(&trio).0 >= most {
         most = log_of(&trio).0;
-        assert!(most <= limits::LOG_ENTRIES, "{most}");
+        assert!(most <= trio.log_entries, "{most}");
         entry(&mut trio, "one more".to_owned());
     }
-    assert!(most >= limits::LOG_ENTRIES - 1, "it is compacted no sooner: {most}");
+    assert!(most >= trio.log_entries - 1, "it is compacted no sooner: {most}");
 }
 
 #[test]

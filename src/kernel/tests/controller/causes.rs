@@ -1,10 +1,11 @@
 //! Tests that check failures are preserved in records, events and notifications, and that every
 //! outage has a record.
 
-use super::alarms::{alarm_of, with_pager};
-use super::*;
 use biplane_kernel::ledger::{AlarmKind, Outage, OutageResult};
 use biplane_kernel::switchover::Delay;
+
+use super::alarms::{alarm_of, with_pager};
+use super::*;
 
 const REFUSED: &str = "check tcp: connection refused";
 

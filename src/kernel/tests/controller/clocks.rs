@@ -1,11 +1,11 @@
 //! Tests of cluster time with three controllers whose wall clocks jump.
 
-use biplane_model::{FreezeName, Verdict};
-
-use super::*;
 use biplane_kernel::drill::DrillKind;
 use biplane_kernel::ledger::{AlarmKind, FreezeWindow, Ledger, MAJORITY_TIME_SINCE};
 use biplane_kernel::schedule::ScheduleSpec;
+use biplane_model::{FreezeName, Verdict};
+
+use super::*;
 
 const JUMP_MS: i64 = 400 * 86_400_000;
 const ALL: [MemberId; 3] = [MemberId(1), MemberId(2), MemberId(3)];

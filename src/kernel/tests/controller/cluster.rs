@@ -4,17 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use biplane_kernel::controller::testing::FrameKind;
+use biplane_kernel::ledger::RULESET;
+use biplane_kernel::policy::Mode;
+use biplane_kernel::switchover::Hook;
+use biplane_kernel::zone::EpochRecord;
 use biplane_model::{Endpoint, HostName, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings};
 use serde_json::{Value, json};
 
 use super::visitors::StandaloneObservers;
 use super::written::write;
 use super::*;
-use biplane_kernel::controller::testing::FrameKind;
-use biplane_kernel::ledger::RULESET;
-use biplane_kernel::policy::Mode;
-use biplane_kernel::switchover::Hook;
-use biplane_kernel::zone::EpochRecord;
 
 pub(super) struct Node {
     pub(super) controller: Controller,
@@ -75,6 +75,8 @@ pub(super) struct Trio {
     pub(super) cluster: Arc<Cluster>,
     /// The newest ruleset that a controller supports when it starts.
     ruleset: u32,
+    /// The number of entries above which a controller that starts will compact its log.
+    pub(super) log_entries: usize,
     pub(super) inputs: VecDeque<(MemberId, Input)>,
     up: BTreeMap<String, bool>,
     /// Observers that cannot see plane east.
@@ -126,6 +128,7 @@ impl Trio {
             disks: BTreeMap::new(),
             cluster: Arc::new(cluster),
             ruleset,
+            log_entries: limits::LOG_ENTRIES,
             inputs: VecDeque::new(),
             up: BTreeMap::from([("10.0.0.1".to_owned(), true), ("10.0.0.2".to_owned(), true)]),
             blind: BTreeSet::new(),
@@ -195,7 +198,7 @@ impl Trio {
             certificate_until: None,
             recovered: disk.clone(),
             seed: 7,
-            log_entries: limits::LOG_ENTRIES,
+            log_entries: self.log_entries,
             ruleset: self.ruleset,
             raise: Raise::AtOnce,
             learned: Arc::new(learned),

@@ -1,11 +1,11 @@
 //! The comparison of the planes in a running cluster: from probes and gateways to status, alarm,
 //! advice and record.
 
+use biplane_kernel::ledger::AlarmKind;
+use biplane_kernel::shift::{self, Tally};
 use biplane_model::{Endpoint, ProbeTarget, ServiceName, WallTime};
 
 use super::*;
-use biplane_kernel::ledger::AlarmKind;
-use biplane_kernel::shift::{self, Tally};
 
 const SECOND: Duration = Duration::from_secs(1);
 const EAST: &str = "10.0.0.1";

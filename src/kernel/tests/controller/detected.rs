@@ -1,10 +1,10 @@
 //! Tests that the cluster detects its own faults: checks that cannot run, and controllers that
 //! receive nothing.
 
+use biplane_kernel::ledger::AlarmKind;
 use biplane_model::CheckName;
 
 use super::*;
-use biplane_kernel::ledger::AlarmKind;
 
 const ALL: [MemberId; 3] = [MemberId(1), MemberId(2), MemberId(3)];
 

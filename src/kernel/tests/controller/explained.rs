@@ -1,10 +1,10 @@
 //! Tests of `explain`: the observers' samples, and one test for each reason to hold a failover.
 
+use biplane_kernel::ledger::{Cluster, RULESET};
+use biplane_kernel::policy::{Budget, FlapLimit, OutWhen};
 use biplane_model::{Endpoint, ServiceName};
 
 use super::*;
-use biplane_kernel::ledger::{Cluster, RULESET};
-use biplane_kernel::policy::{Budget, FlapLimit, OutWhen};
 
 fn explain(trio: &mut Trio, at: u64) -> Explanation {
     let reply = trio.ask_action(at, Action::Explain(group("shop")));

@@ -4,9 +4,10 @@
 //! `Following` is the state machine that decides what a DNS server serves while its controller may
 //! be stale. A *name table* holds the routes behind all DNS names.
 
-use super::*;
 use biplane_kernel::ledger::{AlarmKind, WATCHED_SINCE};
 use biplane_kernel::zone::{Zone, ZoneSettings};
+
+use super::*;
 
 /// Returns a trio on a ruleset that watches DNS servers, with its leader and another controller.
 fn trio() -> (Trio, MemberId, MemberId) {

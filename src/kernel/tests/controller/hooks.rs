@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use biplane_kernel::switchover::{AcceptedLoss, Hook, Intervention, Replication, State};
+
 use super::leases::{
     has_taken_step, intervene, ms, run_until_step, secs, start_switch, terms, with_agents,
     with_agents_of,
 };
 use super::settings::{hooked, program};
 use super::*;
-use biplane_kernel::switchover::{AcceptedLoss, Hook, Intervention, Replication, State};
 
 fn shared(mode: Mode) -> Trio {
     let mut trio = Trio::of(hooked(settings::cluster(mode), false));

@@ -6,14 +6,14 @@ mod rounds;
 mod troubles;
 mod waits;
 
-use biplane_model::{HolderName, HostName, PlaneName};
-
-pub(super) use super::settings::{exclusive, ms, secs, terms};
-use super::*;
 use biplane_kernel::lease::{
     HeldLease, Holder, HolderAction, Phase, Renewal, RenewalReply, Run, Terms,
 };
 use biplane_kernel::switchover::{AcceptedLoss, Intervention};
+use biplane_model::{HolderName, HostName, PlaneName};
+
+pub(super) use super::settings::{exclusive, ms, secs, terms};
+use super::*;
 
 /// Sends an operator's intervention for the last switchover.
 pub(super) fn intervene(

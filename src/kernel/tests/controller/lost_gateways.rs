@@ -1,8 +1,9 @@
 //! Tests of gateways that are lost or removed, or follow a route that the log does not have.
 
+use biplane_kernel::ledger::AlarmKind;
+
 use super::alarms::{alarm_of, notified_phases, with_pager};
 use super::*;
-use biplane_kernel::ledger::AlarmKind;
 
 fn remove_gateway(trio: &mut Trio, name: &str) -> Response {
     let name = GatewayName::new(name).expect("a good name");

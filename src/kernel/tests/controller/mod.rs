@@ -38,14 +38,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{GatewayName, HealthState, Incarnation, MemberId, Moment, WallTime};
-use cluster::Trio;
-use settings::{group, plane};
-
 use biplane_kernel::consensus::Recovered;
 use biplane_kernel::controller::*;
 use biplane_kernel::ledger::{Cluster, Ledger};
 use biplane_kernel::policy::Mode;
+use biplane_model::{GatewayName, HealthState, Incarnation, MemberId, Moment, WallTime};
+use cluster::Trio;
+use settings::{group, plane};
 
 #[test]
 fn leader_is_elected_and_logs_configuration() {

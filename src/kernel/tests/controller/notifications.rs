@@ -1,9 +1,9 @@
 //! Tests of alarm delivery, with receivers that accept, refuse or delay messages.
 
+use biplane_kernel::ledger::{AlarmKind, Format, Notify, NotifyKind};
 use biplane_model::NotifyName;
 
 use super::*;
-use biplane_kernel::ledger::{AlarmKind, Format, Notify, NotifyKind};
 
 type ReceiverResponse = Result<ReceiptOutcome, String>;
 
@@ -20,6 +20,7 @@ fn with_webhook(
     answer: fn(&str) -> ReceiverResponse,
 ) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
+    settings::slow_down(&mut cluster);
     let kind = NotifyKind::Webhook { url: url.to_owned() };
     let timeout = Duration::from_secs(1);
     let alive = Some(Duration::from_secs(alive));

@@ -1,11 +1,11 @@
 //! Tests of what the console uses: the overview, the progress of a verification, and requests with
 //! idempotency keys.
 
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::health::Verdict;
 use biplane_model::ServiceName;
 
 use super::*;
-use biplane_kernel::drill::DrillKind;
-use biplane_kernel::health::Verdict;
 
 pub(super) fn overview(trio: &Trio, at: u64, page: &GroupPage) -> Overview {
     trio.view(at).overview(trio.now, page)

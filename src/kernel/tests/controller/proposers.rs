@@ -1,10 +1,10 @@
 //! Tests of requests from clients with the proposer role, through a follower and the leader. Such a
 //! client may only read, and request approval of a planned switchover (a proposal).
 
+use biplane_kernel::ledger::{PROPOSER_SINCE, TokenChange};
 use biplane_model::{AccessRole, PrincipalName};
 
 use super::*;
-use biplane_kernel::ledger::{PROPOSER_SINCE, TokenChange};
 
 fn proposal(to: &str) -> Action {
     let planned = switch("shop", Some(to), SwitchKind::Planned);

@@ -1,14 +1,14 @@
 //! Tests that scheduled drills start on time and exactly once, across changes of leader.
 
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::ledger::{AlarmKind, Group};
+use biplane_kernel::policy::{Demand, Rule};
+use biplane_kernel::schedule::Window;
 use biplane_model::{GroupName, RuleName, ServiceName, Verdict};
 
 use super::alarms::skew_clock;
 use super::settings::with_scheduled_drill;
 use super::*;
-use biplane_kernel::drill::DrillKind;
-use biplane_kernel::ledger::{AlarmKind, Group};
-use biplane_kernel::policy::{Demand, Rule};
-use biplane_kernel::schedule::Window;
 
 const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)

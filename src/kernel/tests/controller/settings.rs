@@ -4,11 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_model::{
-    Affinity, CheckName, Endpoint, GroupName, MemberId, MemberName, OnSwitch, PlaneName, ProbeKind,
-    ProbeTarget, ServiceName, SiteName,
-};
-
 use biplane_kernel::drill::{DrillKind, RegularDrill};
 use biplane_kernel::health::{Check, Require, Service};
 use biplane_kernel::lease::{Enforcement, Exclusive, Terms};
@@ -17,6 +12,10 @@ use biplane_kernel::policy::{ASK_EXPIRES, Mode, OutWhen, Policy, WhenBothDown};
 use biplane_kernel::schedule::{ScheduleSpec, Window};
 use biplane_kernel::switchover::{HookProgram, Hooks, Replication};
 use biplane_kernel::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};
+use biplane_model::{
+    Affinity, CheckName, Endpoint, GroupName, MemberId, MemberName, OnSwitch, PlaneName, ProbeKind,
+    ProbeTarget, ServiceName, SiteName,
+};
 
 pub(crate) const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -248,4 +247,16 @@ pub(crate) fn with_scheduled_drill(at: &str, except: Vec<Window>) -> Cluster {
     let drill = RegularDrill { when, kind, stay, goal: None, late, overrides: BTreeSet::new() };
     cluster.groups.get_mut(&group("shop")).expect("it is there").drill = Some(drill);
     cluster
+}
+
+/// Slows Raft and the checks down, for a test that waits many minutes. Idle turns are most of its
+/// cost.
+pub(crate) fn slow_down(cluster: &mut Cluster) {
+    let timing = &mut cluster.timing;
+    (timing.tick, timing.heartbeat) = (ms(500), ms(500));
+    (timing.election_min, timing.election_max) = (ms(1500), secs(3));
+    (timing.observer_silence, timing.question_window) = (secs(6), secs(20));
+    for check in cluster.services.values_mut().flat_map(|service| service.checks.values_mut()) {
+        check.interval = secs(2);
+    }
 }

@@ -1,9 +1,9 @@
 //! Tests of the leader's comparison of the planes in a gradual shift, based on gateway counters.
 
+use biplane_kernel::shift::{Shift, State, Tally, Traffic, Waits, limits as of_shifts};
 use biplane_model::{Epoch, Verdict};
 
 use super::*;
-use biplane_kernel::shift::{Shift, State, Tally, Traffic, Waits, limits as of_shifts};
 
 const BAKE: Duration = Duration::from_secs(10);
 

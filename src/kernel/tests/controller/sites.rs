@@ -1,11 +1,11 @@
 //! Tests that the loss of a site causes one notification, and so does its return.
 
+use biplane_kernel::ledger::{AlarmKind, Notify, NotifyKind};
 use biplane_model::{NotifyName, ServiceName};
 use serde_json::Value;
 
 use super::alarms::alarm_of;
 use super::*;
-use biplane_kernel::ledger::{AlarmKind, Notify, NotifyKind};
 
 const AT_EAST: MemberId = MemberId(1);
 const SETTLED: Duration = Duration::from_secs(20);

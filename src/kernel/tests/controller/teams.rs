@@ -1,11 +1,11 @@
 //! Tests that each receiver gets the alarms of its own groups, and counts only for them.
 
+use biplane_kernel::controller::{GroupPage, ReadinessResult, ReadinessTopic};
+use biplane_kernel::ledger::{AlarmKind, Audience, Format, Notify, NotifyKind, Severity};
 use biplane_model::{NotifyName, ServiceName, TeamName};
 use serde_json::Value;
 
 use super::*;
-use biplane_kernel::controller::{GroupPage, ReadinessResult, ReadinessTopic};
-use biplane_kernel::ledger::{AlarmKind, Audience, Format, Notify, NotifyKind, Severity};
 
 const SETTLED: Duration = Duration::from_secs(20);
 const PAY: [&str; 3] = ["bill", "card", "cash"];

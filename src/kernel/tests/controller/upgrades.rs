@@ -1,9 +1,9 @@
 //! Tests of delayed ruleset activation (a raise), after a set time or by an operator.
 
+use biplane_kernel::ledger::RULESET;
 use biplane_model::MemberName;
 
 use super::*;
-use biplane_kernel::ledger::RULESET;
 
 const NEXT: u32 = RULESET + 1;
 const WAIT: Duration = Duration::from_secs(20);

@@ -3,10 +3,10 @@
 //!
 //! Each query in flight takes one of a limited number of *slots*.
 
+use biplane_kernel::ledger::AlarmKind;
 use biplane_model::Epoch;
 
 use super::*;
-use biplane_kernel::ledger::AlarmKind;
 
 /// Returns a trio with a long `verify_timeout`.
 fn with_long_verify_timeout(mode: Mode) -> Trio {

@@ -4,16 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use biplane_model::{HealthState, Incarnation, MemberName, ServiceName, SiteName};
-use bytes::Bytes;
-
-use super::settings::cluster;
-use super::*;
 use biplane_kernel::ledger::{
     Command, Evidence, Move, Observer as Configured, RequestKey, SwitchCommand,
 };
 use biplane_kernel::policy::Mode;
 use biplane_kernel::switchover::Kind;
+use biplane_model::{HealthState, Incarnation, MemberName, ServiceName, SiteName};
+use bytes::Bytes;
+
+use super::settings::cluster;
+use super::*;
 
 pub(super) const ONE: MemberId = MemberId(101);
 const TWO: MemberId = MemberId(102);

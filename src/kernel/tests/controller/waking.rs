@@ -1,9 +1,10 @@
 //! Tests of a standby that is scaled down: the runs of the hook `wake`, alarms and what is shown.
 
-use super::leases::{secs, start_switch};
-use super::*;
 use biplane_kernel::ledger::AlarmKind;
 use biplane_kernel::switchover::{Hook, HookProgram, Sleep, Wake};
+
+use super::leases::{secs, start_switch};
+use super::*;
 
 /// Returns a cluster whose group is healthy on east, and asleep on west.
 fn sleeping() -> Trio {

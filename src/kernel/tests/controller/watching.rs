@@ -1,9 +1,9 @@
 //! Tests of drills that end early because of the group's `abort` table.
 
+use biplane_kernel::drill::{AbortRule, Drill, DrillKind, State};
 use biplane_model::{Endpoint, ProbeKind, ProbeTarget, Verdict};
 
 use super::*;
-use biplane_kernel::drill::{AbortRule, Drill, DrillKind, State};
 
 const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)

@@ -19,6 +19,11 @@ pub(super) struct BothForms {
 }
 
 impl BothForms {
+    /// The comparison costs more than the tests themselves, so the quick run leaves it out.
+    pub(super) fn new() -> Self {
+        Self { stopped: std::env::var_os("BIPLANE_QUICK").is_some(), ..Self::default() }
+    }
+
     /// Stops comparing, to save time.
     pub(super) const fn stop(&mut self) {
         self.stopped = true;

@@ -1,7 +1,8 @@
 //! Tests that the state is bounded. Each limit is tested at its value and one beyond.
 
-use super::*;
 use biplane_kernel::policy::Hold;
+
+use super::*;
 
 #[test]
 fn old_switchovers_are_pruned_except_the_latest_of_each_group() {

@@ -1,11 +1,11 @@
 //! Tests of freeze windows, and of switchovers that need two operators.
 
+use biplane_kernel::ledger::{CALENDAR, FreezeWindow, KINDS_SINCE, MONTHS_SINCE};
+use biplane_kernel::schedule::ScheduleSpec;
 use biplane_model::FreezeName;
 
 use super::golden::golden;
 use super::*;
-use biplane_kernel::ledger::{CALENDAR, FreezeWindow, KINDS_SINCE, MONTHS_SINCE};
-use biplane_kernel::schedule::ScheduleSpec;
 
 fn release() -> FreezeName {
     FreezeName::new("release").unwrap()

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::health::Check;
+use biplane_kernel::zone::NameServer;
 use biplane_model::{CheckName, Endpoint, ProbeKind, ProbeTarget, TlsProbe};
 
 use super::*;
-use biplane_kernel::health::Check;
-use biplane_kernel::zone::NameServer;
 
 /// Returns a ledger at the newest ruleset, which supports reconfiguration.
 fn book() -> TestLedger {

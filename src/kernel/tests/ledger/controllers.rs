@@ -1,10 +1,10 @@
 //! Tests of controller drills. The leader hands over to another controller, and the drill then
 //! watches the group for a set time (the stay). No group moves.
 
+use biplane_kernel::drill::{self, DrillKind, State};
 use biplane_model::Verdict;
 
 use super::*;
-use biplane_kernel::drill::{self, DrillKind, State};
 
 #[test]
 fn controller_drill_succeeds_after_leader_change_and_observation_period() {

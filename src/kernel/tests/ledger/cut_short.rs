@@ -1,10 +1,10 @@
 //! Tests of drills that are cut short by their time limit or by a `CutShort` command.
 
+use biplane_kernel::drill::{AbortRule, DrillKind, State};
+use biplane_kernel::switchover;
 use biplane_model::Verdict;
 
 use super::*;
-use biplane_kernel::drill::{AbortRule, DrillKind, State};
-use biplane_kernel::switchover;
 
 #[test]
 fn drill_that_misses_its_time_limit_is_undone_and_fails() {

@@ -4,6 +4,11 @@ mod moves;
 mod orders;
 mod takeovers;
 
+use biplane_kernel::lease::{
+    Database, DatabaseReport, Proof, Rejoin, ReplicationReport, TenureError,
+};
+use biplane_kernel::policy::Hold;
+use biplane_kernel::switchover::{AcceptedLoss, Intervention};
 pub(super) use orders::story_of_orders;
 
 use biplane_model::{Address, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss};
@@ -11,11 +16,6 @@ use biplane_model::{Address, DatabaseRole, DatabaseState, EngineKind, Fork, MaxL
 use super::golden::golden;
 use super::leases::{exclusive, holder};
 use super::*;
-use biplane_kernel::lease::{
-    Database, DatabaseReport, Proof, Rejoin, ReplicationReport, TenureError,
-};
-use biplane_kernel::policy::Hold;
-use biplane_kernel::switchover::{AcceptedLoss, Intervention};
 
 const FIVE_SECONDS: MaxLoss = MaxLoss::AtMost(Duration::from_secs(5));
 

@@ -1,11 +1,11 @@
 //! Tests of the log entries for fencing devices and fence certificates, in which operators attest
 //! that a plane has stopped.
 
+use biplane_kernel::lease::{FencedBy, Proof, TenureError};
 use biplane_model::{DeviceName, HostName};
 
 use super::leases::{exclusive, holder};
 use super::*;
-use biplane_kernel::lease::{FencedBy, Proof, TenureError};
 
 fn host(name: &str) -> HostName {
     HostName::new(name).expect("a good name")

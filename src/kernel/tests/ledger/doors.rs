@@ -1,11 +1,11 @@
 //! Tests of the health checks for public endpoints (front doors). A gateway route either configures
 //! its own check, or inherits the checks of its upstream service.
 
+use biplane_kernel::health::Check;
+use biplane_kernel::ledger::{GatewayRoute, PublicEndpointCheck};
 use biplane_model::{CheckName, Endpoint, ExecProbe, HttpProbe, ProbeKind, ProbeTarget, TlsProbe};
 
 use super::*;
-use biplane_kernel::health::Check;
-use biplane_kernel::ledger::{GatewayRoute, PublicEndpointCheck};
 
 fn at(host: &str, port: u16) -> Endpoint {
     Endpoint { host: host.to_owned(), port }

@@ -4,13 +4,13 @@
 
 mod faults;
 
+use biplane_kernel::drill::{self, Drill, DrillKind, FaultRequest};
+use biplane_kernel::switchover::Intervention;
 use biplane_model::{DrillId, Verdict};
 
 use super::golden::golden;
 use super::schedules::regular;
 use super::*;
-use biplane_kernel::drill::{self, Drill, DrillKind, FaultRequest};
-use biplane_kernel::switchover::Intervention;
 
 impl TestLedger {
     /// Returns a ledger whose ruleset supports drills and whose planes are both healthy.

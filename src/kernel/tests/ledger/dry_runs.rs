@@ -1,12 +1,12 @@
 //! Tests that a dry run predicts the outcome of the real command in many random states, and that a
 //! manual switchover reports the conditions it overrides.
 
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::policy::{Demand, Hold, Rule};
 use biplane_model::bits::next_splitmix;
 use biplane_model::{RuleName, Verdict};
 
 use super::*;
-use biplane_kernel::drill::DrillKind;
-use biplane_kernel::policy::{Demand, Hold, Rule};
 
 /// A deterministic pseudo-random generator (`SplitMix64`).
 struct Dice(u64);

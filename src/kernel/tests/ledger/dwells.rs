@@ -1,7 +1,8 @@
 //! Tests of the cooldown (dwell). An automatic switchover starts it, and a manual one does not.
 
-use super::*;
 use biplane_kernel::policy::Hold;
+
+use super::*;
 
 const NOW: u32 = RULESET;
 

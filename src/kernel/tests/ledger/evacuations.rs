@@ -1,12 +1,12 @@
 //! Tests of evacuations: all groups leave a plane, a limited number at a time, and the result for
 //! each group is recorded.
 
+use biplane_kernel::ledger::MONTHS_SINCE;
+use biplane_kernel::shift::StepComparisonResult;
 use biplane_model::EvacuationId;
 
 use super::golden::golden;
 use super::*;
-use biplane_kernel::ledger::MONTHS_SINCE;
-use biplane_kernel::shift::StepComparisonResult;
 
 pub(super) fn evacuate_command(book: &mut TestLedger, at_once: u32) -> EvacuateCommand {
     book.counter += 1;

@@ -1,7 +1,8 @@
 //! Tests of automatic failback after a failover.
 
-use super::*;
 use biplane_kernel::ledger::{FAILBACK, KINDS_SINCE};
+
+use super::*;
 
 /// Returns a cluster in which `shop` and `mail` fail back after a minute.
 fn cluster_with_failback() -> Cluster {

@@ -1,7 +1,8 @@
 //! Tests of failover notifications and of the recorded reason for a delayed failover.
 
-use super::*;
 use biplane_kernel::ledger::{FAILBACK, MONTHS_SINCE, WATCHED_SINCE};
+
+use super::*;
 
 /// Returns a ledger with an alarm receiver. Automatic failover is on for `shop`, `mail` and `more`
 /// additional groups.

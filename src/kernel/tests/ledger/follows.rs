@@ -1,9 +1,10 @@
 //! Tests of `follows`. The group `mail` follows `shop`.
 
-use super::*;
 use biplane_kernel::drill::DrillKind;
 use biplane_kernel::ledger::{DATABASES_SINCE, FOLLOWS};
 use biplane_kernel::policy::{Decision, Hold};
+
+use super::*;
 
 fn following() -> Cluster {
     let mut cluster = cluster();

@@ -1,11 +1,11 @@
 //! Tests of removing a gateway, and of the `Outrank` command. That command raises a route's epoch
 //! when a gateway follows a newer epoch than any in the log.
 
+use biplane_kernel::ledger::WATCHED_SINCE;
 use biplane_model::GatewayName;
 
 use super::golden::golden;
 use super::*;
-use biplane_kernel::ledger::WATCHED_SINCE;
 
 fn edge() -> GatewayName {
     GatewayName::new("edge-1").expect("a good name")

@@ -3,6 +3,10 @@
 
 use std::path::PathBuf;
 
+use biplane_kernel::lease::{Proof, RegisteredHolder};
+use biplane_kernel::ledger::HookReceipt;
+use biplane_kernel::switchover::{Hook, Intervention};
+
 use super::calendar::story_of_freezes;
 use super::devices::{ask_device, confirm, device_failed};
 use super::drills::story_5;
@@ -11,9 +15,6 @@ use super::months::story_of_months;
 use super::shifts::story_of_shifts;
 use super::*;
 use super::{evacuations::story_of_evacuations, gateways::story_of_gateways};
-use biplane_kernel::lease::{Proof, RegisteredHolder};
-use biplane_kernel::ledger::HookReceipt;
-use biplane_kernel::switchover::{Hook, Intervention};
 
 /// Returns the committed golden file. If the environment variable `REWRITE` is set, a missing file
 /// is created from `now`. An existing one may be of a released ruleset, so it is never overwritten.

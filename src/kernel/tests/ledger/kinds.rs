@@ -1,10 +1,11 @@
 //! Tests of changing a group from shared to exclusive and back. Any plane that may be running the
 //! service is fenced first.
 
-use super::leases::{exclusive, holder};
-use super::*;
 use biplane_kernel::lease::Proof;
 use biplane_kernel::ledger::{FenceProof, KINDS_SINCE};
+
+use super::leases::{exclusive, holder};
+use super::*;
 
 fn acts(book: &TestLedger, name: &str) -> Option<(String, u64)> {
     let lease = book.ledger.tenure(&group(name))?;

@@ -1,14 +1,14 @@
 //! Tests of exclusive groups: how log entries decide which plane may hold the lease.
 
-use biplane_model::{HolderName, HostName};
-
-use super::*;
 use biplane_kernel::lease::{
     Enforcement, Exclusive, Holder, Proof, Refusal, RegisteredHolder, Renewal, Run, TenureError,
     Terms,
 };
 use biplane_kernel::ledger::InterveneCommand;
 use biplane_kernel::switchover::Intervention;
+use biplane_model::{HolderName, HostName};
+
+use super::*;
 
 /// Returns [`cluster`] with `shop` made exclusive.
 pub(super) fn exclusive() -> Cluster {

@@ -56,6 +56,10 @@ mod ways_in;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_kernel::health::{Require, Service};
+use biplane_kernel::ledger::*;
+use biplane_kernel::switchover::{Event, Kind, State};
+use biplane_kernel::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};
 use biplane_model::{
     AccessRole, AlarmId, AskId, Epoch, EventId, GroupName, Incarnation, LedgerTime, MemberId,
     MemberName, NotifyName, PlaneName, PrincipalName, QuestionId, Reason, Reasons, ServiceName,
@@ -63,11 +67,6 @@ use biplane_model::{
 };
 use both_forms::BothForms;
 use settings::{settings, zone};
-
-use biplane_kernel::health::{Require, Service};
-use biplane_kernel::ledger::*;
-use biplane_kernel::switchover::{Event, Kind, State};
-use biplane_kernel::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};
 
 fn group(name: &str) -> GroupName {
     GroupName::new(name).expect("a good name")
@@ -118,7 +117,7 @@ impl TestLedger {
     }
 
     fn empty() -> Self {
-        let (ledger, forms) = Default::default();
+        let (ledger, forms) = (Ledger::default(), BothForms::new());
         Self { ledger, term: 1, at: 1_000, seq: 0, counter: 0, forms }
     }
 
@@ -139,8 +138,9 @@ impl TestLedger {
 
     /// Changes the state by way of its snapshot, where the entries would be beside a test's point.
     fn edit_snapshot(&mut self, edit: impl FnOnce(&mut serde_json::Value)) {
-        let mut snapshot = serde_json::from_slice(&self.ledger.to_bytes()).unwrap();
-        edit(&mut snapshot);
+        let mut snapshot: serde_json::Value =
+            serde_json::from_slice(&self.ledger.to_bytes()).unwrap();
+        edit(&mut snapshot["ledger"]);
         let edited = Ledger::from_bytes(snapshot.to_string().as_bytes()).unwrap();
         assert!(edited != self.ledger, "the edit has changed no field");
         self.ledger = edited;

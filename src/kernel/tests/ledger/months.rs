@@ -4,13 +4,13 @@
 //!
 //! The goals are the configured times for detecting, locating and recovering from an outage.
 
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::ledger::MONTHS_SINCE;
+use biplane_kernel::policy::{Demand, Rule};
 use biplane_model::RuleName;
 
 use super::golden::golden;
 use super::*;
-use biplane_kernel::drill::DrillKind;
-use biplane_kernel::ledger::MONTHS_SINCE;
-use biplane_kernel::policy::{Demand, Rule};
 
 /// Returns a healthy ledger whose ruleset keeps monthly statistics.
 fn book_with_monthly_stats() -> TestLedger {

@@ -3,8 +3,9 @@
 //!
 //! Under the two-person rule, moving a healthy group needs a second operator's approval.
 
-use super::*;
 use biplane_kernel::switchover::AcceptedLoss;
+
+use super::*;
 
 fn raised(cluster: Cluster, ruleset: u32) -> TestLedger {
     let mut book = TestLedger::with(cluster);

@@ -4,10 +4,10 @@
 //! An observer is isolated if it cannot reach other sites, and lost if it has been silent for too
 //! long.
 
+use biplane_kernel::health::Verdict;
 use biplane_model::HealthState;
 
 use super::*;
-use biplane_kernel::health::Verdict;
 
 fn voice(book: &TestLedger, round: QuestionId, observer: u64) -> HealthState {
     book.ledger.voice(MemberId(observer), &service("web"), 0, Evidence::Ballots(round))

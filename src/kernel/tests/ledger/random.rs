@@ -1,10 +1,10 @@
 //! Property tests: applying any log never panics and gives the same state on every controller.
 
+use biplane_kernel::drill::DrillKind;
 use biplane_model::DrillId;
 use proptest::prelude::*;
 
 use super::*;
-use biplane_kernel::drill::DrillKind;
 
 /// Generates commands. Most of their names and ids exist, and a few do not.
 fn command() -> impl Strategy<Value = Command> {

@@ -1,8 +1,9 @@
 //! Tests of the conditions (guards) for a failover. Every controller checks (ratifies) the leader's
 //! decision, and must refuse it if any one condition is not met.
 
-use super::*;
 use biplane_kernel::policy::Hold;
+
+use super::*;
 
 /// Returns the condition (hold) that blocked the decision. Panics unless there is exactly one.
 fn only_hold(applied: &[Applied]) -> Hold {

@@ -1,7 +1,8 @@
 //! Tests of operators' requests: validation, and that a repeated request takes effect only once.
 
-use super::*;
 use biplane_kernel::policy::{Hold, WhenBothDown};
+
+use super::*;
 
 fn keyed(book: &mut TestLedger, by: &str, body: &str) -> Command {
     let command = book.switch_command(Kind::Forced, "shop", "west");

@@ -3,15 +3,15 @@
 //! A rewind sets the log's cluster time back. In a certification, operators attest that the old
 //! controllers are off.
 
+use biplane_kernel::consensus::{HardState, LogEntry, Recovered};
+use biplane_kernel::lease::{Proof, TenureError};
+use biplane_kernel::zone::is_newer;
 use biplane_model::{Lineage, is_before_restore, reasons};
 use proptest::prelude::*;
 use sha2::{Digest as _, Sha256};
 
 use super::leases::holder;
 use super::*;
-use biplane_kernel::consensus::{HardState, LogEntry, Recovered};
-use biplane_kernel::lease::{Proof, TenureError};
-use biplane_kernel::zone::is_newer;
 
 pub(super) fn restore_of(backup: &Ledger, generation: u32) -> Restore {
     let config = backup.config().expect("configured");

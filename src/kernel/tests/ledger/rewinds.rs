@@ -2,14 +2,14 @@
 //! clocks of a majority. If the time then jumps forward to where it was, the rewind was wrong and
 //! is undone.
 
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::schedule::ScheduleSpec;
 use biplane_model::FreezeName;
 
 use super::months::outage;
 use super::restores::restore_of;
 use super::schedules::regular;
 use super::*;
-use biplane_kernel::drill::DrillKind;
-use biplane_kernel::schedule::ScheduleSpec;
 
 const DAY_MS: u64 = 86_400_000;
 const JUMP_MS: u64 = 400 * DAY_MS;

@@ -6,13 +6,13 @@
 //! `gate` rule lets groups move to a plane only if certain others are already there. A switch drill
 //! moves a group by a planned switchover.
 
-use biplane_model::{RuleName, Verdict};
-
-use super::*;
 use biplane_kernel::drill::DrillKind;
 use biplane_kernel::ledger::{InterveneCommand, KINDS_SINCE, RULESET};
 use biplane_kernel::policy::{Demand, Hold, Rule};
 use biplane_kernel::switchover::Intervention;
+use biplane_model::{RuleName, Verdict};
+
+use super::*;
 
 /// Returns a ledger in which `shop` and `mail` are on `east` and this rule is configured.
 fn book_with_rule(demand: Demand, of: &[&str]) -> TestLedger {

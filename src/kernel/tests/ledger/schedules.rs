@@ -1,14 +1,14 @@
 //! Tests of scheduled drills, and of agents that never reported that they had stopped.
 
-use biplane_model::{HolderName, HostName};
-
-use super::leases::holder;
-use super::*;
 use biplane_kernel::drill::{DrillKind, RegularDrill};
 use biplane_kernel::lease::Proof;
 use biplane_kernel::ledger::SCHEDULE;
 use biplane_kernel::ledger::testing::missing_stop_reports;
 use biplane_kernel::schedule::ScheduleSpec;
+use biplane_model::{HolderName, HostName};
+
+use super::leases::holder;
+use super::*;
 
 pub(super) fn regular() -> RegularDrill {
     let at = "0 3 * * tue".to_owned();

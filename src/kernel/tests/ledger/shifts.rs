@@ -1,12 +1,12 @@
 //! Tests of gradual shifts: stepping up, rolling back when the target is worse, and interruptions.
 
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::policy::Hold;
+use biplane_kernel::shift::{self, Compared, PlaneTrafficSummary, Shift, StepComparisonResult};
 use biplane_model::{ShiftId, Verdict};
 
 use super::golden::golden;
 use super::*;
-use biplane_kernel::drill::DrillKind;
-use biplane_kernel::policy::Hold;
-use biplane_kernel::shift::{self, Compared, PlaneTrafficSummary, Shift, StepComparisonResult};
 
 impl TestLedger {
     pub(super) fn shift_command(&mut self, name: &str) -> ShiftCommand {

@@ -1,10 +1,10 @@
 //! Tests of standing splits: failovers from either plane, and the return of the split.
 
+use biplane_kernel::policy::{Decision, Hold};
+use biplane_kernel::shift::{SPLIT_STEP, StepComparisonResult};
 use biplane_model::{ShiftId, Verdict};
 
 use super::*;
-use biplane_kernel::policy::{Decision, Hold};
-use biplane_kernel::shift::{SPLIT_STEP, StepComparisonResult};
 
 fn with_split(west: u8) -> Cluster {
     let mut cluster = cluster();

@@ -1,16 +1,16 @@
 //! Tests of isolation drills, site drills, and the way back of an evacuation.
 
+use biplane_kernel::drill::{
+    CarriedLoad, Crossing, CutScope, NamedCrossing, PageResult, SiteDrill, SiteDrillKind,
+    SiteDrillState, SiteDrillWish, Transport,
+};
+use biplane_kernel::lease::Proof;
 use biplane_model::{DrillId, EvacuationId, HolderName, Verdict};
 
 use super::evacuations::{complete_switchover, evacuate_command, names};
 use super::golden::golden;
 use super::leases::{give_back, holder};
 use super::*;
-use biplane_kernel::drill::{
-    CarriedLoad, Crossing, CutScope, NamedCrossing, PageResult, SiteDrill, SiteDrillKind,
-    SiteDrillState, SiteDrillWish, Transport,
-};
-use biplane_kernel::lease::Proof;
 
 const FAILS: PageResult = PageResult::Fails { status: Some(500) };
 const WORKS: PageResult = PageResult::Works;

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::health::Check;
+use biplane_kernel::lease::Proof;
+use biplane_kernel::policy::{Decision, Hold};
+use biplane_kernel::switchover::{Hook, HookProgram};
 use biplane_model::{CheckName, Endpoint, ProbeKind, ProbeTarget};
 
 use serde_json::json;
 
 use super::leases::exclusive;
 use super::*;
-use biplane_kernel::health::Check;
-use biplane_kernel::lease::Proof;
-use biplane_kernel::policy::{Decision, Hold};
-use biplane_kernel::switchover::{Hook, HookProgram};
 
 fn book_of(ruleset: u32, cluster: Cluster) -> TestLedger {
     let mut book = TestLedger::empty();

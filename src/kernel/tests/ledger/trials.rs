@@ -1,15 +1,15 @@
 //! Tests of moves away from a living plane, and of the stored impact of outages. Ruleset 13 adds
 //! both.
 
+use biplane_kernel::experiment::Results;
+use biplane_kernel::policy::{Decision, Hold};
+use biplane_kernel::served::{Failing, FailureKind, FailureScope, Share, UserImpact};
+use biplane_kernel::shift::StepComparisonResult;
 use biplane_model::{Verdict, WallTime};
 
 use super::golden::golden;
 use super::users::{decide, decision, live_shift, users_fail};
 use super::*;
-use biplane_kernel::experiment::Results;
-use biplane_kernel::policy::{Decision, Hold};
-use biplane_kernel::served::{Failing, FailureKind, FailureScope, Share, UserImpact};
-use biplane_kernel::shift::StepComparisonResult;
 
 const QUARTER: Share = Share { requests: 400, failed: 100 };
 const ALL: Share = Share { requests: 400, failed: 400 };

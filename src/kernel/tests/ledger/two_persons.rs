@@ -1,12 +1,12 @@
 //! Tests the two-person rule over all commands: one person cannot leave a healthy group on the other
 //! plane, and a revoked person is not one of two.
 
-use serde_json::{Value, json};
-
-use super::*;
 use biplane_kernel::drill::{DrillKind, SiteDrillKind, SiteDrillWish};
 use biplane_kernel::policy::{Decision, Demand, Rule};
 use biplane_kernel::switchover::Intervention;
+use serde_json::{Value, json};
+
+use super::*;
 
 const HEALTHY: &str = "web=uu imap=uu";
 

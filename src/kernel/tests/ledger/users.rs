@@ -1,13 +1,13 @@
 //! Tests of failovers on the gateways' evidence (`max_errors`), and of shifts away from a slow
 //! plane (`when_slow`).
 
+use biplane_kernel::experiment::{Count, Observation, Results};
+use biplane_kernel::policy::{Decision, Hold};
+use biplane_kernel::shift::{Compared, PlaneTrafficSummary, Relief, StepComparisonResult};
 use biplane_model::{GatewayName, ShiftId, Verdict};
 
 use super::golden::golden;
 use super::*;
-use biplane_kernel::experiment::{Count, Observation, Results};
-use biplane_kernel::policy::{Decision, Hold};
-use biplane_kernel::shift::{Compared, PlaneTrafficSummary, Relief, StepComparisonResult};
 
 /// Returns a healthy ledger of ruleset 12 in which `shop` has both keys, and then `change`.
 fn watching(change: impl FnOnce(&mut Policy)) -> TestLedger {

@@ -1,12 +1,12 @@
 //! Tests of a standby that is scaled down: when it is woken, and what follows from the result.
 
+use biplane_kernel::drill::{DrillKind, RegularDrill};
+use biplane_kernel::policy::{Decision, Hold};
+use biplane_kernel::switchover::{Hook, HookProgram, Intervention, Sleep, Wake};
 use biplane_model::{ShiftId, Verdict};
 
 use super::golden::golden;
 use super::*;
-use biplane_kernel::drill::{DrillKind, RegularDrill};
-use biplane_kernel::policy::{Decision, Hold};
-use biplane_kernel::switchover::{Hook, HookProgram, Intervention, Sleep, Wake};
 
 fn sleeping_cluster() -> Cluster {
     let mut cluster = cluster();

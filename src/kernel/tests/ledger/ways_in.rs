@@ -1,9 +1,10 @@
 //! Tests of the finding that a plane's way in is dead, which ruleset 13 adds.
 
+use biplane_kernel::policy::Hold;
+
 use super::golden::golden;
 use super::users::decide;
 use super::*;
-use biplane_kernel::policy::Hold;
 
 fn healthy(ruleset: u32) -> TestLedger {
     let mut cluster = cluster();

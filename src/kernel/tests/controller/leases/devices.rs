@@ -3,10 +3,10 @@
 //!
 //! Instead of a device, two operators can *certify* that the plane has stopped.
 
+use biplane_kernel::ledger::{AlarmKind, Device};
 use biplane_model::{AskId, DeviceName};
 
 use super::*;
-use biplane_kernel::ledger::{AlarmKind, Device};
 
 const TIMEOUT: Duration = secs(4);
 

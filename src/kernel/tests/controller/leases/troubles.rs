@@ -1,9 +1,10 @@
 //! Tests of the alarms and status for agents that are unhealthy or silent, or never confirmed their
 //! stop.
 
-use super::*;
 use biplane_kernel::lease::Unwell;
 use biplane_kernel::ledger::AlarmKind;
+
+use super::*;
 
 /// Returns the texts of the open agent alarms.
 fn alarms(trio: &Trio) -> Vec<String> {

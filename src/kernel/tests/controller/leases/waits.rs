@@ -1,7 +1,8 @@
 //! Tests of the time for which no plane runs a group: until the lease expires, and hardly longer.
 
-use super::*;
 use biplane_kernel::switchover::State;
+
+use super::*;
 
 /// Returns a cluster with the shortest timers that a cluster file allows.
 fn fast(terms: Terms) -> Cluster {

@@ -1,10 +1,10 @@
 //! Tests of drills and evacuations that move a database: test rows, and waits for the standby.
 
+use biplane_kernel::drill::{self, Drill, DrillKind, FaultRequest, limits as drill_limits};
+use biplane_kernel::policy::{Demand, Rule};
 use biplane_model::{DrillId, RuleName, Verdict};
 
 use super::*;
-use biplane_kernel::drill::{self, Drill, DrillKind, FaultRequest, limits as drill_limits};
-use biplane_kernel::policy::{Demand, Rule};
 
 fn other(at: &str) -> &'static str {
     if at == "east" { "west" } else { "east" }

@@ -1,7 +1,8 @@
 //! Tests of maintenance, restarts and rebuilds.
 
-use super::*;
 use biplane_kernel::lease::{OrderKind, OrderWish};
+
+use super::*;
 
 fn command(book: &mut TestLedger, wish: OrderWish) -> Command {
     book.counter += 1;

@@ -1,11 +1,11 @@
 //! Tests of drills in which gateways inject errors or delays.
 
-use biplane_model::{GatewayName, ShiftId};
-
-use super::*;
 use biplane_kernel::experiment::{Count, Observation, Results};
 use biplane_kernel::policy::WhenSlow;
 use biplane_kernel::shift::StepComparisonResult;
+use biplane_model::{GatewayName, ShiftId};
+
+use super::*;
 
 impl TestLedger {
     /// Returns a healthy ledger in which `shop` acts on errors and on a slow plane.

@@ -5,9 +5,8 @@
 
 use std::time::Duration;
 
+use biplane_kernel::shift::{ComparisonStage, Tally, Waits, Windows, required_answers, worse};
 use biplane_model::bits::next_splitmix;
-
-use super::*;
 
 /// A deterministic pseudo-random generator (Steele and Vigna's `SplitMix64`).
 struct Dice(u64);
@@ -27,7 +26,9 @@ impl Dice {
             return;
         }
         tally.answered += 1;
-        let spread: u64 = (0..4).map(|part| ((drawn >> (16 + 12 * part)) % 4_096 * 14) >> 12).sum();
+        // Unoptimised, an iterator would cost more than all else in this loop.
+        let part = |shift: u32| ((drawn >> shift) % 4_096 * 14) >> 12;
+        let spread = part(16) + part(28) + part(40) + part(52);
         tally.waits.put(60 + u8::try_from(spread).expect("small") + later, 1);
     }
 }
@@ -174,7 +175,7 @@ fn thirty_percent_more_latency_is_detected_in_first_step() {
 #[test]
 fn small_differences_are_tolerated_at_any_sample_size() {
     let plane = |failed: u64, bucket: u8| {
-        let mut waits = crate::shift::Waits::default();
+        let mut waits = Waits::default();
         (0..10).for_each(|further| waits.put(bucket + further, 1_000_000));
         Tally { answered: 10_000_000, failed, waits }
     };
