@@ -55,7 +55,7 @@ pub(crate) struct Cluster {
     nodes: [Option<KilledOnDrop>; NODES.len()],
     planes: [Option<KilledOnDrop>; 2],
     files: Installation,
-    _dir: TempDir,
+    _dir: KeptOnFailure,
     ports: PortBlock,
 }
 
@@ -91,7 +91,7 @@ impl Cluster {
             panic!("{}", faults.lines().take(5).collect::<Vec<_>>().join("\n"))
         });
         let nodes = [const { None }; NODES.len()];
-        Self { size, nodes, planes: [None, None], files, _dir: dir, ports }
+        Self { size, nodes, planes: [None, None], files, _dir: KeptOnFailure(dir), ports }
     }
 
     /// Starts a node's process.
@@ -281,4 +281,17 @@ pub(crate) fn play_plane(host: &str, first: u16, count: u16) {
             scope.spawn(|| listener.incoming().for_each(drop));
         }
     });
+}
+
+/// A temporary directory that stays if the benchmark fails.
+#[derive(Debug)]
+pub(crate) struct KeptOnFailure(pub(crate) TempDir);
+
+impl Drop for KeptOnFailure {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.0.disable_cleanup(true);
+            println!("kept: {}", self.0.path().display());
+        }
+    }
 }

@@ -18,10 +18,9 @@ use biplane_harness::cluster::NODES;
 use biplane_harness::wait::{block_on, until};
 use life::{RACKS, Workload};
 use node::{AUDIT_MIB, JOURNAL_MIB, Node, Sizes};
-use tempfile::TempDir;
 use trio::Trio;
 
-use super::cluster::{ALWAYS_MOVES, Cluster, Size, WAIT_LIMIT, ZONE};
+use super::cluster::{ALWAYS_MOVES, Cluster, KeptOnFailure, Size, WAIT_LIMIT, ZONE};
 use super::figure;
 
 const GROUPS: usize = 24;
@@ -87,9 +86,10 @@ pub(crate) fn run(hours: usize) {
 
 /// Returns a scratch directory, in memory if possible: only sizes are measured, and a day has a
 /// million writes.
-fn scratch() -> TempDir {
+fn scratch() -> KeptOnFailure {
     let memory = Path::new("/dev/shm");
-    if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() }.unwrap()
+    let dir = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
+    KeptOnFailure(dir.unwrap())
 }
 
 fn data_dir(cluster: &Cluster, node: usize) -> std::path::PathBuf {
@@ -97,11 +97,11 @@ fn data_dir(cluster: &Cluster, node: usize) -> std::path::PathBuf {
     parse_node(&file, &std::fs::read_to_string(&file).unwrap()).unwrap().data_dir
 }
 
-fn trio(cluster: &Cluster, scratch: &TempDir, hours: u64) -> Trio {
+fn trio(cluster: &Cluster, scratch: &KeptOnFailure, hours: u64) -> Trio {
     let text = std::fs::read_to_string(cluster.path().join("cluster.toml")).unwrap();
     let settings = Arc::new(parse_cluster("cluster.toml", &text).unwrap().cluster);
     let nodes = (0..NODES.len()).map(|node| {
-        let dir = scratch.path().join(NODES[node]);
+        let dir = scratch.0.path().join(NODES[node]);
         copy(&data_dir(cluster, node), &dir);
         Node::new(MemberId(node as u64 + 1), dir, &settings, &text)
     });
@@ -253,11 +253,11 @@ fn flat(samples: &[Sample]) {
 
 /// Starts real nodes on a disk with the files that the run left, and then kills and restarts each
 /// while the others run.
-fn restarts(cluster: &mut Cluster, scratch: &TempDir) {
+fn restarts(cluster: &mut Cluster, scratch: &KeptOnFailure) {
     for (node, name) in NODES.iter().enumerate() {
         let dir = data_dir(cluster, node);
         std::fs::remove_dir_all(&dir).unwrap();
-        copy(&scratch.path().join(name), &dir);
+        copy(&scratch.0.path().join(name), &dir);
     }
     let began = Instant::now();
     (0..2).for_each(|plane| cluster.start_plane(plane));

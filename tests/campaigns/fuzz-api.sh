@@ -7,19 +7,19 @@ cd "$(dirname "$0")/../.."
 biplane=$1 examples=${2:-100}
 st=${SCHEMATHESIS:+$SCHEMATHESIS/bin/}schemathesis
 work=$(mktemp -d)
-"$biplane" demo --stay --profile fast --keep "$work/demo" >"$work/log" 2>&1 &
+"$biplane" demo --stay --profile fast --keep "$work/demo" >"$work/demo.log" 2>&1 &
 demo=$!
-trap 'kill "$demo" 2>/dev/null; wait "$demo" 2>/dev/null; rm -rf "$work"' EXIT
+trap 'code=$?; kill "$demo" 2>/dev/null; wait "$demo" 2>/dev/null; if ((code)); then echo "kept: $work"; else rm -rf "$work"; fi' EXIT
 for _ in $(seq 300); do
-    grep -q 'Ctrl-C ends everything' "$work/log" && break
+    grep -q 'Ctrl-C ends everything' "$work/demo.log" && break
     kill -0 "$demo" 2>/dev/null || break
     sleep 0.2
 done
-if ! grep -q 'Ctrl-C ends everything' "$work/log"; then
-    cat "$work/log" >&2
+if ! grep -q 'Ctrl-C ends everything' "$work/demo.log"; then
+    cat "$work/demo.log" >&2
     exit 1
 fi
-dir=$(sed -n 's/^export BIPLANE_DIR=//p' "$work/log")
+dir=$(sed -n 's/^export BIPLANE_DIR=//p' "$work/demo.log")
 address=$(sed -n 's/^controllers = \["\([^"]*\)".*/\1/p' "$dir/client.toml")
 # Skip the watch endpoints, because their responses never end. tests/it/cluster covers them.
 # Allow retries, because the server may close a connection just as the next request is sent, for

@@ -103,6 +103,8 @@ def breaks(old, new, fixed, changelog):
     ['a::E::V: is new. Name it as `E::V` under "Unreleased" in docs/CHANGELOG.md']
     >>> list(breaks(old, grown, {"a::B"}, "`B.y`, `E::V`"))
     ['a::B.y: is new in a request body or in settings. Put it into a new type']
+    >>> list(breaks({}, {"config::File": "exhaustive named struct"}, set(), ""))
+    ['config::File: is new. Mark it #[non_exhaustive], so that it can grow']
     """
     for path, shape in sorted(old.items()):
         if path not in new:
@@ -110,6 +112,8 @@ def breaks(old, new, fixed, changelog):
         elif shape and new[path] != shape:
             yield f"{path}: was `{shape}`, and is now `{new[path] or 'internal'}`"
     for path in sorted(new.keys() - old.keys()):
+        if re.fullmatch(r"(config|edge::api)::\w+", path) and new[path].startswith("exhaustive"):
+            yield f"{path}: is new. Mark it #[non_exhaustive], so that it can grow"
         if "." not in path and not new[path].endswith(" variant"):
             continue
         parent = path.rpartition("." if "." in path else "::")[0]
@@ -131,9 +135,12 @@ def record(shapes):
 
 
 def main(action=None, *cargo_options):
+    if {"-h", "--help"} & {action, *cargo_options}:
+        print(__doc__)
+        return 0
     if action not in ("check", "record"):
         print(__doc__, file=sys.stderr)
-        return 0 if action in ("-h", "--help") else 2
+        return 2
     if doctest.testmod(verbose=False).failed:
         return 1
     old = dict(line.partition("\t")[::2] for line in RELEASED.read_text().splitlines())

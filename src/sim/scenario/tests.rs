@@ -259,7 +259,7 @@ const TRACED: [&str; 12] = [
     "an-ask-is-approved",
 ];
 
-/// `REWRITE=1 cargo test -p biplane-sim recorded_traces` regenerates the files.
+/// `REWRITE=1 cargo test --lib recorded_traces` regenerates the files.
 #[test]
 fn recorded_traces_match_current_behaviour() {
     let dir = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../simulations/traces");
