@@ -44,7 +44,7 @@ fn show_last_lines() {
     ENDED.with_borrow_mut(|ended| {
         for process in ended.iter_mut().filter(|process| !process.is_shown) {
             process.is_shown = true;
-            println!("The last lines of `{}`:", process.command);
+            println!("\nThe last lines of `{}`:", process.command);
             for line in &process.lines[process.lines.len().saturating_sub(LINES_SHOWN)..] {
                 println!("    {line}");
             }
