@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// and for each type of set. These methods insert one item at a time, which is slower only for
 /// large collections.
 pub trait Collect: Iterator + Sized {
-    /// Of equal keys, the last one's value stays, as with `collect()`.
+    /// If a key repeats, the map keeps its last value, as with `collect()`.
     fn collect_map<K: Ord, V>(self) -> BTreeMap<K, V>
     where
         Self: Iterator<Item = (K, V)>,
