@@ -16,6 +16,7 @@ use biplane_api::client::ApiError;
 use biplane_config::parse_cluster;
 use biplane_kernel::controller::{GroupStatus, SwitchoverRecord};
 use biplane_kernel::ledger::{Goals, Outage};
+use biplane_kernel::switchover::{FAILBACK, Origin};
 use biplane_model::{GroupName, OutageId, SwitchoverId};
 use clap::ValueEnum;
 use incident::{Incident, Month};
@@ -208,7 +209,8 @@ async fn find(reach: &Reach, which: &str) -> Result<Record, ApiError> {
 
 fn returns_in(record: &SwitchoverRecord, outage: &Outage) -> bool {
     let is_during = |at| outage.end.is_none_or(|end| end.when.wall >= at);
-    record.by == biplane_kernel::ledger::FAILBACK
+    let is_return = |it| matches!(it, Origin::Failback | Origin::TakeBack);
+    record.origin.map_or(record.by == FAILBACK, is_return)
         && record.group == outage.group
         && record.steps.first().is_some_and(|step| is_during(step.wall))
 }

@@ -541,9 +541,9 @@ pub mod lease {
     pub use biplane_kernel::lease::{
         Agent, AgentInput, AgentOutput, CheckRule, Database, DatabaseEntry, DatabaseOrder,
         DatabaseReport, DatabaseSetup, DeviceRequestId, Enforcement, Exclusive, Fence, FenceEntry,
-        FenceTimes, FencedBy, GroupLease, HeldLease, Holder, HolderAction, HookKind, LeaseEntry,
-        LeaseRecord, OrderKind, ParseRunError, PeerReply, PeerRequest, Phase, Proof, Refusal,
-        RegisteredHolder, Registration, RegistrationState, Rejoin, Renewal, RenewalReply,
+        FenceTimes, FencedBy, GroupLease, HeldLease, Holder, HolderAction, HookKind, KeptBound,
+        LeaseEntry, LeaseRecord, OrderKind, ParseRunError, PeerReply, PeerRequest, Phase, Proof,
+        Refusal, RegisteredHolder, Registration, RegistrationState, Rejoin, Renewal, RenewalReply,
         RenewalTimeouts, ReplicationReport, RestoredFence, Run, RunPermit, TenureError, Terms,
         TermsError, Unwell, answer,
     };
@@ -1063,7 +1063,7 @@ pub mod switchover {
     pub use biplane_kernel::switchover::{
         AcceptedLoss, BrokenPlane, DONE_STEPS, DataLoss, Delay, Event, FORCED_STEPS,
         FORCED_STEPS_EXCLUSIVE, FailedCheck, Fencing, Guards, Handover, Hook, HookNote, HookNotes,
-        HookProgram, Hooks, IllegalEvent, Impact, Intervention, Kind, KnownLag, LastWaking,
+        HookProgram, Hooks, IllegalEvent, Impact, Intervention, Kind, KnownLag, LastWaking, Origin,
         PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE, Replication, Sleep, State, StepTime, Switchover,
         TABLE, Wake, WakeHookResult, Waking, WakingCause, Wakings, WorsePlane, forced_skips,
         lag_in_words, parse_lag, picture,

@@ -147,7 +147,7 @@ pub mod writers {
 
 pub mod action {
     pub use biplane_sim::action::{
-        Action, AgentTrouble, CrashPoint, DeviceTrouble, Frames, LinkQuality, MemberAction,
+        Action, AgentTrouble, Chore, CrashPoint, DeviceTrouble, Frames, LinkQuality, MemberAction,
         Outsider, ProcessSelector, Ways,
     };
 

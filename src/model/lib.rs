@@ -26,6 +26,7 @@ pub mod mutants;
 mod name;
 mod nearest;
 mod network;
+mod origin;
 pub mod packed;
 pub mod pairs;
 mod person;
@@ -75,6 +76,7 @@ pub use name::{
 };
 pub use nearest::nearest;
 pub use network::Network;
+pub use origin::Origin;
 pub use person::PersonId;
 pub use probe::{
     Endpoint, MetricSample, ProbeConnection, ProbeFault, ProbeId, ProbeOrder, ProbeResult,

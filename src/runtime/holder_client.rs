@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -15,9 +16,9 @@ use biplane_kernel::lease::{
     AgentInput, AgentOutput, Holder, LeaseEntry, RenewalReply, Run, Unwell,
 };
 use biplane_model::{Epoch, GroupName, HostName, PlaneName, RoundTrip, whole_ms};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
-use crate::limits::AGENT_ANSWER;
+use crate::limits::{AGENT_ANSWER, LEASE_REPEATED};
 
 /// The identity and request state of one holder process.
 #[derive(Debug)]
@@ -41,6 +42,8 @@ pub(super) struct HolderClient {
 /// State that keeps a holder from flooding distant or busy controllers.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
+    /// The number of requests that have succeeded.
+    answered: u64,
     /// The usual response time. It is added to `retry_after_ms`, because otherwise a distant holder
     /// would send each request to all controllers.
     latency: RoundTrip,
@@ -131,9 +134,23 @@ impl HolderClient {
         plane: &PlaneName,
         outgoing: AgentOutput,
     ) -> Option<AgentInput> {
-        let _in_flight = self.begin(plane, &outgoing)?;
+        let in_flight = self.begin(plane, &outgoing)?;
         let outgoing = self.prepare_packet_filter(plane, outgoing).await?;
-        let reply = self.ask(plane, outgoing).await;
+        let answered = self.requests().answered;
+        let mut asked = pin!(self.ask(plane, outgoing));
+        let reply = match timeout(LEASE_REPEATED, &mut asked).await {
+            Ok(reply) => reply,
+            // The request may be lost, so it may be repeated. But slow controllers answer each one this late.
+            Err(_) => {
+                drop(in_flight);
+                match asked.await {
+                    // A later request has been answered, so this failure is out of date.
+                    Err(_) if self.requests().answered != answered => return None,
+                    late => late,
+                }
+            }
+        };
+        self.requests().answered += u64::from(reply.is_ok());
         self.record_outcome(plane, reply.as_ref().err());
         self.open_packet_filter(reply.ok().flatten()?).await
     }

@@ -200,7 +200,10 @@ pub const REPORT_CONNECT: Duration = Duration::from_secs(1);
 pub const AGENT_ANSWER: Duration = Duration::from_millis(500);
 /// Total timeout for the response to a lease request, even if other controllers are tried
 /// meanwhile.
-pub const LEASE_ANSWER: Duration = Duration::from_secs(2);
+pub const LEASE_ANSWER: Duration = Duration::from_secs(12);
+
+/// Time after which a lease request without a response may be repeated.
+pub(crate) const LEASE_REPEATED: Duration = Duration::from_secs(2);
 /// Maximum time that a stop hook waits for its start to be recorded on disk. The same limit applies
 /// to recording the end of any hook.
 pub const HOOK_NOTED: Duration = Duration::from_millis(100);

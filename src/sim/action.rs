@@ -217,6 +217,26 @@ labelled! {
     }
 }
 
+labelled! {
+    /// An operator's request that moves no group, and whose answer no client waits for.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub enum Chore {
+        /// Reads the state without a quorum.
+        Look = "look",
+        Explain = "explain",
+        /// Acknowledges the oldest open alarm.
+        Acknowledge = "acknowledge",
+        CreateToken = "create-token",
+        /// Logs in with an invalid token.
+        FailLogin = "fail-login",
+        /// Removes the first gateway.
+        RemoveGateway = "remove-gateway",
+        /// Begins five seconds of maintenance of the database.
+        Maintain = "maintain",
+    }
+}
+
 /// One action of a scenario. Planes are identified by index, 0 or 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
@@ -328,6 +348,10 @@ pub enum Action {
     WallStep { who: ProcessSelector, by_ms: i64 },
     /// Stalls a disk.
     DiskStall { who: ProcessSelector, span: Micros },
+    /// Makes each further write of a disk take this long. Writes that have waited share one.
+    DiskSlow { who: ProcessSelector, write: Micros },
+    /// Does a chore at the leader.
+    Chore(Chore),
     /// Makes a disk fail.
     DiskFail {
         who: ProcessSelector,

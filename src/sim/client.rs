@@ -80,6 +80,10 @@ pub enum ClientOperation {
     },
     /// Evacuates a plane.
     Evacuate(PlaneName),
+    /// Evacuates a plane, and takes groups back whose users are served worse.
+    EvacuateWatching(PlaneName),
+    /// Brings back the groups of the last evacuation.
+    ReturnEvacuation,
     /// Steers the newest running shift that the contacted node knows.
     Steer(ShiftControl),
     /// Starts or continues the replacement of a controller.
@@ -290,6 +294,13 @@ impl Op {
                 cuts: false,
                 reason,
             }),
+            ClientOperation::EvacuateWatching(plane) => Action::EvacuateWatching {
+                plane: plane.clone(),
+                at_once: 1,
+                watch_ms: WATCH_MS,
+                reason,
+            },
+            ClientOperation::ReturnEvacuation => Action::ReturnEvacuation { reason },
             ClientOperation::AbortEvacuation => Action::AbortEvacuation { reason },
             ClientOperation::AbortDrill => match known.drill {
                 Some(drill) => Action::AbortDrill { drill, reason },
@@ -354,6 +365,9 @@ impl Op {
         self.tries < TRIES && self.has_key()
     }
 }
+
+/// Time for which a watched evacuation watches its users after the last group has moved.
+const WATCH_MS: u64 = 30_000;
 
 /// Longest time for which a drill injects its fault. The default outlasts a run.
 const FAULT_FOR_MS: u64 = 50_000;

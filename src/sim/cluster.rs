@@ -93,6 +93,12 @@ pub struct Shape {
     pub database: Option<DatabaseShape>,
     /// Number of receivers of alarms: one or two.
     pub receivers: usize,
+    /// Whether the second group follows the first.
+    pub follower: bool,
+    /// Whether ten further groups make decisions large enough to be shared. It needs `two_groups`.
+    pub many_groups: bool,
+    /// Whether the controllers check the addresses in DNS answers as ways in.
+    pub ways_in: bool,
 }
 
 /// The settings of the database that vary between runs.
@@ -149,6 +155,9 @@ impl Default for Shape {
             twins: false,
             database: None,
             receivers: 1,
+            follower: false,
+            many_groups: false,
+            ways_in: false,
         }
     }
 }
@@ -189,8 +198,13 @@ pub fn cluster(shape: &Shape) -> Cluster {
     let mut groups =
         BTreeMap::from([(group("shop"), group_settings(shape, all(&["log", "pay", "web"])))]);
     if shape.two_groups {
-        groups.insert(group("mail"), group_settings(shape, all(&["web-mail"])));
+        let follows = shape.follower.then(|| group("shop"));
+        groups
+            .insert(group("mail"), Group { follows, ..group_settings(shape, all(&["web-mail"])) });
     }
+    groups.extend(
+        further_names(shape).iter().map(|name| (group(name), group_settings(shape, all(&[name])))),
+    );
     if let (Some(lease), Some(shop)) = (shape.exclusive, groups.get_mut(&group("shop"))) {
         shop.exclusive = Some(exclusive(lease, shape.keep));
         shop.database = shape.database.map(database).map(Box::new);
@@ -305,7 +319,16 @@ fn services(shape: &Shape) -> BTreeMap<ServiceName, Service> {
         let critical = *name != "log";
         (service_name(name), Service { critical, checks, require: Require::All, calls: Vec::new() })
     };
-    names.iter().enumerate().map(service).collect()
+    names.iter().chain(further_names(shape)).enumerate().map(service).collect()
+}
+
+/// Returns the names of the further groups, each of which has one service of that name.
+const fn further_names(shape: &Shape) -> &'static [&'static str] {
+    if shape.many_groups {
+        &["x0", "x1", "x2", "x3", "x4", "x5", "x6", "x7", "x8", "x9"]
+    } else {
+        &[]
+    }
 }
 
 fn check(shape: &Shape, place: usize, port: u16, kind: ProbeKind) -> Check {

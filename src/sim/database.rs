@@ -160,6 +160,8 @@ pub struct Database {
     acknowledged: Vec<(Write, Micros)>,
     /// The last number that was given to a write or a history.
     last_number: u64,
+    /// The epoch of the last promotion or start.
+    pub(crate) promoted_at: Option<Epoch>,
 }
 
 impl Default for Database {
@@ -167,7 +169,12 @@ impl Default for Database {
     fn default() -> Self {
         let primary = Server { role: DatabaseRole::Primary, ..Server::default() };
         let standby = Server { role: DatabaseRole::Standby, replica: true, ..Server::default() };
-        Self { servers: [primary, standby], acknowledged: Vec::new(), last_number: 0 }
+        Self {
+            servers: [primary, standby],
+            acknowledged: Vec::new(),
+            last_number: 0,
+            promoted_at: None,
+        }
     }
 }
 
@@ -235,6 +242,7 @@ impl Database {
         }
         (server.role, server.ready_at, server.fork) = (DatabaseRole::Primary, None, None);
         server.answered = server.log.len();
+        self.promoted_at = server.epoch;
         let lost = self.acknowledged.extract_if(.., |(write, _)| !server.has(*write));
         let times: Vec<Micros> = lost.map(|(_, at)| at).collect();
         Some(times.last()? - times.first()?)

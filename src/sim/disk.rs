@@ -86,6 +86,9 @@ pub enum OpenError {
     Lost(String),
 }
 
+/// The latency from which waiting writes share one transaction.
+const SHARED_FROM: Micros = 100 * MS;
+
 /// Maximum time that a write waits in the queue.
 const QUEUE_MAX: Micros = 6 * SECOND;
 /// Approximate number of device operations in one transaction. The crash point is drawn among them.
@@ -157,6 +160,14 @@ impl Disk {
 
     /// Queues a write and returns its completion time. Writes complete in order.
     pub fn order(&mut self, now: Micros, batch: PersistBatch, rng: &mut Rng) -> Micros {
+        // As in the persist thread, a write joins those that wait for the one in progress. Short writes stay
+        // apart, because a crash between them is worth testing.
+        if self.pace.min >= SHARED_FROM
+            && now + self.pace.min < self.busy_until + self.pace.min / 20
+        {
+            self.under_way.push_back(batch);
+            return self.busy_until;
+        }
         let mut takes = self.pace.min + rng.small(self.pace.spread);
         if rng.chance(self.pace.stalls) {
             takes += rng.below(self.pace.stall);

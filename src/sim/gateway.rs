@@ -100,6 +100,11 @@ impl Gateway {
         self.routes.get(group).map(|(_, plane)| plane)
     }
 
+    /// Returns whether it sends some of a group's traffic to the other plane too.
+    pub(crate) fn uses_both(&self, group: &GroupName) -> bool {
+        self.traffic.contains_key(group)
+    }
+
     /// Adopts the newer routes of the state that a node published, and returns whether any changed.
     pub fn take(&mut self, view: &View) -> bool {
         if view.in_quorum {

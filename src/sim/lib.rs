@@ -3,7 +3,8 @@
 //! planes, gateways and clients are fakes, and oracles check the kernel against the ground truth.
 //!
 //! `world` runs a simulation, `swarm` generates runs from seeds, and `scenario` parses runs from
-//! text. `campaign` runs many seeds and counts coverage, `explore` searches by feedback, and
+//! text. `campaign` runs many seeds and counts coverage, `enumerate` tries each
+//! fault at each step, `explore` searches by feedback, and
 //! `picture` renders one run. `adopt` imports a user's own cluster, and `trial` reports what can go
 //! wrong with its timers.
 
@@ -22,6 +23,7 @@ pub mod database;
 pub mod disk;
 pub mod distance;
 pub mod drivers;
+pub mod enumerate;
 pub mod explore;
 pub mod frame;
 pub mod gateway;
@@ -37,11 +39,13 @@ pub mod paths;
 pub mod picture;
 pub mod plane;
 pub mod programs;
+pub mod promise;
 pub mod queue;
 pub mod receivers;
 pub mod rest;
 pub mod rng;
 pub mod scenario;
+mod sent;
 pub mod service;
 pub mod shrink;
 mod states;

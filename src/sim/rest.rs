@@ -99,15 +99,16 @@ fn switchover_should_progress(world: &World, view: &View, s: &Switchover) -> boo
             let runs = |hooks: &Hooks| hooks.after.is_some();
             s.handover.owes_after && last == Some(s.id) && view.ledger.hooks(s).is_some_and(runs)
         }
-        State::Fencing => !((dead() || awaits_person(view, s)) && is_reported()),
+        State::Fencing => !((dead() || awaits_person(world, view, s)) && is_reported()),
+        State::Undoing => !is_reported(),
         state => !state.ended(),
     }
 }
 
 /// Returns whether a person must accept a loss, or confirm the stop of an agent that was replaced.
-fn awaits_person(view: &View, switchover: &Switchover) -> bool {
+fn awaits_person(world: &World, view: &View, switchover: &Switchover) -> bool {
     let kept = view.ledger.tenure(&switchover.group).filter(|it| it.keeps());
-    database::awaits_acceptance(view, switchover)
+    database::may_lack_data(world, view, &switchover.group)
         || (kept.is_some_and(|it| it.buried().next().is_some())
             && view.ledger.config().is_some_and(|it| it.devices.is_empty()))
 }
@@ -120,12 +121,11 @@ fn gives_way(world: &World, group: &GroupName) -> bool {
 }
 
 fn stays(world: &World, view: &View, group: &GroupName, plane: usize) -> bool {
-    let other = &world.cluster().planes[1 - plane].name;
-    let needs_person =
-        view.ledger.against_fence(group, other, None).is_some()
-            || view.ledger.switchovers().values().any(|it| {
-                it.group == *group && it.state == State::Fencing && awaits_person(view, it)
-            });
+    let needs_person = database::may_lack_data(world, view, group)
+        || view.ledger.leader_of(group).is_some()
+        || view.ledger.switchovers().values().any(|it| {
+            it.group == *group && it.state == State::Fencing && awaits_person(world, view, it)
+        });
     held_by_a_person(world, view, group, plane)
         || gives_way(world, group)
         || needs_person

@@ -400,6 +400,9 @@ fn shape(rng: &mut Rng, observers: bool) -> Shape {
         twins: false,
         database: None,
         receivers: 1,
+        follower: false,
+        many_groups: false,
+        ways_in: false,
     }
 }
 

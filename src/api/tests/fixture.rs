@@ -336,6 +336,7 @@ fn group_status(number: usize) -> GroupStatus {
 
 fn record(id: &str) -> SwitchoverRecord {
     SwitchoverRecord {
+        origin: None,
         reasons: Reasons::default(),
         decided: DecisionRecord::default(),
         handover: HandoverRecord::default(),

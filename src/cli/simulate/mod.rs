@@ -3,6 +3,7 @@
 
 mod compare;
 mod drawn;
+mod enumerate;
 mod explore;
 mod files;
 mod own;
@@ -27,7 +28,7 @@ use crate::exit::{Exit, Failure};
 #[derive(Clone, Debug, Args)]
 pub struct SimulateArgs {
     /// Scenario files to run
-    #[arg(value_name = "FILE", required_unless_present_any = ["seeds", "search", "time", "shrink", "trace", "cluster", "compare", "explore", "branches"])]
+    #[arg(value_name = "FILE", required_unless_present_any = ["seeds", "search", "time", "shrink", "trace", "cluster", "compare", "explore", "branches", "enumerate"])]
     files: Vec<PathBuf>,
     /// Run at most this many combinations of each file with `each` lines, always the same ones
     #[arg(long, value_name = "N", conflicts_with_all = ["seeds", "search", "time", "shrink", "cluster", "compare"], value_parser = clap::value_parser!(u16).range(1..))]
@@ -39,6 +40,10 @@ pub struct SimulateArgs {
     /// violation and writes it as a scenario file [default: one seed for each thread]
     #[arg(long, conflicts_with_all = ["files", "runs", "search", "compare", "cluster", "trial", "shrink", "out", "profile", "storage", "trace", "story"])]
     explore: bool,
+    /// Try every operation with every lasting fault at each of its steps, and check that users are served again. With --runs,
+    /// try a sample of about that many
+    #[arg(long, conflicts_with_all = ["files", "search", "explore", "branches", "compare", "seeds", "time", "cluster", "trial", "shrink", "out", "profile", "storage", "trace", "story"])]
+    enumerate: bool,
     /// End each search of --explore after this many branches [default: 2000, unless --time is given]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     branches: Option<u64>,
@@ -165,6 +170,9 @@ pub(super) fn run(args: &SimulateArgs, context: &Context) -> Result<Exit, Failur
     // seed.
     std::panic::set_hook(Box::new(trace::remember_panic));
     let json = context.shared.json;
+    if args.enumerate {
+        return enumerate::run(args, json);
+    }
     if args.explore {
         return explore::run(args, json);
     }

@@ -213,10 +213,16 @@ impl Server {
             observer.scan = None;
             return Ok(noted(DatabaseRole::Unresponsive, "PostgreSQL runs without a postmaster"));
         }
-        if self.is_empty()? {
+        if self.is_empty().is_ok_and(|is_empty| is_empty) {
             return Ok(noted(DatabaseRole::Stopped, "the data directory is empty"));
         }
-        let file = self.control_file()?;
+        // No process runs, so the server has stopped, even if its files are damaged.
+        let file = match self.control_file() {
+            Ok(file) => file,
+            // If this is the wrong directory, the server may run in another.
+            Err(error) if !self.file("PG_VERSION").exists() => return Err(error),
+            Err(error) => return Ok(noted(DatabaseRole::Stopped, error.0)),
+        };
         observer.scan.take_if(|scan| {
             let failed = matches!(scan.result, Some(Err(_)));
             scan.file != file || (failed && scan.began.elapsed() > RESCAN_TIME)

@@ -10,7 +10,10 @@
 mod members;
 mod queries;
 mod saved;
+mod slow;
 mod tie;
+
+pub(crate) use slow::Patience;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -124,6 +127,11 @@ impl Consensus {
     /// Advances time by one tick. The election timeout is set before every tick, so Raft's own
     /// random one is never used.
     pub fn tick(&mut self) {
+        self.tick_with(Patience::default());
+    }
+
+    /// Like `tick`, among members that are known to be slow.
+    pub(crate) fn tick_with(&mut self, patience: Patience) {
         self.settled = false;
         self.ticks += 1;
         if self.leader().is_some() {
@@ -146,6 +154,9 @@ impl Consensus {
             range,
         );
         self.raw.raft.set_randomized_election_timeout(ticks);
+        if !self.counts_for_election(patience) {
+            self.raw.raft.election_elapsed = self.raw.raft.election_elapsed.saturating_sub(1);
+        }
         self.raw.tick();
     }
 
@@ -308,6 +319,7 @@ impl Consensus {
     pub fn poll(&mut self) -> Option<ConsensusOutput> {
         while self.outputs.is_empty() && !self.settled {
             self.note_role();
+            self.send_past_writes();
             if self.disk_is_behind() || !self.raw.has_ready() {
                 self.settled = self.outputs.is_empty();
                 break;

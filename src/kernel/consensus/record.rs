@@ -142,6 +142,20 @@ impl PersistBatch {
             && self.hard_state.is_none()
     }
 
+    /// Adds the next batch to this one, so that one transaction has the effect of both. Returns a batch that
+    /// does more than append, because the order of its deletions matters.
+    pub fn absorb(&mut self, next: Self) -> Option<Self> {
+        if next.snapshot.is_some() || next.reset_log || next.first_index.is_some() {
+            return Some(next);
+        }
+        if let Some(first) = next.entries.first() {
+            self.entries.retain(|entry| entry.index < first.index);
+        }
+        self.entries.extend(next.entries);
+        (self.number, self.hard_state) = (next.number, next.hard_state.or(self.hard_state));
+        None
+    }
+
     /// Returns the payload size in bytes, for limits and metrics.
     pub fn payload_bytes(&self) -> usize {
         let entries: usize = self.entries.iter().map(|entry| entry.data.len()).sum();

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::limits;
 use super::member::clock::Clocks;
 use super::member::distances::Distances;
+use super::member::slowness::Speeds;
 use crate::ledger::{Cluster, Ledger, Roster, Timing};
 
 /// The read-only context of the parts. Only the controller advances the time and applies entries.
@@ -29,6 +30,9 @@ pub(crate) struct Context {
     /// The round-trip times to the other controllers, for timeouts that must allow for them.
     #[serde(default)]
     pub(crate) distances: Distances,
+    /// How slow the controllers are, for timeouts that wait for the log.
+    #[serde(default)]
+    pub(crate) speeds: Speeds,
 }
 
 impl Context {
@@ -37,9 +41,9 @@ impl Context {
     }
 
     /// Returns how much longer the leader waits for votes and commits while many groups are in
-    /// confirmation rounds, before it reports a hold or hands over.
+    /// confirmation rounds or the controllers are slow, before it reports a hold or hands over.
     pub(crate) fn timeout_for_many(&self) -> Duration {
-        self.ledger.time_for_many().min(limits::TIMEOUT_FOR_MANY)
+        self.ledger.time_for_many().min(limits::TIMEOUT_FOR_MANY) + self.speeds.allowance()
     }
 
     /// Returns the other controllers, ordered by id.

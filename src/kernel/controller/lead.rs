@@ -84,13 +84,15 @@ impl Controller {
         }
     }
 
-    /// Transfers leadership if the disk is slow, and stays out of consensus while it is stuck.
+    /// Transfers leadership if the disk is slow and the others are faster, and stays out of consensus while
+    /// it is stuck.
     pub(super) fn watch_disk(&mut self) {
         if self.participation.watch_disk(&self.cx, &mut self.out) {
             self.update_leader_role();
         }
         if !self.participation.stands_apart()
             && self.participation.waits_for_disk(&self.cx)
+            && !self.cx.speeds.is_disk_needed()
             && self.consensus.transfer_leadership()
         {
             let slow = self.cx.timing().election_max;

@@ -137,6 +137,7 @@ use member::distances::Distances;
 use member::participation::Participation;
 use member::proposals::Committed;
 use member::raising::{Raising, newest_ruleset};
+use member::slowness::Speeds;
 use observer::collect::Explaining;
 use observer::remote::Briefs;
 use publish_state::Publishing;
@@ -252,7 +253,17 @@ impl Controller {
         let file = cluster;
         let distances = Distances::default();
         let mut controller = Self {
-            cx: Context { me, incarnation, file, started: now, now, clocks, ledger, distances },
+            cx: Context {
+                me,
+                incarnation,
+                file,
+                started: now,
+                now,
+                clocks,
+                ledger,
+                distances,
+                speeds: Speeds::default(),
+            },
             out: Sink::default(),
             consensus,
             participation: Participation::default(),

@@ -8,6 +8,7 @@ use super::observer::turn::Suspects;
 use super::peer::PeerMessage;
 use super::sink::LeaderAt;
 use super::{Controller, limits};
+use crate::ledger::ARBITER_SINCE;
 
 impl Controller {
     pub(super) fn observe(&mut self) {
@@ -57,6 +58,10 @@ impl Controller {
             self.heartbeat_due = self.cx.now + limits::HEARTBEAT;
             let heartbeat = self.heartbeat();
             self.out.broadcast(&self.cx, &heartbeat);
+            if !self.cx.speeds.own().total().is_zero() {
+                let frame = PeerMessage::Slowness(self.cx.speeds.own()).encode();
+                self.soft.peers.broadcast_since(&self.cx, &mut self.out, ARBITER_SINCE, &frame);
+            }
             echo::measure(&mut self.cx, &mut self.out, &self.soft.peers);
             let own = self.soft.agreement.ruleset();
             self.soft.raising.watch(&self.cx, &mut self.out, &self.soft.peers, own);

@@ -1,16 +1,19 @@
 //! Handles the outputs of consensus, and the reactions to applied commands.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
+use biplane_model::whole_ms;
 
 use super::events::{
     log_alarm, log_approval_request, log_config, log_drill, log_shift, log_switchover,
 };
+use super::member::slowness::{self, Slowness};
 use super::peer::PeerMessage;
 use super::{Controller, Level, Measure, Output, Traffic, limits};
 use crate::consensus::limits::TAIL;
-use crate::consensus::{ConsensusOutput, LogEntry, SnapshotRecord};
+use crate::consensus::{ConsensusOutput, LogEntry, Patience, SnapshotRecord};
 use crate::ledger::{Applied, AuditRecord, Ledger};
 
 impl Controller {
@@ -18,9 +21,15 @@ impl Controller {
     /// not conclude that its peers were silent.
     pub(super) fn tick(&mut self) {
         if self.cx.now >= self.tick_due {
+            let late = self.cx.now.since(self.tick_due);
+            slowness::on_tick(&mut self.cx, &self.soft.peers, late);
             self.tick_due = self.cx.now + self.cx.timing().tick;
             if !self.participation.stands_apart() {
-                self.consensus.tick();
+                let Slowness { write, pause } = self.cx.speeds.quorum();
+                let ticks =
+                    |span: Duration| whole_ms(span) / whole_ms(self.cx.timing().tick).max(1);
+                self.consensus
+                    .tick_with(Patience { write_ticks: ticks(write), pause_ticks: ticks(pause) });
             }
             self.soft.losses.expire(&self.cx);
         }
@@ -38,6 +47,7 @@ impl Controller {
                 }
                 ConsensusOutput::Persist(batch) => {
                     self.participation.on_write(batch.number, self.cx.now);
+                    self.cx.speeds.on_write(batch.number, self.cx.timing().tick);
                     self.out.push(Output::Persist(batch));
                 }
                 ConsensusOutput::Restore(snapshot) => self.restore(&snapshot),

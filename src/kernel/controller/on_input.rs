@@ -36,6 +36,7 @@ impl Controller {
             Input::BulkSent { to, delivered } => self.consensus.snapshot_sent(to, delivered),
             Input::Persisted { number } => {
                 self.participation.on_persisted(number);
+                self.cx.speeds.on_persisted(number, self.cx.now);
                 self.consensus.persisted(number);
             }
             Input::DiskFailed(why) => self.leave_consensus("disk", why),
@@ -159,6 +160,9 @@ impl Controller {
             PeerMessage::Card { wall, certificate_until } => {
                 self.cx.on_clock_of(from, biplane_model::WallTime(wall));
                 self.soft.cards.on_card(&self.cx, &mut self.out, from, wall, certificate_until);
+            }
+            PeerMessage::Slowness(slowness) => {
+                self.cx.speeds.on_report(from, slowness, self.cx.now)
             }
             PeerMessage::Holders(holders) => self.soft.holders.on_holders(&self.cx, holders),
             PeerMessage::WantSeen { ask, group } => {
@@ -419,6 +423,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::ConfigText { .. }
             | Command::Members(MemberCommand::Step { .. } | MemberCommand::Release { .. })
             | Command::Tick {}
+            | Command::Slow { .. }
             | Command::RewindTime { .. }
             | Command::ObserverLost { .. }
             | Command::Question { .. }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
+use super::member::slowness::Slowness;
 use super::upkeep_report::UpkeepReport;
 use super::users::errors::Observations;
 use crate::lease::Holder;
@@ -93,6 +94,8 @@ pub(super) enum PeerMessage {
     Served(#[serde(with = "serde_bytes")] Vec<u8>),
     /// An agent's report of crossings, as JSON. Sent to controllers that support ruleset 13.
     Crossings(#[serde(with = "serde_bytes")] Vec<u8>),
+    /// Sent with each heartbeat of a slow controller, to those that support ruleset 14.
+    Slowness(Slowness),
 }
 
 /// The part of a [`GatewayReport`] that controllers relay in one message. Loss and traffic counters

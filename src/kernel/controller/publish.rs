@@ -8,6 +8,7 @@ use biplane_model::{Collect as _, SwitchoverId};
 
 use super::member::identity::identity_warnings;
 use super::member::participation::{BEHIND, SLOW_DISK};
+use super::member::slowness;
 use super::view::distance;
 use super::{Controller, Output, ReadDetails, View, limits};
 
@@ -61,6 +62,7 @@ impl Controller {
         warnings.extend(distance::short_timers(config, &round_trips));
         warnings.extend(self.soft.unmade.warnings(&self.cx, &self.soft.local));
         warnings.extend(self.soft.upkeep.warnings(&self.cx));
+        warnings.extend(slowness::warnings(&self.cx));
         warnings.extend(identity_warnings(&self.cx, self.soft.paths.reports()));
         if let Some(why) = self.participation.why_apart() {
             warnings.push(format!("{why}; it shows what it last knew"));

@@ -207,6 +207,7 @@ fn weight_of(command: &Command) -> usize {
         }),
         Command::ConfigText { text, .. } => text.len() / TEXT_PER_SERVICE,
         Command::Tick {}
+        | Command::Slow { .. }
         | Command::Token { .. }
         | Command::AskOver { .. }
         | Command::Answer { .. }

@@ -15,6 +15,7 @@ mod ready;
 mod reports;
 mod succession;
 mod watch;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

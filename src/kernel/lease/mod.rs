@@ -40,8 +40,8 @@ mod tests;
 
 pub use agent::{Agent, AgentInput, AgentOutput, CheckRule, DatabaseSetup, HookKind, LeaseRecord};
 pub use database::{
-    Database, DatabaseEntry, DatabaseOrder, DatabaseReport, OrderKind, OrderWish, PeerReply,
-    PeerRequest, Rejoin, ReplicationReport,
+    Database, DatabaseEntry, DatabaseOrder, DatabaseReport, KeptBound, OrderKind, OrderWish,
+    PeerReply, PeerRequest, Rejoin, ReplicationReport,
 };
 pub use entry::{FenceEntry, LeaseEntry};
 pub use fence_times::FenceTimes;

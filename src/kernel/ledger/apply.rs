@@ -2,6 +2,7 @@
 //! on them, such as drills, shifts and alarms.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use biplane_model::{JsonError, LedgerTime, whole_ms};
 
@@ -26,7 +27,7 @@ use super::switchover::failback::start_due_failbacks;
 use super::switchover::follows::follow_leaders;
 use super::switchover::wake::{expire_wakings, follow_wakings};
 use super::users::errors::expire_user_errors;
-use super::{Applied, Envelope, RefusalReason, Refused, limits};
+use super::{ARBITER_SINCE, Applied, Command, Envelope, RefusalReason, Refused, limits};
 
 impl Ledger {
     /// Applies one committed entry. This never fails: a command that cannot be carried out is
@@ -75,9 +76,10 @@ fn apply_envelope(
     ledger.wall.0 = ledger.applying_node.wall_clock(ledger.wall.0);
     end_rewinds(ledger, entry, jump_ms);
     let now = ledger.time;
-    let more = ledger.time_for_many();
+    let allowance = allowance(ledger, &envelope);
+    let more = ledger.time_for_many() + allowance;
     close_rounds(ledger, entry, |_, round| round.until + more <= now);
-    fire_due_timers(ledger, entry);
+    fire_due_timers(ledger, entry, allowance);
     for (_, error) in unknown {
         entry.refuse(Refused::Command, RefusalReason::Unknown(error.to_string().into()));
     }
@@ -103,12 +105,22 @@ fn apply_envelope(
     update_failover_alarms(ledger, entry);
 }
 
+/// Returns the further time that the leader asks for, because the controllers are slow.
+fn allowance(ledger: &Ledger, envelope: &Envelope) -> Duration {
+    match envelope.commands.last() {
+        Some(Command::Slow { allowance_ms }) if ledger.ruleset() >= ARBITER_SINCE => {
+            Duration::from_millis(*allowance_ms).min(limits::ALLOWANCE_MAX)
+        }
+        _ => Duration::ZERO,
+    }
+}
+
 /// Handles the timers that have expired.
-fn fire_due_timers(ledger: &mut Ledger, entry: &mut Entry) {
+fn fire_due_timers(ledger: &mut Ledger, entry: &mut Entry, allowance: Duration) {
     if ledger.next_timer.is_none_or(|timer| timer > ledger.time) {
         return;
     }
-    expire_asks(ledger, entry);
+    expire_asks(ledger, entry, allowance);
     expire_user_errors(ledger, entry);
     thaw_the_expired(ledger, entry);
     expire_wakings(ledger, entry);

@@ -70,6 +70,9 @@ pub enum Command {
     Members(MemberCommand),
     /// Only advances ledger time.
     Tick {},
+    /// Says that the controllers are slow. Its entry gives confirmation rounds and approvals this much
+    /// more time. Since ruleset 14.
+    Slow { allowance_ms: u64 },
     /// Changes in an observer's view of service health.
     Report {
         observer: MemberId,

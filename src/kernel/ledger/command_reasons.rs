@@ -30,6 +30,7 @@ impl Command {
             | Self::ConfigText { .. }
             | Self::Members(_)
             | Self::Tick { .. }
+            | Self::Slow { .. }
             | Self::Report { .. }
             | Self::Faults { .. }
             | Self::ObserverLost { .. }

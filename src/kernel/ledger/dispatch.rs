@@ -48,6 +48,7 @@ use super::{
     MemberCommand, Outcome, PROPOSER_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason,
     Refused, TOKENS_SINCE, WATCHED_SINCE,
 };
+use crate::switchover::Origin;
 
 /// Applies one command. The match is laid out as a table, with one line per command.
 #[rustfmt::skip]
@@ -61,7 +62,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         return once(l, e, request, |_, _| Outcome::Refused(reason));
     }
     match command {
-        Command::Tick {} => {}
+        Command::Tick {} | Command::Slow { .. } => {}
         Command::RewindTime { to } => rewind_time(l, e, to),
         Command::Raise { ruleset } => raise_ruleset(l, ruleset),
         Command::Upgrade(it) => once(l, e, it.request, |l, e| finish_upgrade(l, e, it)),
@@ -116,7 +117,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::AbortDrill { request, by, drill, reason } => once(l, e, request, |l, e| abort_drill(l, e, by, drill, reason)),
         Command::Scheduled { group, at, skip } => run_schedule(l, e, &group, at, skip),
         Command::CutShort { drill, why } => cut_drill_short(l, e, drill, why),
-        Command::Shift(it) => once(l, e, it.request, |l, e| begin_shift(l, e, it).map(Outcome::Shift)),
+        Command::Shift(it) => once(l, e, it.request, |l, e| begin_shift(l, e, it, Origin::Operator).map(Outcome::Shift)),
         Command::Compared { shift, epoch, compared } => shift_compared(l, e, shift, epoch, compared),
         Command::Relieve(it) => relieve(l, e, it),
         Command::Steer(it) => once(l, e, it.request, |l, e| steer_shift(l, e, it)),
@@ -181,6 +182,7 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::Order { .. } => (super::CONCERNS_SINCE, "unknown variant `order`"),
         Command::SiteDrill(_) => (super::STANDBY_SINCE, "unknown variant `site-drill`"),
         Command::Standby(_) => (super::STANDBY_SINCE, "unknown variant `standby`"),
+        Command::Slow { .. } => (super::ARBITER_SINCE, "unknown variant `slow`"),
         Command::WakeEnded { .. } => (WAKE_SINCE, "unknown variant `wake-ended`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {

@@ -45,6 +45,21 @@ impl Ledger {
         source: usize,
         evidence: Evidence,
     ) -> Option<Facts<'_>> {
+        let mut facts = self.own_facts(group, source, evidence)?;
+        if !facts.source.rehearsed && facts.source.out(facts.out_when, facts.policy.degraded_is_out)
+        {
+            facts.rules.extend(self.rules_keeping_room(group, &facts.target_name, evidence));
+        }
+        Some(facts)
+    }
+
+    /// Returns the facts without the room that other groups need, which depends on their own facts.
+    pub(super) fn own_facts(
+        &self,
+        group: &GroupName,
+        source: usize,
+        evidence: Evidence,
+    ) -> Option<Facts<'_>> {
         let config = self.config()?;
         let settings = config.groups.get(group)?;
         let route = self.routes().get(group)?;
@@ -63,16 +78,15 @@ impl Ledger {
             Some(dead) => dead.from_two_sites,
             None => active.users_fail.is_some(),
         };
-        let mut rules = self.rules_against(group, &target.name, out);
-        if out {
-            rules.extend(self.rules_keeping_room(group, &target.name, evidence));
-        }
+        let rules = self.rules_against(group, &target.name, out);
+        let takes_over = out && self.yields_to_failover(group);
         let is_trial = self.is_trial_from(&active);
         let needs_approval = self.errors_need_approval(group, &active);
         // A forced switchover may await a start on the users' own plane, whose failure must still count.
         let awaits_start = self.is_starting_late(group)
             && (self.ruleset() < ATTEMPTS_SINCE
-                || self.last_switchover(group).is_some_and(|it| it.to != route.plane));
+                || self.last_switchover(group).is_some_and(|it| it.to != route.plane))
+            && self.failed_target(group, evidence).is_none();
         let facts = Facts {
             policy: &settings.policy,
             out_when: settings.out_when,
@@ -87,9 +101,12 @@ impl Ledger {
             frozen: state.frozen.as_ref(),
             target_drained: self.drained().get(&target.name),
             target_unstable: self.unstable(group, &target.name),
-            target_lacks_data: self.against_fence(group, &target.name, None),
+            target_lacks_data: match takes_over {
+                true => self.against_fenced_failover(group, &target.name),
+                false => self.against_fence(group, &target.name, None),
+            },
             follows: settings.follows.as_ref(),
-            in_flight: self.in_flight(group) || awaits_start,
+            in_flight: (self.in_flight(group) && !takes_over) || awaits_start,
             member_sites: self.member_sites(),
             two_sites_voted: users_confirmed
                 || two_sites_voted(self, group, source, rehearsed, &target.site, evidence),

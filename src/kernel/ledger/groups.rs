@@ -42,7 +42,7 @@ pub struct GroupState {
     /// Whether the last route change abandoned the old plane, so that gateways cut the remaining
     /// connections to it.
     pub cut: bool,
-    /// The times at which automatic switchovers were decided, oldest first.
+    /// The times of the automatic switchovers that count against the budget, oldest first.
     pub automatic: Vec<LedgerTime>,
     /// The reason for the freeze, if the group is frozen.
     pub frozen: Option<Reason>,

@@ -12,6 +12,7 @@ mod access;
 mod alarm;
 mod apply;
 mod approval;
+mod arbiter;
 mod audit;
 mod author;
 mod command;
@@ -114,11 +115,12 @@ pub use shift::command::{ShiftCommand, ShiftControl, SteerCommand};
 pub use shift::relief::ReliefCommand;
 pub use shift::state::Shifts;
 pub use since::{
-    ALARMS_SINCE, CONCERNS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, GUARDS_SINCE,
-    HEALTH_SINCE, INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE,
-    MEMBERS_SINCE, MONTHS_SINCE, OPERATIONS_SINCE, PERSONS_SINCE, PROPOSER_SINCE, REASONS_SINCE,
-    RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE, SERVED_SINCE, SITES_SINCE, SPLITS_SINCE,
-    STANDBY_SINCE, TEAMS_SINCE, TOKENS_SINCE, USERS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, ARBITER_SINCE, CONCERNS_SINCE, DATABASES_SINCE, DRILLS_SINCE, EVIDENCE_SINCE,
+    GUARDS_SINCE, HEALTH_SINCE, INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE,
+    MAJORITY_TIME_SINCE, MEMBERS_SINCE, MONTHS_SINCE, OPERATIONS_SINCE, PERSONS_SINCE,
+    PROPOSER_SINCE, REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, SAFE_CHANGES_SINCE,
+    SERVED_SINCE, SITES_SINCE, SPLITS_SINCE, STANDBY_SINCE, TEAMS_SINCE, TOKENS_SINCE, USERS_SINCE,
+    WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use split::comeback::{SPLIT, SplitReturn};
@@ -131,9 +133,11 @@ pub use state::Ledger;
 pub use state_digest::StateVisitor;
 pub use switchover::admit::Authorization;
 pub use switchover::command::{HookReceipt, InterveneCommand, Move, Proposal, SwitchCommand};
-pub use switchover::follows::FOLLOWS;
-pub use switchover::kept::{FAILBACK, GoesHome};
+
+pub use crate::switchover::{FAILBACK, FOLLOWS};
+pub use switchover::kept::GoesHome;
 pub use switchover::last_move::LastMove;
+pub(crate) use switchover::last_move::is_failback_given_up;
 pub use upgrade::command::UpgradeCommand;
 pub use users::errors::{ErrorContext, UserErrors};
 pub use users::trial::{Setback, SetbackKind, Trial, is_take_back};
@@ -249,6 +253,12 @@ pub mod limits {
     /// Delay before the next attempt, when a group could not fail back to its healthy preferred
     /// plane.
     pub const FAILBACK_LOOK: Duration = Duration::from_secs(10);
+    /// Longest time by which slow controllers extend a timeout.
+    pub const ALLOWANCE_MAX: Duration = Duration::from_secs(120);
+    /// Time in which a switchover must end, beyond the configured timeouts of its steps.
+    pub const MOVE_WITHIN: Duration = Duration::from_secs(5 * 60);
+    /// Time for which a drill or an evacuation tries to bring a group back.
+    pub const RETURN_WITHIN: Duration = Duration::from_secs(10 * 60);
     /// Maximum number of values in a group's `pin`. Each route of the group carries them all.
     pub const PINS: usize = 100;
     /// Maximum length of a pinned value, and of the name in `sticky`.

@@ -161,3 +161,7 @@ pub(super) const ONE_DECISION_SINCE: u32 = 13;
 
 /// First ruleset in which the wait for the first results of a changed check is no event.
 pub(super) const QUIET_CHANGES_SINCE: u32 = 13;
+
+/// First ruleset with the arbiter's four rules, in which the bound on a database's loss outlives a failed
+/// start, and confirmation rounds wait for slow controllers.
+pub const ARBITER_SINCE: u32 = 14;

@@ -16,6 +16,12 @@ pub(crate) enum MoveKind {
     Relief,
     /// An automatic return to the preferred plane. It must also pass as `Planned`.
     Failback,
+    /// A move of a site drill, or the return of any drill. It must also pass as `Planned`.
+    Practice,
+    /// The return from a trial that has made things worse. It must also pass as `Planned`.
+    TakeBack,
+    /// The failover that would have to leave the target of an unattended move.
+    Onward,
     /// A switchover with prechecks: by an operator, or for a drill, shift or evacuation.
     Planned,
     /// `biplane switch --forced`.
@@ -91,6 +97,12 @@ pub enum Hold {
     FollowerNotUp(Reason),
     /// The target is scaled down. The text says whether it is waking. Since ruleset 12.
     TargetAsleep(Reason),
+    /// The group is about to fail over. Since ruleset 14, like those below.
+    FailoverDue,
+    /// No failover could leave the target again. The text says why.
+    NoWayOut(Reason),
+    /// The move has missed its deadline.
+    Overdue,
 }
 
 impl fmt::Display for Hold {
@@ -122,7 +134,9 @@ impl Field for Hold {
             Self::Unproven(service) => reasons::hold_unproven(&service),
             Self::TargetLacksData(why) => reasons::hold_target_lacks_data(&why),
             Self::Follows(leader) => reasons::hold_follows(&leader),
-            Self::FollowerNotUp(why) | Self::TargetAsleep(why) => why.clone(),
+            Self::FollowerNotUp(why) | Self::TargetAsleep(why) | Self::NoWayOut(why) => why.clone(),
+            Self::FailoverDue => reasons::hold_failover_due(),
+            Self::Overdue => reasons::hold_overdue(),
             Self::Rule(rule, why) => reasons::hold_rule(&rule, &why),
         }
     }
@@ -132,8 +146,8 @@ impl Hold {
     /// Returns whether this hold, found among the conditions of a group, stops a kind of move.
     pub(crate) fn stops(&self, kind: MoveKind) -> bool {
         use MoveKind::{
-            Approved, Drill, Failback, Failover, Forced, Leaving, Opening, OutageDrill, Planned,
-            Relief, StationaryDrill,
+            Approved, Drill, Failback, Failover, Forced, Leaving, Onward, Opening, OutageDrill,
+            Planned, Practice, Relief, StationaryDrill, TakeBack,
         };
         let stopped: &[MoveKind] = match self {
             // The active plane does not count as failed.
@@ -148,7 +162,9 @@ impl Hold {
                 &[Failover, Approved, Drill, OutageDrill]
             }
             Self::BothDown => &[Failover, Approved, Drill, OutageDrill, Planned],
-            Self::TargetUnstable => &[Failover, Approved, Drill, OutageDrill, Failback],
+            Self::TargetUnstable => {
+                &[Failover, Approved, Drill, OutageDrill, Failback, Practice, Onward]
+            }
             // Once the source has stopped, only this is reason enough to keep the service down.
             Self::TargetDrained(_) => {
                 &[Failover, Approved, Drill, OutageDrill, Planned, Leaving, Opening]
@@ -165,13 +181,23 @@ impl Hold {
             }
 
             // The policy limits automation, and not operators.
-            Self::Frozen(_) => &[Failover, Relief, Failback, Drill, OutageDrill, StationaryDrill],
-            Self::Dwell { .. } | Self::Budget { .. } | Self::TooFewSites => {
-                &[Failover, Relief, OutageDrill]
-            }
+            Self::Frozen(_) => &[
+                Failover,
+                Relief,
+                Failback,
+                Drill,
+                OutageDrill,
+                StationaryDrill,
+                Practice,
+                TakeBack,
+            ],
+            Self::Dwell { .. } | Self::Budget { .. } => &[Failover, Relief, OutageDrill, Onward],
+            Self::TooFewSites => &[Failover, Relief, OutageDrill],
             Self::OneSiteVoted => &[Failover, Relief],
-            Self::Observed => &[Failover, Relief, Failback, OutageDrill],
+            Self::Observed => &[Failover, Relief, Failback, OutageDrill, TakeBack, Onward],
             Self::Asks => &[Failover, Relief, Failback],
+            // The arbiter finds these for one move. They are no conditions of a group.
+            Self::FailoverDue | Self::NoWayOut(_) | Self::Overdue => &[],
         };
         stopped.contains(&kind)
     }
@@ -185,6 +211,9 @@ impl Hold {
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::InFlight => "the switchover under way ends",
+            Self::FailoverDue => "the failover has ended",
+            Self::NoWayOut(_) => "a failover could leave the target again, or an operator switches",
+            Self::Overdue => "an operator switches",
             Self::NoData | Self::Partial => "a majority of the configured observers agree",
             Self::Degraded => "a critical service is down, or degraded_is_out is set",
             Self::NotEnoughDown => "more critical services are down (out_when)",

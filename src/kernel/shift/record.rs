@@ -3,7 +3,7 @@
 //! The verdict of a shift is its result, such as `succeeded`, and not the health of a service.
 
 use biplane_model::{
-    Epoch, GroupName, LedgerTime, PlaneName, Reason, Reasons, ShiftId, Stamp, SwitchoverId,
+    Epoch, GroupName, LedgerTime, Origin, PlaneName, Reason, Reasons, ShiftId, Stamp, SwitchoverId,
     Verdict, WallTime,
 };
 use serde::{Deserialize, Serialize};
@@ -160,6 +160,9 @@ pub struct Shift {
     /// rollback ends there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_share: Option<u8>,
+    /// The operation or the person that the shift comes from. Absent before ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
     /// The current state.
     pub state: State,
     /// The steps taken so far, in order.

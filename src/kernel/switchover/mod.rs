@@ -11,6 +11,7 @@ mod step;
 mod table;
 mod wake;
 
+pub use biplane_model::Origin;
 pub use conditions::Guards;
 pub use data_loss::DataLoss;
 pub use failed_check::FailedCheck;
@@ -24,6 +25,7 @@ pub use plan::{
 pub use record::{
     DONE_STEPS, Delay, Fencing, Handover, Impact, Kind, StepTime, Switchover, WorsePlane,
 };
+pub use record::{FAILBACK, FOLLOWS};
 pub use step::Step;
 pub use table::{Event, IllegalEvent, State, TABLE, picture};
 pub use wake::{BrokenPlane, LastWaking, Sleep, WakeHookResult, Waking, WakingCause, Wakings};

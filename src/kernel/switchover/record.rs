@@ -6,10 +6,11 @@ use std::sync::Arc;
 use biplane_model::{
     DrillId, Epoch, EvacuationId, Form, GroupName, HostName, LedgerTime, MemberId, PlaneName,
     QuestionId, Reason, Reasons, ServiceName, ShiftId, StatePair, SwitchoverId, Verification,
-    VerificationResult, WallTime, named,
+    VerificationResult, WallTime, named, reasons,
 };
 use serde::{Deserialize, Serialize};
 
+use super::Origin;
 use super::conditions::Guards;
 use super::data_loss::DataLoss;
 use super::failed_check::FailedCheck;
@@ -20,7 +21,7 @@ use crate::lease::{Enforcement, FencedBy};
 use crate::served::UserImpact;
 
 named! {
-    /// The origin of a switchover, which determines its prechecks.
+    /// How a switchover was decided, which determines its prechecks.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Kind {
         /// Requested by an operator, with all prechecks.
@@ -100,6 +101,12 @@ pub struct Switchover {
     pub from: PlaneName,
     pub to: PlaneName,
     pub kind: Kind,
+    /// Since ruleset 14, like the deadline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
+    /// The time by which the switchover must have ended, also if it is paused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline: Option<LedgerTime>,
     pub state: State,
     /// The route's epoch on which the decision was based.
     pub base: Epoch,
@@ -214,6 +221,12 @@ pub struct WorsePlane {
     pub finding: Reason,
 }
 
+/// The author that the record of an automatic failback names.
+pub const FAILBACK: &str = "failback";
+
+/// The author of a follower's switchover.
+pub const FOLLOWS: &str = "follows";
+
 /// The names of the steps that complete a switchover.
 pub const DONE_STEPS: [&str; 4] = [
     Step::Verified.as_str(),
@@ -297,6 +310,35 @@ impl Switchover {
         matches!(self.kind, Kind::Planned) || self.drill.is_some()
     }
 
+    /// Returns whether Biplane returns the group by itself, after a failover or a trial. A record from
+    /// before ruleset 14 shows that only by its author.
+    pub fn is_failback(&self) -> bool {
+        self.origin.map_or_else(
+            || self.by == FAILBACK,
+            |it| matches!(it, Origin::Failback | Origin::TakeBack),
+        )
+    }
+
+    /// Returns whether the group moves because the one that it follows has moved.
+    pub fn is_of_follower(&self) -> bool {
+        self.origin.map_or_else(|| self.by == FOLLOWS, |it| it == Origin::Follower)
+    }
+
+    /// Returns whether the switchover has stopped the service or changed the route.
+    pub(crate) fn has_interrupted(&self) -> bool {
+        self.steps.iter().any(|it| it.step == Step::Fencing || it.step == Step::Routed)
+    }
+
+    /// Returns whether the switchover should have ended by `now`, and has not.
+    pub(crate) fn is_overdue(&self, now: LedgerTime) -> bool {
+        self.deadline.is_some_and(|it| it <= now) && !self.state.ended()
+    }
+
+    /// Returns whether the switchover was given up because it was overdue.
+    pub(crate) fn has_expired(&self) -> bool {
+        self.state == State::Undone && self.outcome.kind() == reasons::hold_overdue().kind()
+    }
+
     /// Returns whether verification found a path that does not lead to the new plane.
     pub fn is_broken(&self) -> bool {
         self.impact.verification.as_ref().is_some_and(|it| it.is_broken())
@@ -322,6 +364,8 @@ mod tests {
     #[test]
     fn recorded_steps_and_fencing_attempts_are_bounded() {
         let mut record = Switchover {
+            origin: None,
+            deadline: None,
             id: SwitchoverId { index: 1, nth: 0 },
             group: GroupName::new("shop").expect("a good name"),
             from: PlaneName::new("east").expect("a good name"),

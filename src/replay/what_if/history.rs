@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::ledger::{Evidence, FAILBACK, GroupState, Ledger};
+use biplane_kernel::ledger::{Evidence, GroupState, Ledger};
 use biplane_kernel::policy::{Decision, Hold};
 use biplane_kernel::switchover::{Kind, State, Step, Switchover};
 use biplane_model::{Field, GroupName, PlaneName, Reason, WallTime, whole_ms};
@@ -157,7 +157,7 @@ fn kind_of(switchover: &Switchover, to: &PlaneName) -> &'static str {
     match switchover.kind {
         _ if switchover.to != *to => "rollback",
         _ if switchover.drill.is_some() => "drill",
-        _ if switchover.by == FAILBACK => "failback",
+        _ if switchover.is_failback() => "failback",
         Kind::Planned => "planned",
         Kind::Forced => "forced",
         Kind::Automatic => "automatic",

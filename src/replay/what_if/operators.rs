@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::{Action, SwitchKind, SwitchRequest};
-use biplane_kernel::ledger::{AskState, CALENDAR, Cluster, FAILBACK, FOLLOWS, Ledger};
+use biplane_kernel::ledger::{AskState, CALENDAR, Cluster, Ledger};
 use biplane_kernel::switchover::{Kind, Step, Switchover};
 use biplane_model::{AskId, GroupName, LedgerTime, PlaneName};
 
@@ -54,13 +54,13 @@ impl Operators {
                 continue;
             }
             // A simulated follower moves by itself.
-            if switchover.by == FOLLOWS {
+            if switchover.is_of_follower() {
                 continue;
             }
             // If the failover is in the journal, the simulated policy decides on the failback
             // itself. If the failover happened before the journal began, the simulation does not
             // know of it, so the failback is repeated as a manual switchover.
-            if switchover.by == FAILBACK && self.failed_over.contains(group) {
+            if switchover.is_failback() && self.failed_over.contains(group) {
                 continue;
             }
             let decided = switchover.steps.iter().find(|step| step.step == Step::Decided);

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use biplane_io::telemetry::names::{PERSIST_BYTES as BYTES_WRITTEN, PERSIST_SECONDS, QUEUE_DEPTH};
 use biplane_kernel::consensus::PersistBatch;
@@ -12,6 +12,9 @@ use biplane_kernel::consensus::PersistBatch;
 use crate::limits::{PERSIST_BATCHES, PERSIST_BYTES};
 use crate::node::inbox::Inbox;
 use crate::node::kernel_thread::or_abort;
+
+/// After a write that took this long, the next one gathers batches for a moment.
+const SLOW_WRITE: Duration = Duration::from_millis(100);
 
 /// The queue of batches from the kernel's thread. It never blocks.
 ///
@@ -85,23 +88,40 @@ impl PersistThread {
     }
 }
 
+/// Writes the batches. Those that have waited for the disk share one transaction, and so its syncs.
 fn write_all(
     batches: &mpsc::Receiver<PersistBatch>,
     backlog: &Backlog,
     inbox: &Inbox,
     mut write: impl FnMut(&PersistBatch) -> Result<(), String>,
 ) {
-    while let Ok(batch) = batches.recv() {
+    let (mut next, mut took) = (None, Duration::ZERO);
+    while let Some(mut batch) = next.take().or_else(|| batches.recv().ok()) {
+        // The answers to the last write arrive just after it. Without this pause, they would wait for the
+        // whole of the next one.
+        if took >= SLOW_WRITE {
+            std::thread::sleep((took / 20).min(SLOW_WRITE));
+        }
+        let (mut count, mut payload) = (1, batch.payload_bytes());
+        while next.is_none()
+            && let Ok(waiting) = batches.try_recv()
+        {
+            let bytes = waiting.payload_bytes();
+            next = batch.absorb(waiting);
+            if next.is_none() {
+                (count, payload) = (count + 1, payload + bytes);
+            }
+        }
         let began = Instant::now();
         if let Err(why) = write(&batch) {
             backlog.failed.store(true, Ordering::Release);
             return inbox.disk_failed(why);
         }
-        metrics::histogram!(PERSIST_SECONDS).record(began.elapsed());
-        let payload = batch.payload_bytes();
+        took = began.elapsed();
+        metrics::histogram!(PERSIST_SECONDS).record(took);
         metrics::counter!(BYTES_WRITTEN).increment(payload as u64);
         backlog.bytes.fetch_sub(payload, Ordering::AcqRel);
-        let left = backlog.batches.fetch_sub(1, Ordering::AcqRel) - 1;
+        let left = backlog.batches.fetch_sub(count, Ordering::AcqRel) - count;
         metrics::gauge!(QUEUE_DEPTH, "queue" => "persist")
             .set(u32::try_from(left).unwrap_or(u32::MAX));
         inbox.persisted(batch.number);
@@ -121,8 +141,9 @@ mod tests {
 
     const PATIENCE: Duration = Duration::from_secs(20);
 
+    /// Returns a batch that needs a transaction of its own.
     fn batch(number: u64) -> PersistBatch {
-        PersistBatch { number, ..PersistBatch::default() }
+        PersistBatch { number, first_index: Some(1), ..PersistBatch::default() }
     }
 
     /// Returns a fake store that reports each batch it writes. With `fails`, batch 3 fails.
@@ -152,6 +173,32 @@ mod tests {
         assert_eq!(written.try_iter().collect::<Vec<_>>(), (1..=50).collect::<Vec<_>>());
         let taken = inbox.take(PATIENCE);
         assert_eq!(taken, InboxPoll::Input(Input::Persisted { number: 50 }));
+    }
+
+    #[test]
+    fn batches_that_wait_for_the_disk_share_one_write() {
+        let inbox = Inbox::new();
+        let (go, wait) = mpsc::channel::<()>();
+        let (sender, written) = mpsc::channel();
+        let write = move |batch: &PersistBatch| {
+            let entries: Vec<_> = batch.entries.iter().map(|it| (it.index, it.term)).collect();
+            sender.send(entries).unwrap();
+            wait.recv().map_err(|error| error.to_string())
+        };
+        let (queue, thread) = PersistThread::start(inbox.clone(), write).unwrap();
+        queue.push(batch(1));
+        assert_eq!(written.recv_timeout(PATIENCE), Ok(Vec::new()));
+        // The last batch comes from a new leader, and replaces the end of the log.
+        for (number, index, term) in [(2, 1, 1), (3, 2, 1), (4, 3, 1), (5, 2, 2)] {
+            let entry =
+                LogEntry { index, term, kind: 0, data: Bytes::new(), context: Bytes::new() };
+            queue.push(PersistBatch { number, entries: vec![entry], ..PersistBatch::default() });
+        }
+        (0..2).for_each(|_| go.send(()).unwrap());
+        drop((go, queue));
+        thread.join();
+        assert_eq!(written.try_iter().collect::<Vec<_>>(), [[(1, 1), (2, 2)]]);
+        assert_eq!(inbox.take(PATIENCE), InboxPoll::Input(Input::Persisted { number: 5 }));
     }
 
     #[test]

@@ -13,7 +13,9 @@ use biplane_kernel::switchover::Switchover;
 use biplane_model::{GroupName, Incarnation, MemberId, ReasonKind, WallTime};
 
 use super::{Memberships, Reports, Settings};
+use crate::promise::Protection;
 use crate::queue::Micros;
+use crate::sent::Sent;
 use crate::service::ServiceLevel;
 use crate::troubles::Troubles;
 
@@ -143,6 +145,8 @@ pub struct NodeBook {
 /// The ground truth of a run, shared by all oracles.
 #[derive(Clone, Debug, Default)]
 pub struct Book {
+    pub(crate) protection: Protection,
+    pub(crate) sent: Sent,
     /// All written entries, by (index, term).
     pub entries: BTreeMap<(u64, u64), WrittenEntry>,
     pub nodes: Vec<NodeBook>,
@@ -365,6 +369,8 @@ impl Book {
     /// Updates `reports` with the entries at these positions of the chain. `settings` must already
     /// know the configurations up to those entries.
     pub fn judge(&mut self, new: std::ops::Range<usize>) {
+        let envelopes = self.chain[new.clone()].iter().filter_map(|it| it.envelope.as_ref());
+        envelopes.flat_map(|it| &it.commands).for_each(|it| self.sent.commands.note(it));
         for entry in &self.chain[new] {
             self.reports.take(&self.settings, entry);
         }

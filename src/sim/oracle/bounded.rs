@@ -216,7 +216,11 @@ impl Oracle for Bounded {
                 return Err(format!("{other} and {id} move {} at once", switchover.group));
             }
             let real = is_automatic(view, switchover) && switchover.drill.is_none();
-            if real && self.judged.insert(*id) {
+            // From ruleset 14 on, a failover counts only once it has moved users.
+            let counts = switchover.origin.is_none()
+                || Cause::of(view, switchover).is_some()
+                || switchover.steps.iter().any(|it| it.step == Step::Routed);
+            if real && counts && self.judged.insert(*id) {
                 self.judge(book, view, switchover)?;
             }
         }

@@ -18,6 +18,7 @@ use biplane_model::{DrillId, GroupName, PlaneName, SwitchoverId, Verdict};
 use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
+use crate::troubles::Trouble;
 
 /// The oracle's own record of drills, built from the log.
 #[derive(Clone, Debug, Default)]
@@ -107,6 +108,7 @@ fn not_abandoned(book: &Book, view: &View, drill: &Drill, since: u64) -> Finding
     let healthy = place.is_some_and(|place| {
         let home = (group.clone(), place);
         (since..=view.applied).all(|index| book.reports.at(index).good.contains(&home))
+            && !book.troubles.has(Trouble::DnsPath(place))
     });
     if drill.verdict == Some(Verdict::Interrupted) && arrived && away && healthy {
         return Err(format!("{id} ended and left {group} on {to}, although {home} is healthy"));

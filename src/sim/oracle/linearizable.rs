@@ -10,7 +10,7 @@ use std::sync::Arc;
 use biplane_kernel::controller::View;
 use biplane_kernel::ledger::{Cluster, Command};
 use biplane_kernel::switchover::{Event, Intervention, Kind, Switchover};
-use biplane_model::{GroupName, SwitchoverId};
+use biplane_model::{GroupName, Origin, SwitchoverId};
 
 use super::linear::{GroupOperation, ObservedGroup, SearchResult, Span, search};
 use super::{Book, Committed, End, Finding, Oracle};
@@ -74,7 +74,8 @@ impl Linearizable {
             group: s.group.clone(),
             base: s.base.counter,
             to,
-            forced: s.kind == Kind::Forced,
+            // Either may lead to the plane of the route.
+            forced: s.kind == Kind::Forced || s.origin == Some(Origin::FailedTarget),
             request: by_request.then(|| s.cause.to_string()),
             epoch: None,
             shown: at,

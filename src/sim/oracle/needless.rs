@@ -13,10 +13,10 @@ use std::sync::Arc;
 use biplane_kernel::controller::View;
 use biplane_kernel::lease::RegistrationState;
 use biplane_kernel::ledger::{FAILBACK, Ledger, RULESET};
-use biplane_kernel::switchover::{State, Step, Switchover};
+use biplane_kernel::switchover::{State, Switchover};
 use biplane_model::{Epoch, GroupName, PlaneName};
 
-use super::review::{is_practice, switchovers_of, time_of};
+use super::review::{has_interrupted, is_practice, switchovers_of};
 use super::{Book, Finding, Oracle, Review};
 use crate::action::Outsider;
 use crate::database::DatabaseTrouble;
@@ -43,10 +43,6 @@ pub(super) struct Needless {
     removed_at: Option<Micros>,
     /// The exclusive groups that ran at the last review, by the epoch of their lease, and since when.
     running: BTreeMap<(GroupName, Epoch), Micros>,
-}
-
-fn has_interrupted(switchover: &Switchover) -> bool {
-    [Step::Fencing, Step::Routed].into_iter().any(|step| time_of(switchover, step).is_some())
 }
 
 /// An operator may switch to a plane without a registered agent, after a warning, and start one then.

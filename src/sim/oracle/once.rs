@@ -38,6 +38,7 @@ impl Oracle for Once {
                 || switchover.evacuation.is_some()
                 || is_way_back(switchover)
                 || switchover.by == FAILBACK
+                || switchover.is_of_follower()
                 || switchover.by.legacy() == "restore";
             if !asked || by_itself {
                 continue;

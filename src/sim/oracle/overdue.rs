@@ -11,18 +11,23 @@ use std::time::Duration;
 
 use biplane_kernel::controller::{View, limits};
 use biplane_kernel::drill;
-use biplane_kernel::ledger::{AlarmKind, Evidence, Ledger};
+use biplane_kernel::ledger::limits::RETURN_WITHIN;
+use biplane_kernel::ledger::{ARBITER_SINCE, AlarmKind, Evidence, Ledger};
 use biplane_kernel::shift::{self, Shift};
 use biplane_kernel::switchover::{State, Switchover};
 use biplane_model::{LedgerTime, Moment};
 
 use super::{Book, Finding, Oracle};
-use crate::queue::Micros;
+use crate::queue::{Micros, SECOND};
+use crate::troubles::Trouble;
 
 /// The time for a step that is due: a tick of the log, and a proposal that is lost once.
 const SLACK: Duration = Duration::from_secs(3);
 /// An overdue wait must be seen twice, this far apart, because the leader may just have woken up.
 const CONFIRMED_AFTER: Duration = Duration::from_secs(1);
+
+/// The time for which controllers allow for a slow write or for pauses.
+const SLOWNESS_KEPT: Micros = 10 * SECOND;
 
 /// A wait, as its description and how long it may still take.
 type Wait = (String, Duration);
@@ -104,7 +109,16 @@ fn waits(ledger: &Ledger) -> Vec<Wait> {
             it.state == drill::State::Away && it.data.is_none() && state.frozen.is_none()
         };
         let drill = ledger.drills().running_for(group).filter(stays);
-        waits.extend(drill.and_then(|it| Some(until(format!("the stay of {}", it.id), it.until?))));
+        // The oracle `timely` knows when a return has no reason to wait.
+        let patience = if ledger.ruleset() >= ARBITER_SINCE {
+            RETURN_WITHIN + limits::DWELL_TICK
+        } else {
+            Duration::ZERO
+        };
+        waits
+            .extend(drill.and_then(|it| {
+                Some(until(format!("the stay of {}", it.id), it.until? + patience))
+            }));
         // A switchover takes over from a shift.
         let leads = |it: &&Arc<Shift>| state.switchover.is_none_or(|last| last.index < it.id.index);
         if let Some(it) = ledger.shifts().running_for(group).filter(leads) {
@@ -127,13 +141,17 @@ impl Oracle for Overdue {
         "overdue"
     }
 
-    fn published(&mut self, book: &Book, _at: Micros, node: usize, view: &View) -> Finding {
+    fn published(&mut self, book: &Book, at: Micros, node: usize, view: &View) -> Finding {
         if view.leader != Some(view.member) || view.term < self.timed_in.0 {
             return Ok(());
         }
         let now = view.made;
         let timed_in = (view.term, view.ledger.config_version());
-        if timed_in != self.timed_in {
+        // Slow controllers have longer timeouts.
+        let is_slow = book.troubles.any_since(at.saturating_sub(SLOWNESS_KEPT), |it| {
+            matches!(it, Trouble::Disk | Trouble::ControllerPaused)
+        });
+        if timed_in != self.timed_in || is_slow {
             *self = Self { timed_in, ..Self::default() };
         }
         if view.applied != self.applied {

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use biplane_kernel::controller::View;
+use biplane_kernel::ledger::limits::ROUTED_TOGETHER;
 use biplane_kernel::ledger::{Cluster, Command, FAILBACK};
 use biplane_kernel::switchover::{Event, Kind, Switchover};
 use biplane_model::{
@@ -47,6 +48,10 @@ pub(super) struct QuorumDecision {
     /// For each routing step of a switchover: a log index at which its configuration was in force,
     /// the confirmation round, and the votes at that point.
     at_route: BTreeMap<SwitchoverId, Vec<(u64, QuestionId, Votes)>>,
+    /// The same for each decision about many groups, by its log index.
+    at_decision: BTreeMap<u64, Vec<(u64, QuestionId, Votes)>>,
+    /// The ways in that a majority of the controllers has found dead.
+    dead_ways_in: BTreeSet<(GroupName, PlaneName)>,
     shown: BTreeMap<GroupName, Epoch>,
     /// The first epoch of each group that a later configuration added.
     began: BTreeMap<GroupName, Epoch>,
@@ -73,6 +78,8 @@ impl QuorumDecision {
             last_sequence: BTreeMap::new(),
             votes: BTreeMap::new(),
             at_route: BTreeMap::new(),
+            at_decision: BTreeMap::new(),
+            dead_ways_in: BTreeSet::new(),
             shown: BTreeMap::new(),
             began: BTreeMap::new(),
             opened: BTreeMap::new(),
@@ -120,7 +127,10 @@ impl QuorumDecision {
                 || s.evacuation.is_some()
                 || is_way_back(s)
                 || s.by == FAILBACK);
+        let leader = self.cluster.groups.get(&s.group).and_then(|it| it.follows.as_ref());
+        let follows = s.is_of_follower() && leader.is_some();
         let stands = drilled
+            || follows
             || commands.iter().any(|command| match (s.kind, command) {
                 (Kind::Automatic | Kind::Approved, Command::Decide { moves, .. }) => {
                     moves.iter().any(|m| m.group == s.group && m.to == s.to)
@@ -143,7 +153,8 @@ impl QuorumDecision {
         if s.kind == Kind::Forced {
             return Ok(());
         }
-        let counts = self.at_route.get(&s.id).map_or(&[][..], Vec::as_slice);
+        let counts =
+            self.at_route.get(&s.id).into_iter().chain(self.at_decision.get(&s.id.index)).flatten();
         let mut why = format!("{} was routed by no step in the log", s.id);
         for (index, round, votes) in counts {
             match self.count(book, s, (*index, *round), votes) {
@@ -212,6 +223,9 @@ impl QuorumDecision {
             if s.kind == Kind::Approved { &self.users_seem_to_fail } else { &self.users_fail };
         let evidence = known.get(&(s.group.clone(), s.from.clone(), round.term));
         if settings.policy.max_errors.is_some() && evidence.is_some_and(|at| *at <= index + 1) {
+            return Ok(());
+        }
+        if self.dead_ways_in.contains(&(s.group.clone(), s.from.clone())) {
             return Ok(());
         }
         if !out {
@@ -346,6 +360,20 @@ impl Oracle for QuorumDecision {
                     if gateways.values().filter(|it| it.recent.failed > 0).count() >= 2 {
                         self.users_fail.entry(against).or_insert(entry.index);
                     }
+                }
+                Command::WayIn { group, votes: Some(votes) }
+                    if votes.controllers.len() >= majority(self.cluster.members.len()) =>
+                {
+                    self.dead_ways_in.insert((group.clone(), votes.plane.clone()));
+                }
+                // A decision about many groups changes their routes too.
+                Command::Decide { question, moves } if moves.len() >= ROUTED_TOGETHER => {
+                    let votes = self.votes.get(question).cloned().unwrap_or_default();
+                    self.at_decision.entry(entry.index).or_default().push((
+                        settings_at,
+                        *question,
+                        votes,
+                    ));
                 }
                 Command::Propose(switch) => {
                     let moved = (switch.moved.group.clone(), switch.moved.to.clone());

@@ -7,7 +7,7 @@ use std::time::Duration;
 use biplane_kernel::health::Verdict;
 use biplane_kernel::ledger::{Evidence, Ledger};
 use biplane_kernel::switchover::{Kind, Step, Switchover};
-use biplane_model::{GroupName, LedgerTime, ServiceName, reasons};
+use biplane_model::{GroupName, LedgerTime, Origin, ServiceName, reasons};
 
 use crate::database::Database;
 use crate::gateway::Gateway;
@@ -63,6 +63,9 @@ pub(crate) fn time_of(switchover: &Switchover, step: Step) -> Option<LedgerTime>
 /// Returns whether a switchover belongs to the drill of a group or of a site. The cause of an
 /// operator's own switchover is plain text.
 pub(crate) fn is_practice(ledger: &Ledger, switchover: &Switchover) -> bool {
+    if let Some(origin) = switchover.origin {
+        return origin.is_drill() || switchover.drill.is_some();
+    }
     let is_in_site_drill = ledger.site_drills().values().any(|drill| {
         drill.id.index <= switchover.id.index
             && drill.ended.is_none_or(|end| time_of(switchover, Step::Decided) <= Some(end.at))
@@ -89,7 +92,9 @@ pub(crate) fn is_way_back(switchover: &Switchover) -> bool {
 /// Returns whether a switchover has moved users, and was neither rolled back nor a drill's.
 pub(crate) fn is_move(ledger: &Ledger, switchover: &Switchover) -> bool {
     let last = |step: Step| switchover.steps.iter().rposition(|it| it.step == step);
-    last(Step::Routed) > last(Step::Undoing) && !is_practice(ledger, switchover)
+    last(Step::Routed) > last(Step::Undoing)
+        && !is_practice(ledger, switchover)
+        && switchover.origin != Some(Origin::FailedTarget)
 }
 
 /// The times at which the verdict on a service became `down`, by service and plane.
@@ -175,4 +180,9 @@ impl Failures {
                 recent.count() as u64 >= limit.downs.into()
             })
     }
+}
+
+/// Returns whether a switchover has stopped the service or changed the route.
+pub(crate) fn has_interrupted(switchover: &Switchover) -> bool {
+    [Step::Fencing, Step::Routed].into_iter().any(|step| time_of(switchover, step).is_some())
 }

@@ -311,6 +311,9 @@ impl Recorder {
             Action::DiskLie { syncs, .. } => {
                 record("disk", format!("the disk lies about the next {syncs} syncs"));
             }
+            Action::DiskSlow { write, .. } => {
+                record("disk", format!("each write takes {}", span(*write)))
+            }
             Action::DiskStall { span: length, .. } => {
                 let text = format!("the disk hangs for {}", span(*length));
                 record("disk", text.clone());

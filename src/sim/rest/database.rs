@@ -3,8 +3,7 @@
 
 use biplane_kernel::controller::View;
 use biplane_kernel::lease::Rejoin;
-use biplane_kernel::switchover::Switchover;
-use biplane_model::{DatabaseRole, GroupName, MaxLoss};
+use biplane_model::{DatabaseRole, GroupName};
 
 use crate::world::World;
 
@@ -14,12 +13,10 @@ pub(crate) fn is_guaranteed(view: &View, group: &GroupName) -> bool {
     replication.is_some_and(|logged| logged.report.guarantee.is_some())
 }
 
-/// Returns whether a switchover may wait for an operator to accept its loss.
-pub(super) fn awaits_acceptance(view: &View, switchover: &Switchover) -> bool {
-    let Switchover { group, to, .. } = switchover;
-    let Some((settings, _)) = view.ledger.database(group) else { return false };
-    let limit = if switchover.graceful() { MaxLoss::None } else { settings.max_loss };
-    view.ledger.data_loss(group, to).is_some_and(|loss| !loss.is_within(limit))
+/// Returns whether the group's standby may lack data, so that a person must accept the loss.
+pub(super) fn may_lack_data(world: &World, view: &View, group: &GroupName) -> bool {
+    view.ledger.database(group).is_some()
+        && (world.protection().is_doubtful(world.troubles()) || view.ledger.generation() > 1)
 }
 
 /// Returns what keeps a group's database from being at rest.

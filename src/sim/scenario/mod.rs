@@ -32,6 +32,9 @@ use super::rest;
 use super::trace::panic_words;
 use super::world::{Mark, Params, Violation, World, watching};
 
+/// Time between two looks at a run that is played.
+pub(crate) const LOOK_EVERY: Micros = SECOND / 4;
+
 /// One simulated run: its settings, its actions and the expected result.
 #[derive(Clone, Debug)]
 pub struct Scenario {
@@ -177,25 +180,47 @@ impl Scenario {
         plain.chain(self.reactions.iter().cloned()).collect()
     }
 
-    fn run_world(&self, trace: bool, first_only: bool) -> Report {
+    /// Returns the world at the start of the run, with all timed actions scheduled.
+    fn world(&self, params: Params) -> World {
         let on_lines = self.on_lines();
         let timed = self.actions.iter().map(|(_, action)| action);
         let mut all = timed.chain(on_lines.iter().map(|reaction| &reaction.action));
         let spare = all.any(|action| matches!(action, Action::Member(_)));
-        let mut world = World::new(Params { trace, first_only, spare, ..self.params.clone() });
+        let mut world = World::new(Params { spare, ..params });
         for (at, action) in &self.actions {
             world.act_at(*at, action.clone());
         }
-        let mut read = 0;
-        let mut fired: BTreeMap<usize, Micros> = BTreeMap::new();
-        let mut after = |world: &mut World| {
+        world
+    }
+
+    /// Returns the function that fires the `on` lines after each event, and notes when.
+    fn reacting(&self, fired: &mut BTreeMap<usize, Micros>) -> impl FnMut(&mut World) {
+        let (on_lines, mut read) = (self.on_lines(), 0);
+        move |world| {
             while let Some((_, mark)) = world.watch().marks.get(read).cloned() {
                 read += 1;
-                Self::fire(&on_lines, world, &mark, &mut fired);
+                Self::fire(&on_lines, world, &mark, fired);
             }
-        };
+        }
+    }
+
+    /// Runs the actions, and calls `goes_on` at each `LOOK_EVERY`, until that returns `false`.
+    pub(crate) fn play(&self, mut goes_on: impl FnMut(&mut World) -> bool) -> World {
+        let mut world = self.world(Params { replay: false, ..self.params.clone() });
+        let mut fired = BTreeMap::new();
+        let mut after = self.reacting(&mut fired);
+        while world.now() < self.length && !world.is_over() && goes_on(&mut world) {
+            world.run_until(world.now() + LOOK_EVERY, &mut after);
+        }
+        world
+    }
+
+    fn run_world(&self, trace: bool, first_only: bool) -> Report {
+        let mut world = self.world(Params { trace, first_only, ..self.params.clone() });
+        let mut fired = BTreeMap::new();
+        let mut after = self.reacting(&mut fired);
         world.run_until(self.length, &mut after);
-        let findings = rest::end_run(&mut world, self.rest.as_deref(), &mut after);
+        let findings = rest::end_run(&mut world, self.rest.as_deref(), after);
         self.report(&mut world, findings, &fired, trace)
     }
 

@@ -95,6 +95,7 @@ impl World {
             Action::Lifecycle(action) => act_on_cluster(self, action),
             Action::Certificates(action) => act_on_certificates(self, action),
             Action::Calm => self.calm(),
+            Action::Chore(chore) => self.do_chore(chore),
             on_a_node => self.act_on_node(on_a_node),
         }
         shake_hands(self);
@@ -143,6 +144,9 @@ impl World {
                         w.env.book.step_wall(now, place, by_ms);
                     }
                 });
+            }
+            Action::DiskSlow { who, write } => {
+                self.each_node(who, |w, node| w.processes.nodes[node].disk.pace.min = write)
             }
             Action::DiskStall { who, span } => {
                 self.each_node(who, |w, node| w.processes.nodes[node].disk.stall(now, span));

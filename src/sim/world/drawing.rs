@@ -100,6 +100,7 @@ const fn struck_by(action: &Action) -> Option<ProcessSelector> {
         | Action::ClockRate { who, .. }
         | Action::WallStep { who, .. }
         | Action::DiskStall { who, .. }
+        | Action::DiskSlow { who, .. }
         | Action::DiskFail { who, .. }
         | Action::DiskLie { who, .. }
         | Action::DiskFull { who, .. }
@@ -142,6 +143,8 @@ fn describe_operation(op: &Op) -> String {
         ClientOperation::Intervene { what, .. } => format!("{what} the newest switchover"),
         ClientOperation::Drill { group, kind, .. } => format!("a drill of {group}: {kind}"),
         ClientOperation::SiteDrill { plane, .. } => format!("a site drill of {plane}"),
+        ClientOperation::EvacuateWatching(plane) => format!("evacuate {plane}, and watch"),
+        ClientOperation::ReturnEvacuation => "take the evacuation back".to_owned(),
         ClientOperation::AbortEvacuation => "abort the evacuation".to_owned(),
         ClientOperation::AbortDrill => "abort the drill".to_owned(),
         ClientOperation::Shift { group, .. } => format!("a shift of {group}"),

@@ -12,6 +12,7 @@ mod carrying;
 mod census;
 mod certificates;
 mod checker;
+mod chores;
 mod claims;
 mod clients;
 mod connectivity;

@@ -5,12 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use biplane_kernel::controller::{
     AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport, GroupUsers, Input,
-    PathCheck, PathResult, PlaneChecked, RoutePaths, View,
+    PathCheck, PathResult, PlaneChecked, RoutePaths, View, WayIn, WayInState,
 };
 use biplane_kernel::ledger::Cluster;
+use biplane_kernel::ledger::limits::WAY_IN_DEAD;
 use biplane_model::{GroupName, Route, ServiceName};
 
 use super::env::Env;
@@ -59,6 +61,8 @@ struct ControllerChecks {
     sent: Option<(Arc<ControllerReport>, Micros)>,
     /// The addresses that have passed a check at least once.
     reached: BTreeSet<(GroupName, String)>,
+    /// When each way in last answered.
+    answered: BTreeMap<WayIn, Micros>,
 }
 
 impl PathChecks {
@@ -333,7 +337,39 @@ impl ControllerChecks {
             let checked = AddressChecked { plane, host, epoch: route.epoch, result, has_passed };
             report.addresses.entry(group.clone()).or_default().push(checked);
         }
+        if env.params.shape.ways_in {
+            report.ways_in = self.check_ways_in(env, planes, node, view);
+        }
         report
+    }
+
+    fn check_ways_in(
+        &mut self,
+        env: &Env,
+        planes: &Planes,
+        node: usize,
+        view: &View,
+    ) -> BTreeMap<WayIn, WayInState> {
+        let check = |way_in: WayIn| {
+            let address = view.wiring.address_checks().iter().find(|it| it.host == way_in.host)?;
+            let plane = env.cluster.plane_index(&address.plane)?;
+            let why = "timed out".to_owned();
+            let state = match self.answered.get(&way_in) {
+                _ if !planes.is_cut(node, plane)
+                    && planes.paths.check_arrives(Via::Dns, plane).is_some() =>
+                {
+                    self.answered.insert(way_in.clone(), env.now);
+                    WayInState::Open
+                }
+                None => WayInState::Unreached(why),
+                Some(at) if Duration::from_micros(env.now - at) > WAY_IN_DEAD => {
+                    WayInState::Dead(why)
+                }
+                Some(_) => WayInState::Failing(why),
+            };
+            Some((way_in, state))
+        };
+        view.way_in_checks().into_keys().filter_map(check).collect()
     }
 }
 

@@ -13,6 +13,7 @@ use crate::host::Host;
 use crate::oracle::Review;
 use crate::paths::Via;
 use crate::plane::ServiceState;
+use crate::promise::Protection;
 use crate::queue::{MS, Micros, SECOND};
 use crate::troubles::{Trouble, Troubles};
 
@@ -31,6 +32,16 @@ impl World {
         &self.env.book.troubles
     }
 
+    pub(crate) const fn protection(&self) -> &Protection {
+        &self.env.book.protection
+    }
+
+    /// Returns the kinds of request that controllers have received, and of command that they have logged.
+    #[cfg(test)]
+    pub(crate) const fn kinds_sent(&self) -> &crate::sent::Sent {
+        &self.env.book.sent
+    }
+
     pub(super) fn review(&mut self) {
         self.env.queue.put(self.env.now + REVIEW_INTERVAL, Event::Review);
         self.note_troubles();
@@ -43,6 +54,13 @@ impl World {
             database: self.holders.database.as_ref().map(|it| &it.database),
             round_trip: self.env.params.distance.round_trip,
         };
+        if let Some(it) = &self.holders.database {
+            let lease = review.ledger.tenure(&it.group).and_then(|lease| lease.active());
+            let lease = lease
+                .and_then(|(plane, epoch)| Some((self.env.cluster.plane_index(plane)?, epoch)));
+            let book = &mut self.env.book;
+            book.protection.review(review.at, &it.database, lease, &book.troubles);
+        }
         self.env.ask_oracles(|oracle, book| oracle.reviewed(book, &review));
         self.judge_claim();
     }

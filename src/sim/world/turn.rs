@@ -24,6 +24,9 @@ const SIZES_EVERY: u64 = 7;
 impl World {
     /// Gives a process an input, at once or when its pause ends.
     pub(super) fn feed(&mut self, place: usize, input: Input) {
+        if let Input::Request(request) = &input {
+            self.env.book.sent.actions.note(&request.action);
+        }
         let node = &mut self.processes.nodes[place];
         if !node.lives() {
             return;

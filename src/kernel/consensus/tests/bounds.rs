@@ -144,16 +144,15 @@ fn stalled() -> (Trio, u64, u64) {
 fn readies_and_messages_behind_stalled_write_are_limited() {
     let (mut trio, leader, follower) = stalled();
     let term = trio.nodes[&follower].consensus.term();
-    let heartbeat =
-        pb::Message { msg_type: Kind::MsgHeartbeat, term, commit: 1, ..pb::Message::default() };
+    let probe = append(term, trio.nodes[&follower].consensus.last_index(), Vec::new());
     // The pending write counts as the first ready.
     let room = limits::READIES - 1 + limits::HELD_MESSAGES;
-    let answers = |beats: usize, trio: &mut Trio| {
-        for _ in 0..beats {
-            assert_eq!(step(trio, heartbeat.clone(), leader, follower), Ok(()));
+    let answers = |probes: usize, trio: &mut Trio| {
+        for _ in 0..probes {
+            assert_eq!(step(trio, probe.clone(), leader, follower), Ok(()));
             trio.pump(follower);
         }
-        assert_eq!(trio.net.len(), 0, "nothing is said before the write is durable");
+        assert_eq!(trio.net.len(), 0, "no append is confirmed before the write is durable");
     };
     answers(limits::READIES - 1, &mut trio);
     assert_eq!(trio.nodes[&follower].consensus.waiting(), (limits::READIES, 0));
@@ -165,6 +164,19 @@ fn readies_and_messages_behind_stalled_write_are_limited() {
     trio.write_all(follower);
     // The extra message is the response to the append.
     assert_eq!(trio.net.len(), room + 1);
+}
+
+#[test]
+fn heartbeat_is_answered_during_a_stalled_write() {
+    let (mut trio, leader, follower) = stalled();
+    let term = trio.nodes[&follower].consensus.term();
+    let heartbeat =
+        pb::Message { msg_type: Kind::MsgHeartbeat, term, commit: 1, ..pb::Message::default() };
+    assert_eq!(step(&mut trio, heartbeat, leader, follower), Ok(()));
+    trio.pump(follower);
+    assert_eq!(trio.net.len(), 1);
+    trio.write_all(follower);
+    assert_eq!(trio.net.len(), 2, "the response to the append has waited");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 pub(super) mod bodies;
 pub(super) mod conditions;
 pub(super) mod database;
+mod deadlines;
 mod link;
 pub(super) mod raise;
 pub(super) mod receiver;

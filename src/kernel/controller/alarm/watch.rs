@@ -7,6 +7,7 @@ use biplane_model::{Field as _, GroupName, PlaneName, Reason, reasons};
 
 use super::conditions::Conditions;
 use super::database::conditions_of_databases;
+use super::deadlines::conditions_of_deadlines;
 use super::raise::Alarming;
 use super::send::Notifying;
 use super::site::with_site;
@@ -64,6 +65,7 @@ impl AlarmSources<'_> {
     pub(crate) fn conditions(&self) -> Conditions {
         let mut all = Conditions::default();
         self.conditions_of_groups(&mut all);
+        conditions_of_deadlines(self.cx, &mut all);
         conditions_of_users(self.cx, &self.soft.served, &self.soft.users, &mut all);
         conditions_of_databases(&self.cx.ledger, self.cx.wall_now(), &mut all);
         self.conditions_of_controllers(&mut all);

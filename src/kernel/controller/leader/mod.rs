@@ -211,6 +211,11 @@ impl Leader {
             return;
         }
         self.office.tick_if_timer_due(cx, out);
+        if cx.ledger.awaits_deadline() {
+            self.office.tick_slowly(cx, out);
+        }
+        let overdue = cx.ledger.switchovers().values().filter(|it| it.is_overdue(cx.ledger.time()));
+        overdue.for_each(|it| self.steps.wake(it.id));
         self.rewinding.watch(cx, out);
         self.schedules.watch(cx, out);
         self.site_watch.watch(cx, out, soft);
@@ -349,7 +354,7 @@ impl Leader {
         };
         // Commands that Raft did not accept are retried on its next tick and need no timer.
         if self.decisions.is_waiting() && out.commands().is_empty() {
-            tick = tick.min(self.office.next_tick());
+            tick = tick.min(self.office.next_tick(cx));
         }
         if let Some(at) = self.office.paced_until(cx).filter(|_| !out.commands().is_empty()) {
             tick = tick.min(at);

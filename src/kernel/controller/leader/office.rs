@@ -1,7 +1,7 @@
 //! The leader's access to the log. It stamps entries with ledger time, and proposes ticks (entries
 //! that do nothing else) to advance that time while a timer depends on it.
 
-use biplane_model::{LedgerTime, Moment};
+use biplane_model::{LedgerTime, Moment, whole_ms};
 use serde::{Deserialize, Serialize};
 
 use super::pace::Pace;
@@ -9,7 +9,7 @@ use crate::consensus::{Consensus, Membership, NotProposed};
 use crate::controller::lease::waits::LeaseWaits;
 use crate::controller::member::proposals::Proposals;
 use crate::controller::{Context, Level, Measure, Output, Sink, limits};
-use crate::ledger::{self, Command, Envelope, FORMAT, Ledger};
+use crate::ledger::{self, ARBITER_SINCE, Command, Envelope, FORMAT, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Office {
@@ -48,8 +48,9 @@ impl Office {
         self.base.map(|(since, time)| time + cx.now.since(since))
     }
 
-    pub(super) fn next_tick(&self) -> Moment {
-        self.last_proposal + limits::LEDGER_TICK
+    /// On slow disks, the two writes of each tick would delay the entries of a failover.
+    pub(super) fn next_tick(&self, cx: &Context) -> Moment {
+        self.last_proposal + limits::LEDGER_TICK + cx.speeds.quorum().write * 2
     }
 
     /// Returns whether a proposal has been pending for longer than a confirmation round may take.
@@ -91,7 +92,7 @@ impl Office {
     /// needs ledger time to advance.
     pub(super) fn tick_ledger(&mut self, cx: &Context, out: &mut Sink, waiting: bool) {
         let quiet = cx.now.since(self.last_proposal);
-        if quiet < limits::LEDGER_TICK || !out.commands().is_empty() {
+        if cx.now < self.next_tick(cx) || !out.commands().is_empty() {
             return;
         }
         let open = cx.ledger.open_questions().next().is_some();
@@ -171,7 +172,10 @@ impl Office {
                 continue;
             }
             commands.iter_mut().for_each(|it| it.convert_reasons(cx.ledger.form()));
-            let envelope =
+            let allowance_ms = whole_ms(cx.speeds.allowance());
+            let is_slow = allowance_ms > 0 && cx.ledger.ruleset() >= ARBITER_SINCE;
+            commands.extend(is_slow.then_some(Command::Slow { allowance_ms }));
+            let mut envelope =
                 Envelope { format: FORMAT, at, wall: cx.wall_for_log(), by: cx.me, commands };
             let taken = consensus.propose(envelope.encode());
             if let Err(error @ NotProposed::TooLarge(_)) = taken {
@@ -183,6 +187,7 @@ impl Office {
             if taken.is_err() {
                 // Raft is busy or this node was deposed. If the commands never reach the log, their
                 // senders retry.
+                envelope.commands.pop_if(|it| matches!(it, Command::Slow { .. }));
                 return out.put_back(envelope.commands);
             }
             waits.on_appended(cx, &envelope.commands);

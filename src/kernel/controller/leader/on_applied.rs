@@ -69,6 +69,7 @@ impl Leader {
                 self.standby.review(&cx.ledger, &group);
             }
             Applied::Database(group) => {
+                self.questions.ask_if_suspect(cx, &group);
                 self.decisions.recheck_held(&cx.ledger);
                 self.steps.wake_group(&cx.ledger, &group);
             }

@@ -17,4 +17,5 @@ pub(super) mod raising;
 pub(super) mod reach;
 pub(super) mod replacing;
 pub(super) mod sizes;
+pub(super) mod slowness;
 pub(super) mod upkeep;

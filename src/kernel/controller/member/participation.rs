@@ -3,7 +3,8 @@
 //! A write that takes longer than an election timeout makes the node report that it has no quorum,
 //! and makes a leader hand over. After [`STUCK_ELECTIONS`] times as long, the node takes no part in
 //! consensus until the write ends: to its peers it is a paused process. A disk failure is
-//! permanent.
+//! permanent. If the others form no faster quorum, stepping aside helps nobody, and both times are
+//! [`STUCK_ELECTIONS`] times as long.
 //!
 //! A node may also receive heartbeats but no entries, on a path that drops large packets (RFC 2923,
 //! section 2.1). It reports that it has no quorum while it has not applied what another controller
@@ -82,6 +83,7 @@ impl Participation {
     }
 
     fn writes_for_longer_than(&self, cx: &Context, limit: Duration) -> bool {
+        let limit = if cx.speeds.is_disk_needed() { limit * STUCK_ELECTIONS } else { limit };
         let oldest = self.persists.front();
         oldest.is_some_and(|(_, at)| cx.now.since(*at) > limit)
     }

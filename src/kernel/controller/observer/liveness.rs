@@ -36,7 +36,7 @@ impl Liveness {
         if of == index && cx.now <= until {
             return;
         }
-        let silence = cx.timing().observer_silence;
+        let silence = cx.timing().observer_silence + cx.speeds.quorum().pause;
         self.last_contact.retain(|id, _| !cx.ledger.members().retired.contains_key(id));
         let oldest_contact = self.last_contact.values().min();
         self.none_silent = (index, oldest_contact.map_or(cx.now, |at| *at + silence));

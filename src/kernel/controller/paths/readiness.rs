@@ -23,7 +23,7 @@ use crate::controller::limits;
 use crate::controller::view::database::{DatabaseView, NoGuarantee};
 use crate::lease::RegistrationState;
 use crate::ledger::{AlarmKind, Evidence, Group, Mode};
-use crate::policy::{Hold, holds_in_outage};
+use crate::policy::Hold;
 use crate::switchover::FailedCheck;
 
 pub(crate) mod proof;
@@ -385,14 +385,10 @@ impl<'a> Inspector<'a> {
 
     fn policy(&self, group: Subject<'_>) -> Vec<Finding> {
         let ledger = self.survey.ledger;
-        let Some(mut facts) = ledger.facts_toward(group.name, group.standby, Evidence::Reports)
-        else {
+        let Some(facts) = ledger.facts_toward(group.name, group.standby, Evidence::Reports) else {
             return Vec::new();
         };
-        if !facts.source.out(facts.out_when, facts.policy.degraded_is_out) {
-            // Most safety rules hold only a healthy group.
-            facts.rules = ledger.rules_against(group.name, group.standby, true);
-        }
+
         if let Some(leader) = facts.follows {
             if ledger.groups().get(leader).is_some_and(|it| it.frozen.is_some()) {
                 let text = format!("{leader}, which it follows, is frozen");
@@ -423,7 +419,7 @@ impl<'a> Inspector<'a> {
             Finding::no(Policy, hold.reason(), advice).quiet_if(!self.is_forgotten(group, hold))
         };
         let changed = ledger.first_unproven(group.name, 1 - group.standby_index);
-        let mut holds = holds_in_outage(facts);
+        let mut holds = ledger.holds_if_failed(group.name, group.standby);
         holds.extend(changed.cloned().map(Hold::Unproven));
         // Missing data has a finding of its own.
         let others = holds.iter().filter(|hold| !matches!(hold, Hold::TargetLacksData(_)));

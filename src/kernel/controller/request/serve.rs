@@ -116,7 +116,7 @@ impl Controller {
         let lost = !self.consensus.quorum_recently_active()
             && !self.publishing.in_quorum()
             && self.cx.now.since(self.publishing.cut_off_since()) >= most;
-        if lost { most.min(timing.election_max * 2) } else { most }
+        if lost { most.min(timing.election_max * 2) } else { most + self.cx.speeds.allowance() }
     }
 
     /// Serves requests whose linearizable read is complete: responds to reads, and turns the others

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::times::AskTimes;
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::{Command, Evidence, Ledger};
+use crate::ledger::{ALARMS_SINCE, Command, Evidence, Ledger};
 use crate::policy::Decision;
 
 /// The backoff between one group's confirmation rounds.
@@ -118,8 +118,12 @@ impl Questions {
         }
         let batch = self.backoff.iter().skip(self.searched).take(limits::HELD_LOOKED_AT);
         let waiting = batch.filter(|(_, it)| it.not_before > cx.now).map(|(group, _)| group);
-        let is_free = |group: &&GroupName| {
-            cx.ledger.decision(group, Evidence::Reports) == Some(Decision::Switch)
+        let is_free = |group: &&GroupName| match cx.ledger.decision(group, Evidence::Reports) {
+            Some(Decision::Ask) => {
+                cx.ledger.ruleset() >= ALARMS_SINCE
+                    && cx.ledger.groups().get(*group).is_some_and(|it| it.ask.is_none())
+            }
+            decision => decision == Some(Decision::Switch),
         };
         let free: Vec<GroupName> = waiting.filter(is_free).cloned().collect();
         self.searched += limits::HELD_LOOKED_AT;
@@ -158,7 +162,9 @@ impl Questions {
         if cx.ledger.dead_way_in(group).is_some_and(|it| cx.ledger.is_active(group, &it.plane)) {
             return Some(reasons::suspected_by_way_in());
         }
-        is_reported(&cx.ledger, group).then(reasons::suspected_by_report)
+        (is_reported(&cx.ledger, group)
+            || cx.ledger.failed_target(group, Evidence::Reports).is_some())
+        .then(reasons::suspected_by_report)
     }
 
     /// Proposes rounds for all groups that are due, batched into as few commands as possible.
@@ -197,7 +203,8 @@ impl Questions {
     /// Returns whether the group has a round or a switchover already, or no longer exists.
     fn is_busy(&self, ledger: &Ledger, group: &GroupName) -> bool {
         let open = ledger.groups().get(group).is_none_or(|state| state.question.is_some());
-        open || self.asking.contains(group) || ledger.in_flight(group)
+        open || self.asking.contains(group)
+            || (ledger.in_flight(group) && !ledger.yields_to_failover(group))
     }
 
     pub(crate) fn ask_about(
@@ -245,9 +252,10 @@ impl Questions {
         self.asking.clear();
     }
 
-    /// Drops the suspicion after the group has left the suspected plane.
+    /// Drops the suspicion and the backoff, which were about the plane that the group has left.
     pub(crate) fn on_routed(&mut self, group: &GroupName) {
         self.suspected.remove(group);
+        self.backoff.remove(group);
     }
 
     /// Handles a closed round. If evidence against the active plane remains, schedules another with

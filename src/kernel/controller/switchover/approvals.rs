@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::round::ask::Questions;
 use crate::controller::{Context, Sink, limits};
-use crate::ledger::{ApprovalRequest, AskState, Command, Evidence, Ledger};
+use crate::ledger::{ARBITER_SINCE, ApprovalRequest, AskState, Command, Evidence, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Approvals {
@@ -61,10 +61,19 @@ fn why_over(ledger: &Ledger, ask: &ApprovalRequest) -> Option<Reason> {
         return None;
     }
     let route = ledger.routes().get(&ask.group);
-    if route.is_none_or(|route| route.epoch != ask.base) {
+    let is_for_failover = ask.proposes.is_none() && ask.shifts.is_none();
+    // The step of a shift, or a rollback, leaves users on the failed plane.
+    let is_still_due = || {
+        is_for_failover
+            && ledger.ruleset() >= ARBITER_SINCE
+            && ledger
+                .facts_toward(&ask.group, &ask.to, Evidence::Reports)
+                .is_some_and(|it| it.target_name == ask.to)
+    };
+    if route.is_none_or(|route| route.epoch != ask.base && !is_still_due()) {
         return Some(reasons::route_changed());
     }
-    if ask.proposes.is_some() || ask.shifts.is_some() {
+    if !is_for_failover {
         return None;
     }
     let facts = ledger.facts_toward(&ask.group, &ask.to, Evidence::Reports)?;

@@ -134,7 +134,11 @@ impl Decisions {
         {
             // These votes belong to a running switchover.
             steps.wake(last);
-            return None;
+            let is_blocked =
+                || ledger.facts(group, Evidence::Ballots(round)).is_none_or(|it| it.in_flight);
+            if !ledger.yields_to_failover(group) || is_blocked() {
+                return None;
+            }
         }
         if self.deciding.contains(group) {
             return None;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{MaxLoss, Moment, QuestionId, Reason, reasons};
+use biplane_model::{Field, MaxLoss, Moment, QuestionId, Reason, reasons};
 
 use super::hooks::{CatchUp, RunningHooks};
 use super::precheck::{Precheck, Prechecks};
@@ -19,7 +19,8 @@ use crate::controller::view::agent_problems::missing_standby_agent;
 use crate::controller::{Context, Sink, limits};
 use crate::health::Verdict;
 use crate::lease::Proof;
-use crate::ledger::{Evidence, FAILBACK, FenceProof};
+use crate::ledger::{Evidence, FenceProof};
+use crate::policy::Hold;
 use crate::switchover::{Event, Hook, Kind, State, Step, Switchover};
 
 /// The health votes' verdict on the target of a switchover that is fencing.
@@ -59,6 +60,13 @@ impl Driver<'_> {
 
     fn drive_one(&mut self, switchover: &Arc<Switchover>) {
         let id = switchover.id;
+        let ledger = &self.cx.ledger;
+        if switchover.is_overdue(ledger.time())
+            && switchover.state.next(Event::Abandon).is_ok()
+            && ledger.against_leaving(switchover).contains(&Hold::Overdue)
+        {
+            return self.steps.advance(self.out, id, Event::Abandon, reasons::hold_overdue());
+        }
         match switchover.state {
             State::Planned => self.steps.advance(self.out, id, Event::Precheck, Reason::default()),
             State::Prechecking => self.drive_precheck(switchover),
@@ -144,7 +152,7 @@ impl Driver<'_> {
     fn target_without_agent(&self, switchover: &Switchover) -> Option<Reason> {
         let (ledger, Switchover { group, to, .. }) = (&self.cx.ledger, switchover);
         let lease = ledger.tenure(group).filter(|_| switchover.graceful())?;
-        let is_unattended = switchover.by == FAILBACK || ledger.is_for_drill(switchover);
+        let is_unattended = switchover.is_failback() || ledger.is_for_drill(switchover);
         let missing = missing_standby_agent(lease, group, to).filter(|_| is_unattended);
         missing
             .or_else(|| self.witnesses.holders.listener(self.cx).silent_standby(ledger, group, to))
@@ -224,8 +232,9 @@ impl Driver<'_> {
             self.fencing.wait_until(*id, due);
             return CatchUp::Waiting(reasons::database_loss_unknown(&to));
         };
-        if self.cx.now < since + settings.within {
-            self.fencing.wait_until(*id, since + settings.within);
+        let due = since + settings.within + self.cx.speeds.allowance();
+        if self.cx.now < due {
+            self.fencing.wait_until(*id, due);
             return CatchUp::Waiting(why);
         }
         CatchUp::Late(reasons::database_catch_up_timed_out(&settings.within, &why))
@@ -301,7 +310,11 @@ impl Driver<'_> {
         }
         Some(match switchover.state {
             State::Stuck => self.cx.now,
-            _ => self.fencing.opened_at(self.cx, switchover.id) + settings.within,
+            _ => {
+                self.fencing.opened_at(self.cx, switchover.id)
+                    + settings.within
+                    + self.cx.speeds.allowance()
+            }
         })
     }
 
@@ -330,7 +343,7 @@ impl Driver<'_> {
         let (holders, _) = lease.acting(to, epoch);
         let exclusive = self.cx.ledger.config().and_then(|c| c.groups.get(group)?.exclusive);
         let start = exclusive.map_or(limits::RECEIPT_LOST, |exclusive| exclusive.start);
-        let due = self.fencing.opened_at(self.cx, *id) + start;
+        let due = self.fencing.opened_at(self.cx, *id) + start + self.cx.speeds.allowance();
         if self.cx.now < due {
             let returns = self.return_time(switchover).filter(|at| *at > self.cx.now);
             self.fencing.wait_until(*id, returns.map_or(due, |at| at.min(due)));
@@ -359,6 +372,15 @@ impl Driver<'_> {
                 self.await_proof_of_return(switchover, proof);
             }
             Ok(proof) => {
+                if let Some(hold) = self.cx.ledger.against_undoing(switchover) {
+                    // A failover takes over, unless the source recovers first.
+                    self.fencing.wait_until(switchover.id, self.cx.now + limits::ASK_BACKOFF_MIN);
+                    return self.fencing.note_no_active_plane(
+                        self.cx,
+                        switchover.id,
+                        hold.reason(),
+                    );
+                }
                 self.steps.advance_with(
                     self.out,
                     switchover.id,
@@ -379,7 +401,8 @@ impl Driver<'_> {
     fn await_proof_of_return(&mut self, switchover: &Switchover, proof: FenceProof) {
         let Switchover { id, group, from, to, .. } = switchover;
         let Some((settings, _)) = self.cx.ledger.database(group) else { return };
-        let due = self.fencing.stopped_at(self.cx, *id) + settings.within;
+        let due =
+            self.fencing.stopped_at(self.cx, *id) + settings.within + self.cx.speeds.allowance();
         if self.cx.now < due {
             return self.fencing.wait_until(*id, due);
         }

@@ -367,7 +367,8 @@ fn conclusion(
 ) -> Option<Conclusion> {
     let Propagation { shown, followers, missing, dns_missing, late_dns_servers } = standing;
     let age = running.age(cx.now);
-    let late = running.started.is_some() && age >= cx.timing().verify_timeout;
+    let late =
+        running.started.is_some() && age >= cx.timing().verify_timeout + cx.speeds.allowance();
     let worst = followers.worst().filter(|_| !mutants::active(Mutant::M79NoGatewayWaited));
     // A far DNS server learns of the route later than the leader, and each query to it takes a
     // round trip.

@@ -10,6 +10,7 @@ pub(crate) use super::settings::{group, hooked, many, plane, with_scheduled_dril
 use super::*;
 use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::waits::LeaseWaits;
+use crate::controller::member::slowness::Speeds;
 use crate::controller::round::ask::Questions;
 use crate::controller::soft_state::SoftState;
 use crate::controller::switchover::drive::Driver;
@@ -61,6 +62,7 @@ impl Fixture {
     pub(crate) fn unconfigured(cluster: Cluster) -> Self {
         let now = Moment::from_micros(1_000_000);
         let mut cx = Context {
+            speeds: Speeds::default(),
             me: MemberId(1),
             incarnation: Incarnation(1),
             file: Arc::new(cluster),

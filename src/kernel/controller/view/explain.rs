@@ -113,8 +113,12 @@ impl View {
     }
 
     fn would_switch_if(&self, facts: &Facts<'_>, group: &GroupName) -> Vec<String> {
-        let barring = self.ledger.rules_against(group, &facts.target_name, true);
-        would_switch_if(facts, &barring.into_iter().map(|(rule, _)| rule).collect_set())
+        let forecast = self.ledger.holds_if_failed(group, &facts.target_name);
+        let barring = forecast.iter().filter_map(|hold| match hold {
+            Hold::Rule(rule, _) => Some(rule),
+            _ => None,
+        });
+        would_switch_if(facts, &barring.collect_set())
     }
 
     fn probe_words(&self, config: &Cluster, group: &GroupName) -> ProbeWords {

@@ -19,7 +19,7 @@ use crate::controller::paths::readiness::ReadinessSummary;
 use crate::health::ObservedChecks;
 use crate::ledger::{GoesHome, Mode, RestrictionAuthor, SplitStatus};
 use crate::shift::TrialResult;
-use crate::switchover::{DataLoss, Delay, Hook, KnownLag, State, Step};
+use crate::switchover::{DataLoss, Delay, Hook, KnownLag, Origin, State, Step};
 
 /// The response of `GET /v1/status`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -289,6 +289,9 @@ pub struct SwitchoverRecord {
     pub to: PlaneName,
     /// `planned`, `forced`, `automatic` or `approved`.
     pub kind: String,
+    /// The operation or the person that the move comes from. Absent before ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
     /// `planned`, `prechecking`, `preparing`, `paused`, `fencing`, `activating`, `routing`,
     /// `verifying`, `done`, `undoing`, `undone`, `stuck`, `overtaken`.
     pub state: String,

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::exchange::{AgentOutput, HookKind};
 use super::held::AgentGroup;
 use super::reports::Reporter;
+use super::writes::Writes;
 use crate::lease::database::Guarantor;
 use crate::lease::held_lease::Phase;
 
@@ -23,8 +24,8 @@ const STEP_RETRY: Duration = Duration::from_secs(1);
 const FORK_RETRY: Duration = Duration::from_secs(10);
 /// Timeout for turning synchronous commits on or off.
 const SYNCHRONOUS_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time that the controllers get to fail over from a crashed primary before it is restarted. The
-/// restart withdraws the guarantee, which would block the failover.
+/// Time that the controllers get to fail over from a crashed primary before each attempt to restart
+/// it. An attempt suspends the guarantee.
 const RESTART_DELAY: Duration = Duration::from_secs(10);
 /// Time for which a server on the standby plane may be stopped before its agent reports it as
 /// unhealthy. A switchover stops the old primary, which is no failure.
@@ -51,6 +52,8 @@ pub(super) struct Server {
     /// it and run nothing.
     quiet: Option<(u64, Moment)>,
     pub(super) guarantor: Option<Guarantor>,
+    #[serde(default)]
+    pub(super) writes: Writes,
     /// The time at which the controllers last granted a renewal.
     pub(super) granted_at: Option<Moment>,
     pub(super) ask_at: Moment,
@@ -68,7 +71,13 @@ pub(super) struct Server {
 
 impl Server {
     pub(super) fn new(key: String, now: Moment) -> Self {
-        Self { started: now, in_order_at: now, reporter: Reporter::new(key), ..Self::default() }
+        Self {
+            started: now,
+            in_order_at: now,
+            reporter: Reporter::new(key),
+            writes: Writes::Bounded,
+            ..Self::default()
+        }
     }
 
     /// Called when the group's entry in the lease table has changed.
@@ -148,6 +157,9 @@ impl AgentGroup {
         let Some(began) = server.reading.take() else { return };
         server.read_at = Some(began);
         server.state = state.bounded();
+        if server.state.role == DatabaseRole::Primary && server.writes.lacks_position() {
+            server.writes = Writes::Unbounded;
+        }
         let acts = matches!(self.hold.phase(), Phase::Acting { .. });
         if acts && server.role(running) == Some(DatabaseRole::Primary) {
             let synchronous = server.state.synchronous && server.knows_commit_mode(running);
@@ -163,6 +175,7 @@ impl AgentGroup {
     /// stops the service.
     pub(super) fn review_database(&mut self, now: Moment) {
         let (running, is_left_alone) = (self.running_hook(), self.is_left_alone());
+        let vouching = self.vouching();
         let Some(server) = &mut self.server else { return };
         let role = server.role(running);
         let seq = server.reporter.seq();
@@ -171,6 +184,7 @@ impl AgentGroup {
             Phase::Acting { epoch } => {
                 server.restart_at = None;
                 let guarantor = server.guarantor.get_or_insert_with(|| Guarantor::new(epoch));
+                server.writes = guarantor.binding().map_or(Writes::Unbounded, |_| Writes::Bounded);
                 match (role, self.entry.as_ref().zip(database)) {
                     // The lease goes on, so that the administrator can stop and start the server.
                     _ if is_left_alone => guarantor.withdraw(seq),
@@ -204,6 +218,15 @@ impl AgentGroup {
             }
             Phase::Stopped {} => {
                 let active = self.entry.as_ref().and_then(|entry| entry.plane.as_ref());
+                if role == Some(DatabaseRole::Primary) || is_left_alone {
+                    server.writes = Writes::Unbounded;
+                } else if role.is_some() && server.writes.is_unchanged(&server.state) {
+                    server.writes = Writes::Bounded;
+                    if vouching.is_some() && active == Some(self.hold.plane()) {
+                        (server.guarantor, server.restart_at) =
+                            (vouching, Some(now + RESTART_DELAY));
+                    }
+                }
                 if active != Some(self.hold.plane()) {
                     server.restart_at = None;
                 }
@@ -226,6 +249,27 @@ impl AgentGroup {
         self.hold.set_deadline(server.guarantor.as_ref().map_or(Moment::NEVER, |it| it.deadline()));
     }
 
+    /// Returns the guarantee with which this agent would vouch for the bound that the log keeps.
+    pub(super) fn vouching(&self) -> Option<Guarantor> {
+        let entry = self.entry.as_ref()?;
+        let kept = entry.database.as_ref()?.kept.as_ref()?;
+        (kept.plane == *self.hold.plane()).then(|| Guarantor::vouching(entry.epoch, kept.bound))
+    }
+
+    /// Handles a failed start of a server without a position. It may be running all the same, so it is
+    /// read once more before it is stopped. A start that was killed leaves no time for that.
+    pub(super) fn on_failed_start(&mut self, now: Moment) {
+        let Some(server) = self.server.as_mut().filter(|it| it.writes.lacks_position()) else {
+            return;
+        };
+        let read_by = now + POLL_INTERVAL;
+        if matches!(self.hold.phase(), Phase::Starting { .. }) && read_by < self.hold.due() {
+            self.not_before = read_by;
+        } else {
+            server.writes = Writes::Unbounded;
+        }
+    }
+
     /// Returns whether a database's server may be started or promoted, given a lease.
     pub(super) fn database_may_start(&self) -> bool {
         let Some(server) = &self.server else { return true };
@@ -245,13 +289,15 @@ impl AgentGroup {
         let fence = self.entry.as_ref().and_then(|entry| entry.fence.as_ref());
         let fence = fence.filter(|_| idle).map(|fence| fence.index);
         let stands_by = idle && self.stands_by() && !self.is_left_alone();
+        let database = self.entry.as_ref().and_then(|entry| entry.database.as_ref());
+        let lacks_primary = database.is_some_and(|it| it.kept.is_some());
         let Some(server) = &mut self.server else { return };
         if server.quiet.map(|(index, _)| index) != fence {
             server.quiet = fence.map(|index| (index, now));
         }
         let replicates =
             matches!(server.state.role, DatabaseRole::Standby | DatabaseRole::Rejoining);
-        if replicates || !stands_by {
+        if replicates || !stands_by || lacks_primary {
             server.in_order_at = now;
         }
         if server.reading.is_none() && server.read_due() <= now {

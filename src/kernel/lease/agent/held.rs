@@ -16,6 +16,7 @@ use super::super::terms::Terms;
 use super::database::Server;
 use super::exchange::{AgentOutput, CheckRule, HookKind, RETRY_INTERVAL};
 use super::watch::WatchdogState;
+use super::writes::Writes;
 use crate::lease::AGENT_STARTS;
 use crate::lease::held_lease::{HeldLease, HolderAction, Phase};
 use crate::lease::renewal::Unwell;
@@ -225,6 +226,7 @@ impl AgentGroup {
                 if free && self.is_covered(watch, now) && self.database_may_start() =>
             {
                 if let Some(HolderAction::Start { epoch, by }) = self.hold.order(now) {
+                    self.server.iter_mut().for_each(|it| it.writes.on_start(&it.state));
                     self.run(group, (HookKind::Activate, Some(epoch)), "it may act", by, out);
                     // Recovery may take long, so the hook is killed only when the lease ends.
                     self.hook = Some((HookKind::Activate, Moment::NEVER));
@@ -313,6 +315,7 @@ impl AgentGroup {
         }
         match (hook, well) {
             (HookKind::Activate, true) => {
+                self.server.iter_mut().for_each(|it| it.writes = Writes::Unbounded);
                 self.hold.started();
                 let every = self.check.map_or(Duration::ZERO, |rule| rule.every);
                 (self.check_at, self.is_well, self.start_failed) = (now + every, None, false);
@@ -322,6 +325,7 @@ impl AgentGroup {
                 }
             }
             (HookKind::Activate, false) => {
+                self.on_failed_start(now);
                 self.hold.failed();
                 self.start_failed = true;
                 // After a failed start, skip the graceful stop.

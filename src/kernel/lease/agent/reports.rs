@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use biplane_model::{DatabaseState, Moment};
+use biplane_model::{DatabaseRole, DatabaseState, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::exchange::RETRY_INTERVAL;
 use super::held::AgentGroup;
+use super::writes::Writes;
 use crate::lease::database::{DatabaseReport, ReplicationReport};
 
 /// Minimum time between two reports that differ only in lag or progress.
@@ -66,10 +67,19 @@ fn essentials(report: &DatabaseReport) -> DatabaseReport {
 impl AgentGroup {
     /// Returns the report to send now, if one is due.
     pub(super) fn database_report(&mut self, now: Moment) -> Option<DatabaseReport> {
+        let vouching = self.vouching();
         let server = self.server.as_mut()?;
         let entry = self.entry.as_ref().filter(|entry| entry.database.is_some())?;
         let guarantor = server.guarantor.as_ref();
         let guarantor = guarantor.filter(|it| self.seated && !self.hold.is_fenced(it.epoch()));
+        let is_fenced = entry.fence.as_ref().is_some_and(|it| it.plane == *self.hold.plane())
+            && server.fence_of_state().is_some();
+        let vouching = vouching.filter(|_| {
+            is_fenced
+                && server.writes == Writes::Bounded
+                && server.state.role == DatabaseRole::Stopped
+        });
+        let guarantor = guarantor.or(vouching.as_ref());
         if entry.database.as_ref().is_some_and(|database| database.drill.is_none()) {
             server.marks.clear();
         }

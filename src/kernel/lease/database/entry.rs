@@ -44,6 +44,19 @@ pub struct DatabaseEntry {
     /// The operator's order in force.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<DatabaseOrder>,
+    /// The guarantee that the log keeps while no primary runs. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept: Option<KeptBound>,
+}
+
+/// A bound on the loss that holds as long as a stopped primary has accepted no further write.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct KeptBound {
+    /// The plane of that primary.
+    pub plane: PlaneName,
+    pub bound: MaxLoss,
 }
 
 impl DatabaseEntry {

@@ -72,6 +72,11 @@ impl Guarantor {
         }
     }
 
+    /// Creates a guarantee without measurements, which vouches that a stopped server has kept `bound`.
+    pub(crate) fn vouching(epoch: Epoch, bound: MaxLoss) -> Self {
+        Self { guarantee: Guarantee::Given(bound), ..Self::new(epoch) }
+    }
+
     pub(crate) const fn epoch(&self) -> Epoch {
         self.epoch
     }

@@ -21,7 +21,7 @@ mod peer;
 mod report;
 mod settings;
 
-pub use entry::DatabaseEntry;
+pub use entry::{DatabaseEntry, KeptBound};
 pub(super) use guarantee::Guarantor;
 pub use order::{DatabaseOrder, OrderKind, OrderWish};
 pub use peer::{PeerReply, PeerRequest};

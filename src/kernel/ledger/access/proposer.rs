@@ -64,6 +64,7 @@ pub(crate) fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::Configure(_)
         | Command::ConfigText { .. }
         | Command::Tick {}
+        | Command::Slow { .. }
         | Command::Raise { .. }
         | Command::RewindTime { .. }
         | Command::LoginsFailed { .. }

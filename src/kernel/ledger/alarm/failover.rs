@@ -20,7 +20,7 @@ use super::state::{Alarm, Condition};
 use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::errors::left_for_user_errors;
-use crate::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
+use crate::ledger::{Applied, WATCHED_SINCE, limits};
 use crate::switchover::{FailedCheck, Kind, State, Step, Switchover};
 
 /// Returns whether Biplane started the switchover on its own, as a failover or failback outside a
@@ -28,7 +28,7 @@ use crate::switchover::{FailedCheck, Kind, State, Step, Switchover};
 fn is_self_initiated(ledger: &Ledger, switchover: &Switchover) -> bool {
     let ends_trial =
         left_for_user_errors(switchover) && ledger.is_automatic_relief(switchover.shift);
-    let by_itself = switchover.kind == Kind::Automatic || switchover.by == FAILBACK || ends_trial;
+    let by_itself = switchover.kind == Kind::Automatic || switchover.is_failback() || ends_trial;
     by_itself && switchover.drill.is_none()
 }
 
@@ -124,8 +124,8 @@ fn shared_condition(way: &PlanePair, begun: &[Arc<Switchover>]) -> Condition {
 
 /// Returns the alarm text for the start of a failover or failback.
 fn start_text(ledger: &Ledger, switchover: &Switchover) -> Reason {
-    let Switchover { group, from, to, by, cause, .. } = switchover;
-    if by == FAILBACK {
+    let Switchover { group, from, to, cause, .. } = switchover;
+    if switchover.is_failback() {
         return reasons::failback_started(&group, &from, &to, &cause);
     }
     let why = seen_down(ledger, switchover).unwrap_or_else(|| cause.clone());
@@ -192,8 +192,8 @@ fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason>
     let Some(switchover) = last.or_else(search) else {
         return Some(reasons::failover_group_removed(&group));
     };
-    let Switchover { id, from, to, outcome, by, .. } = &**switchover;
-    let what = if by == FAILBACK { reasons::failback() } else { reasons::failover() };
+    let Switchover { id, from, to, outcome, .. } = &**switchover;
+    let what = if switchover.is_failback() { reasons::failback() } else { reasons::failover() };
     match switchover.state {
         State::Done => Some(match switchover.impact.verification.as_deref() {
             Some(found) if found.is_broken() => {

@@ -7,6 +7,7 @@
 //! must approve.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use biplane_model::{AskId, GroupName, PrincipalName, QuestionId, Reason, SwitchoverId, reasons};
 
@@ -17,7 +18,7 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::checks::{check_base, check_round};
 use crate::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move};
 use crate::policy::Decision;
-use crate::switchover::FailedCheck;
+use crate::switchover::{FailedCheck, Origin};
 
 impl Ledger {
     /// Returns the group's denied request and the denial, if it still blocks new requests for the
@@ -165,6 +166,10 @@ pub(crate) fn close_request_on_switchover(
     by: SwitchoverId,
 ) {
     let Some(id) = ledger.groups().get(group).and_then(|state| state.ask) else { return };
+    // The move may fail, so the request stays until the route changes.
+    if ledger.switchovers().get(&by).and_then(|it| it.origin).is_some_and(Origin::is_optional) {
+        return;
+    }
     let approved = ledger
         .switchovers()
         .get(&by)
@@ -180,15 +185,20 @@ pub(crate) fn close_request_on_switchover(
     ledger.set_timers();
 }
 
-/// Closes the requests that have expired.
-pub(crate) fn expire_asks(ledger: &mut Ledger, entry: &mut Entry) {
+/// Closes the requests that have expired. An approved one waits for the controllers, and so gets their
+/// `allowance`.
+pub(crate) fn expire_asks(ledger: &mut Ledger, entry: &mut Entry, allowance: Duration) {
+    let end = |ask: &ApprovalRequest| match ask.state {
+        AskState::Approved { .. } => ask.until + allowance,
+        _ => ask.until,
+    };
     let now = ledger.time;
     let current = ledger.groups().values().filter_map(|state| state.ask);
     let current = current.chain(ledger.approvals.live_certifications().map(|ask| ask.id));
     let current = current.chain(ledger.approvals.live_proposals().map(|(ask, _)| ask.id));
     let current = current.chain(ledger.approvals.live_reliefs().map(|ask| ask.id));
     let late: Vec<AskId> =
-        current.filter(|id| ledger.asks().get(id).is_none_or(|ask| ask.until <= now)).collect();
+        current.filter(|id| ledger.asks().get(id).is_none_or(|ask| end(ask) <= now)).collect();
     for id in late {
         let why = match ledger.asks().get(&id).map(|ask| &ask.state) {
             Some(AskState::Open {}) => reasons::approval_expired(),

@@ -8,8 +8,8 @@ use biplane_model::{GroupName, PlaneName, QuestionId, Reason, RuleName, reasons}
 
 use super::rules::presence;
 use crate::ledger::since::RECHECKS_SINCE;
-use crate::ledger::{Evidence, Ledger};
-use crate::policy::{Demand, Mode, ProposedMove, Rule};
+use crate::ledger::{ARBITER_SINCE, Evidence, Ledger};
+use crate::policy::{Demand, Hold, Mode, ProposedMove, Rule};
 
 impl Ledger {
     /// Returns the groups to which `group` yields in a failover. They are checked together with it.
@@ -86,9 +86,15 @@ fn needs_room(ledger: &Ledger, group: &GroupName, target: usize, evidence: Evide
     };
     let Some(settings) = config.groups.get(group) else { return false };
     let source = 1 - target;
+    let is_free = || match ledger.ruleset() >= ARBITER_SINCE {
+        // A switchover under way may be this very failover.
+        true => ledger
+            .holds_if_failed(group, &config.planes[target].name)
+            .iter()
+            .all(|it| *it == Hold::InFlight),
+        false => settings.policy.mode != Mode::Observe && state.frozen.is_none(),
+    };
     let may_move = ledger.is_active(group, &config.planes[source].name)
-        && settings.policy.mode != Mode::Observe
-        && state.frozen.is_none()
         && ledger.denied(group).is_none()
         && !ledger.sum(group, target, Evidence::Reports).fails();
     let is_out = |evidence| {
@@ -101,7 +107,7 @@ fn needs_room(ledger: &Ledger, group: &GroupName, target: usize, evidence: Evide
         votes.no_data + votes.partial > 0
     };
     let by_votes = |id| is_out(Evidence::Ballots(id)) || (may_wait && is_undecided(id));
-    may_move && (is_out(Evidence::Reports) || state.question.is_some_and(by_votes))
+    may_move && (is_out(Evidence::Reports) || state.question.is_some_and(by_votes)) && is_free()
 }
 
 /// Returns whether less than half of a confirmation round's window has passed.

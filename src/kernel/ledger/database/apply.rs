@@ -7,6 +7,7 @@ use biplane_model::{
     Collect as _, DATABASE_TEXT, DatabaseRole, Fork, GroupName, PlaneName, reasons,
 };
 
+use super::kept::is_about_kept;
 use super::order::review_order;
 use super::state::{DatabaseKey, DatabaseStatus, Logged};
 use crate::lease::limits::MARKS;
@@ -16,7 +17,11 @@ use crate::lease::{
 };
 use crate::ledger::author::shortened;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, CONCERNS_SINCE, Cluster, EventKind, Outcome, RefusalReason};
+use crate::ledger::{
+    ARBITER_SINCE, Applied, AskState, CONCERNS_SINCE, Cluster, EventKind, Outcome, RefusalReason,
+};
+use crate::policy::Hold;
+use crate::switchover::State;
 
 /// Changes the state of a group's database, and tells its agents if that concerns them.
 pub(super) fn change(
@@ -82,8 +87,14 @@ pub(crate) fn agent_registered(
     holder: &RegisteredHolder,
 ) {
     let active = ledger.tenure(group).and_then(GroupLease::active);
-    if active.is_some_and(|(plane, _)| *plane == holder.plane) && ledger.database(group).is_some() {
+    if let Some((_, epoch)) = active.filter(|(plane, _)| **plane == holder.plane)
+        && ledger.database(group).is_some()
+    {
+        let keeps = ledger.ruleset() >= ARBITER_SINCE;
         change(ledger, entry, group, |status| {
+            if keeps {
+                status.keep_for_process(&holder.plane, &holder.holder, epoch);
+            }
             if let Some(it) = status.replication.as_mut().filter(|it| it.holder != holder.holder) {
                 it.report.guarantee = None;
             }
@@ -100,10 +111,26 @@ pub(crate) fn lease_began(
     plane: &PlaneName,
 ) {
     if ledger.database(group).is_some() {
+        // After a restore, the log does not know what has run since its guarantee.
+        let is_current = ledger.database(group).and_then(|(_, it)| it.measured_in())
+            == Some(ledger.generation());
+        let keeps = ledger.ruleset() >= ARBITER_SINCE && is_current;
+        // Only a registered agent gets a lease, so until one registers, the server cannot start.
+        let may_start = !keeps
+            || ledger.tenure(group).is_none_or(|lease| {
+                lease.seats().iter().any(|(it, known)| it.plane == *plane && !known.gateway)
+            });
         change(ledger, entry, group, |status| {
+            if keeps {
+                status.keep_for_lease(plane);
+            } else {
+                status.kept = None;
+            }
             let resumes = status.last_primary.as_ref().is_some_and(|(last, _)| last == plane);
             status.replication = status.replication.take().filter(|_| resumes);
-            status.replication.iter_mut().for_each(|it| it.report.guarantee = None);
+            if may_start {
+                status.replication.iter_mut().for_each(|it| it.report.guarantee = None);
+            }
             status.discard = None;
         });
         review_order(ledger, entry, group);
@@ -138,8 +165,14 @@ pub(crate) fn report(
     }
     let automatic = ledger.database(&group).is_some_and(|(it, _)| it.rejoin == Rejoin::Auto);
     let (at, wall) = (ledger.time, ledger.wall);
+    let keeps = ledger.ruleset() >= ARBITER_SINCE;
     change(ledger, entry, &group, |status| {
-        if let Some(replication) = report.replication.clone() {
+        if keeps {
+            status.review_kept(holder, &report);
+        }
+        if let Some(replication) =
+            report.replication.clone().filter(|_| !(keeps && is_about_kept(&report)))
+        {
             if report.state.role == DatabaseRole::Primary {
                 status.adopted = true;
                 status.last_primary = Some((report.plane.clone(), report.state.history.clone()));
@@ -190,14 +223,39 @@ fn check_report(
     if superseded {
         return Err(RefusalReason::Lease(TenureError::OldReport {}));
     }
+    let keeps = ledger.ruleset() >= ARBITER_SINCE;
+    let fence =
+        lease.fence_standing().filter(|it| it.plane == *plane && Some(it.index) == report.fence);
+    let is_stopped = report.state.role == DatabaseRole::Stopped;
     match &report.replication {
+        Some(it) if keeps && fence.is_some() && it.guarantee.is_some() && is_about_kept(report) => {
+            Ok(())
+        }
         // A guarantee cannot be withdrawn once a failover may rely on it.
         Some(it) if lease.active() != Some((plane, it.epoch)) => {
             Err(RefusalReason::Lease(TenureError::NotActive { epoch: it.epoch }))
         }
         Some(_) if !is_registered(holder) => Err(RefusalReason::Lease(TenureError::Unknown {})),
+        Some(it)
+            if keeps
+                && is_stopped
+                && it.guarantee.is_none()
+                && status.has_guarantee()
+                && is_failing_over(ledger, group) =>
+        {
+            Err(RefusalReason::Held(vec![Hold::FailoverDue]))
+        }
         Some(_) | None => Ok(()),
     }
+}
+
+/// Returns whether a failover is approved or decided, so that no attempt to restart may come between.
+fn is_failing_over(ledger: &Ledger, group: &GroupName) -> bool {
+    let ask = ledger.groups().get(group).and_then(|it| ledger.asks().get(&it.ask?));
+    ask.is_some_and(|it| matches!(it.state, AskState::Approved { .. }))
+        || ledger
+            .last_switchover(group)
+            .is_some_and(|it| it.kind.by_ballots() && it.state == State::Prechecking)
 }
 
 /// Adds the exact loss to the switchover that last moved the database away from `plane`.

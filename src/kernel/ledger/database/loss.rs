@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{
-    ConcernKind, DatabaseRole, GroupName, MaxLoss, PlaneName, Reason, reasons, whole_ms,
+    ConcernKind, DatabaseRole, DatabaseState, GroupName, MaxLoss, PlaneName, Reason, reasons,
+    whole_ms,
 };
 
 use super::state::DatabaseStatus;
 use crate::lease::{Fence, GroupLease};
-use crate::ledger::{CONCERNS_SINCE, DATABASES_SINCE, Ledger};
+use crate::ledger::{ARBITER_SINCE, CONCERNS_SINCE, DATABASES_SINCE, Ledger};
 use crate::switchover::{AcceptedLoss, DataLoss, Switchover};
 
 /// The lag, in milliseconds, up to which a standby probably has every write of a primary that has
@@ -29,9 +30,8 @@ impl Ledger {
     fn data_loss_with_lag(&self, group: &GroupName, to: &PlaneName) -> Option<DataLoss> {
         let (_, status) = self.database(group)?;
         let lease = self.tenure(group)?;
-        // The primary's agent may have died before it heard of the standby's concern.
-        let is_partial = status.replication.as_ref().is_some_and(|it| it.report.is_partial)
-            || status.concern(ConcernKind::Loss).is_some();
+
+        let is_partial = is_partial(status);
         let fence = lease.fence_standing().filter(|_| !is_partial);
         let proven = fence.is_some_and(|fence| has_all(status, fence, to));
         if proven || !status.adopted || had_last_lease(lease, to) {
@@ -42,8 +42,11 @@ impl Ledger {
             return Some(DataLoss::default());
         };
         let replication = &logged.report;
+        // A standby whose promotion was interrupted stays stopped until a primary runs.
+        let awaits_primary = |role| role == DatabaseRole::Stopped && status.kept.is_some();
         let follows = status.server(to).is_some_and(|server| {
-            server.role == DatabaseRole::Standby && server.history == replication.history
+            (server.role == DatabaseRole::Standby || awaits_primary(server.role))
+                && server.history == replication.history
         });
         // While the primary runs, the standby's logged position is older than the primary's report.
         let intact = lease.fence_standing().is_none_or(|fence| {
@@ -63,7 +66,7 @@ impl Ledger {
         let unguarded = replication
             .age_ms
             .map(|age| MaxLoss::AtMost(Duration::from_millis(age) + since + lease.wait()));
-        let bound = replication.guarantee.or(unguarded);
+        let bound = guarantee(status, lease).or(unguarded);
         let estimate_ms = replication.lag_ms.filter(|_| bound != Some(MaxLoss::None));
         Some(DataLoss { bound, estimate_ms, ..DataLoss::default() })
     }
@@ -98,11 +101,25 @@ impl Ledger {
             return None;
         }
         let loss = self.data_loss_with_lag(group, to)?;
-        let replication = status.replication.as_ref().map(|logged| &logged.report);
-        let guaranteed = replication.is_some_and(|it| it.guarantee.is_some());
-        // The fence takes nothing from users here, and yields the final position as a proof.
-        let halted = matches!(role(from), Some(DatabaseRole::Unresponsive | DatabaseRole::Stopped))
-            && loss.estimate_ms.is_some_and(|lag| lag <= POLLING_LAG_MS);
+        let guaranteed = guarantee(status, lease).is_some();
+        let is_close = loss.estimate_ms.is_some_and(|lag| lag <= POLLING_LAG_MS);
+        let halted = match role(from) {
+            Some(DatabaseRole::Unresponsive | DatabaseRole::Stopped)
+                if self.ruleset() < ARBITER_SINCE =>
+            {
+                is_close
+            }
+            Some(DatabaseRole::Stopped) if !is_partial(status) => status
+                .server(from)
+                .zip(status.server(to))
+                .is_some_and(|(source, target)| has_reached(source, target)),
+            // Only a fence yields the position of a server that hangs. It takes nothing from users, and
+            // is tried once, so that it cannot interrupt the recovery that follows.
+            Some(DatabaseRole::Unresponsive) => {
+                is_close && status.replication.as_ref().is_some_and(|it| it.report.epoch == epoch)
+            }
+            _ => false,
+        };
         if (guaranteed && loss.is_within(settings.max_loss)) || halted || loss.is_accepted(accepted)
         {
             return None;
@@ -142,9 +159,28 @@ impl Ledger {
     pub(crate) fn against_promotion(&self, switchover: &Switchover) -> Option<Reason> {
         let Switchover { group, to, handover, .. } = switchover;
         let (settings, _) = self.database(group)?;
-        let loss = self.data_loss(group, to)?;
         let limit = if switchover.graceful() { MaxLoss::None } else { settings.max_loss };
-        if loss.is_within(limit) || loss.is_accepted(handover.accepted_loss) {
+        self.against_loss(group, to, limit, handover.accepted_loss)
+    }
+
+    /// Returns why a failover must not take over the fence of another switchover.
+    pub(crate) fn against_fenced_failover(
+        &self,
+        group: &GroupName,
+        to: &PlaneName,
+    ) -> Option<Reason> {
+        self.against_loss(group, to, self.database(group)?.0.max_loss, None)
+    }
+
+    fn against_loss(
+        &self,
+        group: &GroupName,
+        to: &PlaneName,
+        limit: MaxLoss,
+        accepted: Option<AcceptedLoss>,
+    ) -> Option<Reason> {
+        let loss = self.data_loss(group, to)?;
+        if loss.is_within(limit) || loss.is_accepted(accepted) {
             return None;
         }
         Some(match loss.bound {
@@ -152,6 +188,25 @@ impl Ledger {
             None => reasons::database_loss_unknown(&to),
         })
     }
+}
+
+/// Returns whether positions bound no loss. The primary's agent may have died before it heard of the
+/// standby's concern.
+fn is_partial(status: &DatabaseStatus) -> bool {
+    status.replication.as_ref().is_some_and(|it| it.report.is_partial)
+        || status.concern(ConcernKind::Loss).is_some()
+}
+
+/// Returns the guarantee in force or, before a fence, the one that the fence will put in force again.
+fn guarantee(status: &DatabaseStatus, lease: &GroupLease) -> Option<MaxLoss> {
+    let kept = status.kept.as_ref().filter(|_| lease.fence_standing().is_none());
+    status.replication.as_ref()?.report.guarantee.or_else(|| kept?.expected_bound())
+}
+
+/// Returns whether `target` has every write of a source that has stopped.
+fn has_reached(source: &DatabaseState, target: &DatabaseState) -> bool {
+    matches!(target.role, DatabaseRole::Stopped | DatabaseRole::Standby)
+        && source.position.is_some_and(|last| target.covers(&source.history, last))
 }
 
 /// Returns whether `plane` is the last that could write. It can always resume.
@@ -192,7 +247,6 @@ fn has_all(status: &DatabaseStatus, fence: &Fence, to: &PlaneName) -> bool {
     let (Some(source), Some(target)) = (after_fence(&fence.plane), after_fence(to)) else {
         return false;
     };
-    let reached = source.position.is_some_and(|last| target.covers(&source.history, last));
-    let reached = reached || was_never_promoted(status, &fence.plane, to);
+    let reached = has_reached(source, target) || was_never_promoted(status, &fence.plane, to);
     fence.plane != *to && (reached || mutants::active(Mutant::M124FinalPositionIgnored))
 }

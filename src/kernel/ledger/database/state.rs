@@ -8,6 +8,7 @@ use biplane_model::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::kept::KeptGuarantee;
 use super::order::GivenOrder;
 use crate::lease::{Database, DatabaseEntry, DatabaseReport, Holder, ReplicationReport};
 use crate::ledger::Ledger;
@@ -41,6 +42,12 @@ pub struct DatabaseStatus {
     /// The operator's order in force. Since ruleset 13.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<GivenOrder>,
+    /// The last guarantee, from a start of either server until one runs as the primary. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept: Option<KeptGuarantee>,
+    /// Whether the last primary has stopped while it had the lease. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_crashed: bool,
 }
 
 impl DatabaseStatus {
@@ -80,6 +87,7 @@ impl Ledger {
             discard: status.discard.clone(),
             drill: drill.map(|it| it.id.to_string()),
             order: status.order.as_ref().map(|it| it.order.clone()),
+            kept: status.kept.as_ref().and_then(KeptGuarantee::bound),
         })
     }
 }

@@ -1,11 +1,12 @@
 //! Works out from the log whether a standby can take over, and whether a move can return from one
 //! that has not. This module only reads the ledger.
 
-use biplane_model::{ConcernKind, GroupName, MaxLoss, PlaneName, Reason, reasons};
+use biplane_model::{ConcernKind, DatabaseRole, GroupName, MaxLoss, PlaneName, Reason, reasons};
 
 use super::loss::was_never_promoted;
+use crate::health::Verdict;
 use crate::lease::OrderKind;
-use crate::ledger::{CONCERNS_SINCE, Ledger};
+use crate::ledger::{ARBITER_SINCE, CONCERNS_SINCE, Evidence, Ledger};
 use crate::switchover::{State, Switchover};
 
 impl Ledger {
@@ -44,7 +45,7 @@ impl Ledger {
         of_servers.map(|it| it.to_string()).collect()
     }
 
-    /// Returns whether a switchover's target has the lease, and was last seen unpromoted. That
+    /// Returns whether a switchover's target has the lease, and was last seen unpromoted or hangs. That
     /// allows its fence. Only the reports after the fence allow the return.
     pub(crate) fn may_return(&self, switchover: &Switchover) -> bool {
         let Switchover { group, from, to, state, stuck_in, epoch, .. } = switchover;
@@ -53,12 +54,30 @@ impl Ledger {
         else {
             return false;
         };
+        let hangs = self.ruleset() >= ARBITER_SINCE
+            && status.server(to).is_some_and(|it| it.role == DatabaseRole::Unresponsive)
+            && status.last_primary.as_ref().is_some_and(|(last, _)| last == from);
         self.ruleset() >= CONCERNS_SINCE
             && (*state == State::Activating || *stuck_in == Some(State::Activating))
             && lease.active() == Some((to, epoch))
             && lease.acting(to, epoch).1 == 0
             && self.routes().get(group).is_some_and(|route| route.plane == *from)
-            && was_never_promoted(status, to, from)
+            && (was_never_promoted(status, to, from) || hangs)
+            && self.primary_down(group, from).is_none()
+    }
+
+    /// Returns the evidence that the last primary, which is on `from`, could not run again.
+    /// Health checks alone do not show that, because a server without the lease need not run.
+    pub(crate) fn primary_down(&self, group: &GroupName, from: &PlaneName) -> Option<Reason> {
+        let (settings, status) =
+            self.database(group).filter(|_| self.ruleset() >= ARBITER_SINCE)?;
+        if status.has_crashed {
+            return Some(reasons::database_has_crashed(&settings.name, from));
+        }
+        let is_down =
+            self.verdict(&settings.name, self.settings.plane_index(from)?, Evidence::Reports)
+                == Verdict::Down;
+        is_down.then(|| reasons::return_target_down(from, &self.reported(group, from).reason()))
     }
 
     /// Returns whether a switchover has taken the lease back from its target.

@@ -9,24 +9,23 @@ use biplane_model::{DrillId, Field, GroupName, LedgerTime, Reason, Reasons, Verd
 use super::command::{DrillCommand, DrillParams};
 use super::data::{first_row_within, judged_with_data, new_data};
 use super::fault::{FaultStep, end_of};
-use super::next::{NextDrillStep, next_of_drill};
+use super::next::{NextDrillStep, intent_of, next_of_drill};
 use super::state::DrillKey;
 use super::status::rehearses;
 use crate::drill::{self, Drill, DrillKind, Event, State};
 use crate::ledger::approval::apply::{close_request, unlink_request};
+use crate::ledger::arbiter::admit;
 use crate::ledger::author::shortened;
 use crate::ledger::conditions::rules::known_rules;
 use crate::ledger::standby::apply::abort_site_drill;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::admit::{admit_return, keep_rules};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
 use crate::ledger::switchover::step::{Transition, abort_event};
 use crate::ledger::{
-    Applied, AskState, DRILLS_SINCE, EVIDENCE_SINCE, EventKind, MONTHS_SINCE, Move, Outcome,
-    RefusalReason,
+    ARBITER_SINCE, Applied, AskState, DRILLS_SINCE, EVIDENCE_SINCE, EventKind, MONTHS_SINCE,
+    Outcome, RefusalReason,
 };
-use crate::policy::Hold;
-use crate::switchover::{Kind, Switchover};
+use crate::switchover::Switchover;
 
 pub(crate) fn start_drill(
     ledger: &mut Ledger,
@@ -67,6 +66,10 @@ pub(super) fn begin_drill(
         Some(_) => ledger.drill_obstacles(&group, kind, &overrides),
     };
     if scheduled.is_some() {
+        let no_way_out = ledger
+            .against_scheduled_move(&group, &to)
+            .filter(|_| kind.moves_users() && obstacles.is_empty());
+        obstacles.extend(no_way_out);
         obstacles.extend(ledger.site_drill().map(|it| reasons::in_progress(&it.id)));
     }
     let fault = ledger.fault_of(&group, kind, fault, goal_ms);
@@ -165,24 +168,14 @@ fn start_drill_switchover(
 ) -> Result<(), RefusalReason> {
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return Ok(()) };
     let homeward = drill.state != State::Leaving;
-    let to = if homeward { &drill.home } else { &drill.to };
-    let base = ledger.routes().get(&drill.group).map(|route| route.epoch);
-    let base = base.ok_or_else(|| RefusalReason::NoSuchGroup(drill.group.clone()))?;
-    let moved = Move { group: drill.group.clone(), to: to.clone(), base };
+    let intent =
+        intent_of(ledger, &drill).ok_or_else(|| RefusalReason::NoSuchGroup(drill.group.clone()))?;
     let cause = if homeward {
         reasons::drill_returns(&id, &drill.cut_short)
     } else {
         reasons::on_behalf_of(&id, &drill.reason)
     };
-    // The return is not urgent unless the drill was cut short, so do not return to a flapping
-    // plane.
-    if homeward && drill.cut_short.is_none() && ledger.unstable(&drill.group, to) {
-        return Err(RefusalReason::Held(vec![Hold::TargetUnstable]));
-    }
-    let mut switchover = admit_return(ledger, &moved, Kind::Planned, &drill.by, cause)?;
-    if !homeward {
-        switchover.skipped.extend(keep_rules(ledger, &moved, &drill.overrides)?);
-    }
+    let switchover = admit(ledger, &intent, &drill.by, cause)?;
     begin_switchover(ledger, entry, Switchover { drill: Some(id), ..switchover });
     Ok(())
 }
@@ -430,6 +423,10 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: NextDr
             Ok(()) => ledger.drills.advance(id, Event::Return),
             Err(reason) => record_failed_return(ledger, entry, drill, reason.reason(), later),
         },
+        NextDrillStep::Missed(_) if ledger.ruleset() >= ARBITER_SINCE => {
+            ledger.drills.advance(id, Event::Miss);
+            ledger.drills.change(id, |drill| drill.missed += 1);
+        }
         NextDrillStep::Missed(why) => {
             ledger.drills.advance(id, Event::Miss);
             record_failed_return(ledger, entry, drill, why, later);
@@ -438,8 +435,8 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: NextDr
     }
 }
 
-/// Records a failed attempt to return, and schedules another. The drill fails after `HOME_TRIES`
-/// attempts.
+/// Records a failed attempt to return below ruleset 14, and schedules another. The drill fails after
+/// `HOME_TRIES` attempts.
 fn record_failed_return(
     ledger: &mut Ledger,
     entry: &mut Entry,

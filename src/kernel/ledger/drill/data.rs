@@ -8,9 +8,9 @@ use biplane_model::{
     DatabaseRole, EngineKind, Epoch, GroupName, LedgerTime, PlaneName, Reason, Verdict, reasons,
 };
 
-use super::next::NextDrillStep;
+use super::next::{NextDrillStep, next_of_return};
 use crate::drill::{Drill, DrillData, DrillKind, TestRow, limits};
-use crate::ledger::Ledger;
+use crate::ledger::{ARBITER_SINCE, Ledger};
 
 /// A change to the record of a drill's test rows.
 #[derive(Debug)]
@@ -121,6 +121,9 @@ pub(super) fn next_of_due(
     due: LedgerTime,
     home_down: bool,
 ) -> Option<NextDrillStep> {
+    if ledger.ruleset() >= ARBITER_SINCE {
+        return after_row(ledger, drill, arrived_at(drill), next_of_return(ledger, drill));
+    }
     let against =
         drill.data.as_ref().and_then(|_| ledger.against_handover(&drill.group, &drill.home));
     let next = match against {

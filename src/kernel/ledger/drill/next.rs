@@ -9,10 +9,13 @@ use biplane_model::{LedgerTime, PlaneName, Reason, SwitchoverId, Verdict, reason
 use super::data::{DataStep, after_row, is_rejoining, new_row, next_of_due, next_of_preparing};
 use super::fault::{FaultStep, next_of_fault, next_of_unmoved};
 use crate::drill::{Drill, DrillKind, State};
+use crate::ledger::arbiter::Intent;
+use crate::ledger::arbiter::way_back::Return;
+use crate::ledger::limits::RETURN_WITHIN;
 use crate::ledger::since::ATTEMPTS_SINCE;
-use crate::ledger::{Evidence, GroupState, Ledger};
+use crate::ledger::{ARBITER_SINCE, Evidence, GroupState, Ledger};
 use crate::policy::{Decision, PlaneSum};
-use crate::switchover::{self, Step, Switchover};
+use crate::switchover::{self, Origin, Switchover};
 
 /// The next step of a drill.
 #[derive(Debug)]
@@ -85,6 +88,33 @@ pub(super) fn next_of_drill(ledger: &Ledger, drill: &Drill) -> Option<NextDrillS
         }
         (State::Returning, Some(back)) => next_of_returning(ledger, drill, back),
         (State::Returning, None) | (State::Ended, _) => None,
+    }
+}
+
+/// Returns the drill's next move: to the other plane, or back.
+pub(super) fn intent_of(ledger: &Ledger, drill: &Drill) -> Option<Intent> {
+    Some(match drill.state {
+        State::Leaving => Intent {
+            overrides: drill.overrides.clone(),
+            ..ledger.intent(&drill.group, &drill.to, Origin::Drill)?
+        },
+        _ => Intent {
+            deadline: drill.until.map(|due| due + RETURN_WITHIN),
+            is_urgent: drill.cut_short.is_some(),
+            ..ledger.intent(&drill.group, &drill.home, Origin::DrillReturn)?
+        },
+    })
+}
+
+/// Returns the next step of a drill whose stay is over.
+pub(super) fn next_of_return(ledger: &Ledger, drill: &Drill) -> Option<NextDrillStep> {
+    let attempt = drill.back.and_then(|id| ledger.switchovers().get(&id));
+    match ledger.next_return(&intent_of(ledger, drill)?, attempt.map(AsRef::as_ref)) {
+        Return::Go => Some(NextDrillStep::Return),
+        Return::Wait(_) => None,
+        Return::GiveUp(why) => {
+            Some(NextDrillStep::End(Verdict::Failed, reasons::drill_return_failed(&why)))
+        }
     }
 }
 
@@ -177,11 +207,10 @@ fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<NextDril
         let why = reasons::drill_home_down(&drill.home, &home.reason());
         return Some(NextDrillStep::End(Verdict::Interrupted, why));
     }
-    if frozen {
-        // A frozen group must not move, so it returns after the thaw.
+    if frozen && ledger.ruleset() < ARBITER_SINCE {
         return None;
     }
-    if to.fails() && home.good() && drill.cut_short.is_none() {
+    if !frozen && to.fails() && home.good() && drill.cut_short.is_none() {
         let words = reasons::drill_target_unhealthy(&drill.group, &drill.to, &to.reason());
         let decision = ledger.decision(&drill.group, Evidence::Reports);
         return Some(NextDrillStep::Troubled(words, decision == Some(Decision::Switch)));
@@ -219,7 +248,6 @@ fn next_of_leaving(
 }
 
 fn next_of_returning(ledger: &Ledger, drill: &Drill, back: &Switchover) -> Option<NextDrillStep> {
-    let changed = |step: &str| matches!(Step::from_name(step), Some(Step::Fencing | Step::Routed));
     match back.state {
         switchover::State::Done if back.is_broken() && drill.trouble.is_none() => {
             Some(NextDrillStep::End(
@@ -233,7 +261,7 @@ fn next_of_returning(ledger: &Ledger, drill: &Drill, back: &Switchover) -> Optio
         }
         // Retry only if the attempt changed nothing. One that fenced or rerouted has disturbed
         // users, and must not be repeated.
-        switchover::State::Undone if !back.steps.iter().any(|step| changed(&step.step)) => {
+        switchover::State::Undone if !back.has_interrupted() => {
             Some(NextDrillStep::Missed(back.outcome.clone()))
         }
         state if state.ended() => {

@@ -12,23 +12,27 @@ use biplane_model::{
 use super::apply::stop_moving;
 use super::command::{Evacuation, WayBack};
 use crate::drill::limits::{HOME_PAUSE, REJOIN_GRACE, STANDBY_WITHIN};
+use crate::ledger::arbiter::way_back::Return;
+use crate::ledger::arbiter::{Intent, admit};
 use crate::ledger::author::OperatorChange;
 use crate::ledger::conditions::rules::goes_before;
+use crate::ledger::facts::is_out;
 use crate::ledger::freeze::exclusion::place_drain;
 use crate::ledger::shift::apply::end_shift;
+use crate::ledger::split::comeback::return_now;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::admit::{admit, admit_return};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
 use crate::ledger::switchover::step::{Transition, abort_event};
-use crate::ledger::{Applied, EventKind, Move, RefusalReason};
-use crate::policy::Hold;
+use crate::ledger::{ARBITER_SINCE, Applied, EventKind, limits};
 use crate::shift;
-use crate::switchover::{Kind, State, Switchover};
+use crate::switchover::{Origin, State, Switchover};
 
 /// The next step of a group's return.
 enum Step {
     Switch(Box<Switchover>),
     Arrived,
+    /// The group's split brings the users back.
+    Split,
     GiveUp(Reason),
 }
 
@@ -47,9 +51,12 @@ impl Ledger {
         waits.chain([watch]).flatten().filter(|at| *at > self.time).min()
     }
 
-    /// Returns how long a group waits for its way back. A former primary may have to be copied again,
-    /// and other groups may wait for that database.
+    /// Returns how long a group waits for its way back. Below ruleset 14, only a group that is tied to a
+    /// database or to a waking waits long.
     fn patience(&self, evacuation: &Evacuation, group: &GroupName) -> Duration {
+        if self.ruleset() >= ARBITER_SINCE {
+            return limits::RETURN_WITHIN;
+        }
         let is_slow = |it: &GroupName| self.database(it).is_some() || self.wake_hook(it).is_some();
         let mut others = evacuation.returning.keys().chain(&evacuation.returned);
         let waits = others.any(|other| is_slow(other) && self.are_tied(group, other));
@@ -151,7 +158,7 @@ fn begin_returns(
 }
 
 /// Takes back a move that is under way, unless it leaves a failing plane. That of an exclusive group goes
-/// to its end first, since its target may have accepted writes.
+/// to its end once it has fenced, since its target may have accepted writes.
 fn turn_around(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -167,11 +174,19 @@ fn turn_around(
     // The evacuation may be waiting for a failover, which it must not undo.
     let own = last.as_ref().filter(|it| it.evacuation == Some(evacuation.id)).map(|it| it.id);
     let own = own.or_else(|| shift.as_ref()?.switchover);
+    let is_unfenced = |it: &Switchover| it.origin.is_some() && !it.has_interrupted();
     match (last, shift) {
-        (Some(last), _) if Some(last.id) == own && !ledger.is_exclusive(group) => {
+        (Some(last), _)
+            if Some(last.id) == own && (!ledger.is_exclusive(group) || is_unfenced(&last)) =>
+        {
             if let Ok(event) = abort_event(&last) {
                 let undo = Transition::without_proof(event);
-                advance_switchover(ledger, entry, last.id, undo, Vec::new(), why.clone());
+                let why = if last.is_overdue(ledger.time) {
+                    reasons::hold_overdue()
+                } else {
+                    why.clone()
+                };
+                advance_switchover(ledger, entry, last.id, undo, Vec::new(), why);
             }
         }
         (None, Some(shift)) if own.is_none() && shift.state != shift::State::Ended => {
@@ -204,6 +219,10 @@ pub(super) fn follow_way_back(ledger: &mut Ledger, entry: &mut Entry) {
                         it.returning.insert(group.clone(), WayBack { switchover, ..*way });
                     });
                 }
+                Step::Split => {
+                    return_now(ledger, group);
+                    end_return(ledger, entry, &evacuation, group, None);
+                }
                 Step::Arrived => end_return(ledger, entry, &evacuation, group, None),
                 Step::GiveUp(why) => end_return(ledger, entry, &evacuation, group, Some(why)),
             }
@@ -231,8 +250,12 @@ fn next_step(
     if route.plane == evacuation.plane {
         return Some(Step::Arrived);
     }
-    if let Some(tried) = way.switchover.and_then(|id| ledger.switchovers().get(&id)) {
-        // An attempt that has disturbed users is not repeated.
+    let has_arbiter = ledger.ruleset() >= ARBITER_SINCE;
+    if has_arbiter && ledger.is_split(group) {
+        return Some(Step::Arrived);
+    }
+    let attempt = way.switchover.and_then(|id| ledger.switchovers().get(&id));
+    if let Some(tried) = attempt.filter(|_| !has_arbiter) {
         let is_harmless = tried.state == State::Undone && tried.epoch.is_none();
         if !is_harmless || way.since + ledger.patience(evacuation, group) <= ledger.time {
             let Switchover { id, state, outcome, .. } = tried.as_ref();
@@ -247,40 +270,31 @@ fn next_step(
     }) {
         return None;
     }
-    let moved = Move { group: group.clone(), to: evacuation.plane.clone(), base: route.epoch };
-    match admit_way_back(ledger, evacuation, &moved) {
-        Ok(switchover) => Some(Step::Switch(Box::new(switchover))),
-        Err(why) if way.since + ledger.patience(evacuation, group) <= ledger.time => {
-            Some(Step::GiveUp(why.reason()))
+    let drill = ledger.site_drill().filter(|it| it.evacuation == Some(evacuation.id));
+    let origin = if drill.is_some() { Origin::SiteDrillReturn } else { Origin::EvacuationReturn };
+    let deadline = way.since + ledger.patience(evacuation, group);
+    let intent = Intent {
+        deadline: Some(deadline),
+        is_urgent: drill.is_some_and(|it| !it.findings.is_empty()),
+        ..ledger.intent(group, &evacuation.plane, origin)?
+    };
+    if has_arbiter {
+        match ledger.next_return(&intent, attempt.map(AsRef::as_ref)) {
+            // The smaller plane of a split has never carried all users.
+            Return::Go
+                if ledger.had_minor_share(group, &evacuation.plane) && !is_out(ledger, group) =>
+            {
+                return Some(Step::Split);
+            }
+            Return::Go => {}
+            Return::Wait(_) => return None,
+            Return::GiveUp(why) => return Some(Step::GiveUp(why)),
         }
-        Err(_) => None,
     }
-}
-
-fn admit_way_back(
-    ledger: &Ledger,
-    evacuation: &Evacuation,
-    moved: &Move,
-) -> Result<Switchover, RefusalReason> {
-    let Move { group, to, .. } = moved;
-    let health = ledger.reported(group, to);
-    if !health.good() && ledger.wake_hook(group).is_none() {
-        return Err(RefusalReason::TargetNotUp(health.reason()));
+    match admit(ledger, &intent, &evacuation.by, reasons::evacuation_returns(&evacuation.id)) {
+        Ok(switchover) => Some(Step::Switch(Box::new(switchover))),
+        Err(why) => (deadline <= ledger.time).then(|| Step::GiveUp(why.reason())),
     }
-    let (by, cause) = (&evacuation.by, reasons::evacuation_returns(&evacuation.id));
-    let is_drilled = ledger.site_drill().is_some_and(|it| it.evacuation == Some(evacuation.id));
-    if !is_drilled && ledger.takes_two(group) {
-        return Err(RefusalReason::TwoPersons(group.clone()));
-    }
-    if ledger.owes_return(group) {
-        return admit_return(ledger, moved, Kind::Planned, by, cause);
-    }
-    // A person who freezes a group wants no drill to move it.
-    let frozen = ledger.groups().get(group).and_then(|it| it.frozen.clone());
-    if let Some(why) = frozen.filter(|_| is_drilled) {
-        return Err(RefusalReason::Held(vec![Hold::Frozen(why)]));
-    }
-    admit(ledger, moved, Kind::Planned, by, cause)
 }
 
 /// Records that a group is back, or with `failure`, that it stays away.

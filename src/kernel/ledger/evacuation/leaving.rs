@@ -7,13 +7,13 @@ use biplane_model::{
     Collect as _, Field, GroupName, PlaneName, Reason, ShiftId, SwitchoverId, reasons,
 };
 
+use crate::ledger::arbiter::{Intent, admit};
 use crate::ledger::conditions::rules::{gives_way, goes_before};
 use crate::ledger::facts::is_out;
-use crate::ledger::switchover::admit::admit;
 use crate::ledger::{DRILLS_SINCE, Evidence, Ledger, MONTHS_SINCE, Move, RefusalReason};
 use crate::policy::Hold;
 use crate::shift;
-use crate::switchover::{Kind, Switchover};
+use crate::switchover::{Origin, Switchover};
 
 /// The progress of one group in an evacuation.
 #[derive(Clone, Debug)]
@@ -142,7 +142,11 @@ pub(super) fn leaves(
         return Err(EvacuationProgress::Stays(RefusalReason::TwoPersons(group.clone()).reason()));
     }
     let moved = Move { group: group.clone(), to, base: route.epoch };
-    admit(ledger, &moved, Kind::Planned, by, cause).map_err(|why| match why {
+    let origin = match purpose {
+        Purpose::Leave => Origin::Evacuation,
+        Purpose::Drill => Origin::SiteDrill,
+    };
+    admit(ledger, &Intent::new(moved, origin), by, cause).map_err(|why| match why {
         RefusalReason::Held(holds) if holds == [Hold::InFlight] => {
             let last = ledger.groups().get(group).and_then(|state| state.switchover);
             last.map_or_else(

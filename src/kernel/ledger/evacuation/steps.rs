@@ -11,6 +11,7 @@ use crate::ledger::shift::apply::{begin_shift, end_shift, take_next_rung};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, RequestKey, ShiftCommand};
 use crate::shift::{self, State};
+use crate::switchover::Origin;
 
 /// The percentages of a group's users that move before the rest.
 const STEPS: [u8; 2] = [10, 50];
@@ -46,7 +47,7 @@ pub(super) fn begin_steps(
         trial: false,
         reason: format!("drill {}", drill.id),
     };
-    begin_shift(ledger, entry, command).ok()
+    begin_shift(ledger, entry, command, Origin::SiteDrill).ok()
 }
 
 /// Takes the steps that are due. Returns the groups whose shift has ended.

@@ -6,10 +6,11 @@ use biplane_model::mutants::PLANTABLE;
 use biplane_model::{GroupName, Reason, reasons};
 
 use super::fence::fence_group;
+use crate::ledger::arbiter::{Intent, admit};
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::apply::{begin_switchover, new_switchover};
-use crate::ledger::{Cluster, KINDS_SINCE, Move, RefusalReason};
-use crate::switchover::{AcceptedLoss, Kind, State, forced_skips};
+use crate::ledger::switchover::apply::begin_switchover;
+use crate::ledger::{ARBITER_SINCE, Cluster, KINDS_SINCE, Move, RefusalReason};
+use crate::switchover::{AcceptedLoss, Origin, State};
 
 /// Returns the refusal of a new configuration that is unsafe for the groups' leases or operations
 /// in progress.
@@ -37,7 +38,10 @@ pub(crate) fn operation_in_progress(ledger: &Ledger, group: &GroupName) -> Optio
     let live = live.map(|last| reasons::switchover_in_state(&last.id, &last.state));
     let drill = || ledger.drills().live.get(group).map(|id| reasons::in_progress(&id));
     let shift = || ledger.shifts().live.get(group).map(|id| reasons::in_progress(&id));
-    live.or_else(drill).or_else(shift)
+    let site_drill = ledger
+        .site_drill()
+        .filter(|it| it.evacuation.is_some() && ledger.ruleset() >= ARBITER_SINCE);
+    live.or_else(drill).or_else(shift).or_else(|| site_drill.map(|it| reasons::in_progress(&it.id)))
 }
 
 /// Starts a switchover for each group that has just become exclusive. Its users stay where they
@@ -53,18 +57,18 @@ pub(crate) fn open_anew(
     let became = new.groups.iter().filter(|(name, g)| g.exclusive.is_some() && shared(name));
     for (group, _) in became {
         let Some(route) = ledger.routes().get(group).cloned() else { continue };
-        let Some(other) = new.other_plane(&route.plane).cloned() else { continue };
         let fenced = fence_group(ledger, entry, group);
         // Only builds for tests check this, because a panic here would stop every controller.
         assert!(fenced.is_ok() || !PLANTABLE, "its lease was made for this: {fenced:?}");
         let moved = Move { group: group.clone(), to: route.plane.clone(), base: route.epoch };
         let cause = reasons::made_exclusive(&ledger.config_version());
-        let mut opening = new_switchover(ledger, &moved, &route, Kind::Forced, by, cause);
-        opening.from = other;
-        opening.skipped = forced_skips();
+
         // The data is already on the plane that serves the users, so there is nothing to catch up
         // with.
-        opening.handover.accepted_loss = Some(AcceptedLoss::Any);
-        begin_switchover(ledger, entry, opening);
+        let accepted_loss = Some(AcceptedLoss::Any);
+        let intent = Intent { accepted_loss, ..Intent::new(moved, Origin::Reopening) };
+        if let Ok(opening) = admit(ledger, &intent, by, cause) {
+            begin_switchover(ledger, entry, opening);
+        }
     }
 }

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use biplane_model::{Epoch, GroupName, reasons};
 
 use crate::lease::RestoredFence;
+use crate::ledger::arbiter::{Intent, admit};
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::apply::{begin_switchover, new_switchover};
+use crate::ledger::switchover::apply::begin_switchover;
 use crate::ledger::{Move, RESTORE_SINCE};
-use crate::switchover::{AcceptedLoss, Kind, forced_skips};
+use crate::switchover::{AcceptedLoss, Origin};
 
 /// Fences every lease after a restore. An older ruleset cannot wait for two operators to certify
 /// that the old controllers are off, so no switchover starts under it, and the group stays fenced
@@ -29,19 +30,20 @@ pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {
         let Some(standby) = other.or(fenced) else { continue };
         let routed = route.as_ref().map_or(0, |route| route.epoch.counter);
         let epoch = Epoch { generation, counter: lease.last().counter.max(routed) };
-        lease.restore(standby.clone(), epoch, entry.index, restored);
+        lease.restore(standby, epoch, entry.index, restored);
 
         let opens = restored.is_some() && ledger.is_exclusive(&group);
         let Some(route) = route.filter(|_| opens) else { continue };
         let moved = Move { group, to: route.plane.clone(), base: route.epoch };
         let cause = reasons::reopened_after_restore();
-        let mut opening = new_switchover(ledger, &moved, &route, Kind::Forced, by, cause);
-        opening.from = standby;
-        opening.skipped = forced_skips();
+
         // The data is already on the plane that serves the users, so there is nothing to catch up
         // with. A database's agents must show that, because it may have moved since the backup.
         let unproven = ledger.database(&moved.group).is_none();
-        opening.handover.accepted_loss = unproven.then_some(AcceptedLoss::Any);
-        begin_switchover(ledger, entry, opening);
+        let accepted_loss = unproven.then_some(AcceptedLoss::Any);
+        let intent = Intent { accepted_loss, ..Intent::new(moved, Origin::Reopening) };
+        if let Ok(opening) = admit(ledger, &intent, by, cause) {
+            begin_switchover(ledger, entry, opening);
+        }
     }
 }

@@ -15,30 +15,32 @@ use super::command::{ShiftCommand, ShiftControl, SteerCommand};
 use super::next::{NextShiftStep, next_of_shift};
 use super::state::ShiftKey;
 use crate::drill::DrillKind;
+use crate::ledger::arbiter::admit;
 use crate::ledger::author::shortened;
 use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::split::comeback::{cancel_return, is_automatic_return, note_shift_end};
 use crate::ledger::split::course::Course;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::admit::admit;
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
 use crate::ledger::switchover::budget::note_trial_time;
 use crate::ledger::switchover::step::{Transition, abort_event};
 use crate::ledger::switchover::wake::begin_waking;
 use crate::ledger::users::trial::{note_last_step, note_steps_end};
 use crate::ledger::{
-    Applied, DRILLS_SINCE, EventKind, Evidence, MONTHS_SINCE, Move, Outcome, RefusalReason, limits,
+    ARBITER_SINCE, Applied, DRILLS_SINCE, EventKind, Evidence, MONTHS_SINCE, Outcome,
+    RefusalReason, limits,
 };
 use crate::policy::Hold;
 use crate::shift::{
     self, Compared, Event, Shift, ShiftStep, State, StepComparisonResult, TrialResult,
 };
-use crate::switchover::{self, Kind, Switchover, WakingCause};
+use crate::switchover::{self, Kind, Origin, Switchover, WakingCause};
 
 pub(crate) fn begin_shift(
     ledger: &mut Ledger,
     entry: &mut Entry,
     command: ShiftCommand,
+    origin: Origin,
 ) -> Result<ShiftId, RefusalReason> {
     if ledger.ruleset() < DRILLS_SINCE {
         return Err(RefusalReason::NeedsRuleset(DRILLS_SINCE));
@@ -76,6 +78,7 @@ pub(crate) fn begin_shift(
         relief: None,
         to_split,
         from_share,
+        origin: (ledger.ruleset() >= ARBITER_SINCE).then_some(origin),
         state: State::Comparing,
         rungs: Vec::new(),
         began: ledger.stamp(),
@@ -236,12 +239,12 @@ pub(crate) fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId
         }
         return turn_shift_back(ledger, entry, id, Verdict::Succeeded, why);
     }
-    let Some(base) = ledger.routes().get(&shift.group).map(|route| route.epoch) else { return };
-    let moved = Move { group: shift.group.clone(), to: shift.to.clone(), base };
+    let origin = shift.origin.filter(|it| it.is_drill()).unwrap_or(Origin::Shift);
+    let Some(intent) = ledger.intent(&shift.group, &shift.to, origin) else { return };
     let errors = ledger.trial_of_errors(&shift).and_then(|trial| trial.errors.clone());
     let is_for_slowness = errors.is_none();
     let cause = errors.unwrap_or_else(|| reasons::on_behalf_of(&id, &shift.reason));
-    match admit(ledger, &moved, Kind::Planned, &shift.by, cause) {
+    match admit(ledger, &intent, &shift.by, cause) {
         Ok(switchover) => {
             let switchover =
                 begin_switchover(ledger, entry, Switchover { shift: Some(id), ..switchover });

@@ -6,7 +6,7 @@ use biplane_model::{Reason, Verdict, VerificationResult, reasons};
 
 use crate::ledger::facts::is_out;
 use crate::ledger::since::ATTEMPTS_SINCE;
-use crate::ledger::{Evidence, Ledger, MONTHS_SINCE};
+use crate::ledger::{ARBITER_SINCE, Evidence, Ledger, MONTHS_SINCE};
 use crate::policy::PlaneSum;
 use crate::shift::{Shift, State};
 use crate::switchover::{self, Switchover};
@@ -61,7 +61,10 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<NextShiftS
         let due = shift.until.is_none_or(|until| until <= ledger.time);
         return (due && !is_held).then_some(NextShiftStep::Lower);
     }
-    if state.frozen.is_some() {
+    // A freeze keeps the group on its own plane, and no users on a target that has failed.
+    let is_lost =
+        ledger.ruleset() >= ARBITER_SINCE && sum(to).fails() && home && !shift.awaits_target();
+    if state.frozen.is_some() && !is_lost {
         return None;
     }
     if shift.awaits_target() {

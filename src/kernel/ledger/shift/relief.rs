@@ -21,6 +21,7 @@ use crate::ledger::{ApprovalRequest, AskState, Evidence, RequestKey};
 use crate::policy::{Facts, Hold, Mode, WhenSlow, automatic_holds};
 use crate::served::Share;
 use crate::shift::{Relief, Shift, limits, relief_steps};
+use crate::switchover::Origin;
 
 /// The finding of a majority of the controllers that a group's active plane is worse than usual,
 /// and worse than the other plane.
@@ -233,7 +234,8 @@ pub(crate) fn begin_relief(
         // The text is stored, so it must be the same in every version.
         reason: cause.legacy(),
     };
-    let mut begin = |ledger: &mut Ledger, command| begin_shift(ledger, entry, command).ok();
+    let mut begin =
+        |ledger: &mut Ledger, command| begin_shift(ledger, entry, command, Origin::Shift).ok();
     let id = if is_drill {
         lend_group(ledger, &group, |ledger| begin(ledger, command))?
     } else {

@@ -5,17 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_model::{
-    Field, GroupName, Incarnation, LedgerTime, MemberId, PlaneName, Reason, ReasonKind,
-    SwitchoverId, Verdict, whole_ms,
+    GroupName, Incarnation, LedgerTime, MemberId, PlaneName, Reason, ReasonKind, SwitchoverId,
+    Verdict, whole_ms,
 };
 use serde::{Deserialize, Serialize};
 
+use crate::ledger::arbiter::way_back::Return;
 use crate::ledger::shift::apply::begin_shift;
 use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{AlarmKind, Evidence, RequestKey, ShiftCommand, limits};
-use crate::policy::{Hold, Mode, holds_in_outage};
+use crate::ledger::{AlarmKind, Applied, Evidence, RequestKey, ShiftCommand, limits};
 use crate::shift::{self, Shift};
+use crate::switchover::Origin;
 
 /// The author that the record of a split's automatic return names.
 pub const SPLIT: &str = "split";
@@ -56,7 +57,8 @@ pub(crate) enum SplitWait {
 
 /// Returns whether Biplane started this shift by itself, to bring a split back.
 pub(crate) fn is_automatic_return(shift: &Shift) -> bool {
-    shift.to_split && shift.by == SPLIT
+    // A record from before ruleset 14 shows it only by its author.
+    shift.origin.map_or_else(|| shift.to_split && shift.by == SPLIT, |it| it == Origin::SplitReturn)
 }
 
 fn change(ledger: &mut Ledger, group: &GroupName, how: impl FnOnce(&mut SplitReturn)) {
@@ -150,9 +152,7 @@ pub(crate) fn follow_splits(ledger: &mut Ledger, entry: &mut Entry) {
         let next = match due {
             _ if !waits => None,
             // A drill left a healthy plane, so there is no recovery to wait for.
-            None if entry.routed.contains(group) && ledger.drills().live.contains_key(group) => {
-                Some(now + limits::FAILBACK_LOOK)
-            }
+            None if is_back_from_drill(ledger, entry, group) => Some(now + limits::FAILBACK_LOOK),
             None => Some(now + ledger.split_delay(group)),
             Some(due) if now < due => Some(due),
             Some(_) if ledger.against_return(group).is_some() => Some(now + limits::FAILBACK_LOOK),
@@ -165,6 +165,22 @@ pub(crate) fn follow_splits(ledger: &mut Ledger, entry: &mut Entry) {
             change(ledger, group, |it| it.due = next);
         }
     }
+}
+
+/// Returns whether a drill has finished with the group in this entry.
+fn is_back_from_drill(ledger: &Ledger, entry: &Entry, group: &GroupName) -> bool {
+    let has_ended =
+        |it: &Applied| matches!(it, Applied::Drill(id) if ledger.site_drills().contains_key(id));
+    let was_drilled =
+        || ledger.last_switchover(group).is_some_and(|it| it.origin.is_some_and(Origin::is_drill));
+    (entry.routed.contains(group) && ledger.drills().live.contains_key(group))
+        || (was_drilled() && entry.applied.iter().any(has_ended))
+}
+
+/// Brings back the split that an evacuation has ended, without a wait.
+pub(crate) fn return_now(ledger: &mut Ledger, group: &GroupName) {
+    let now = ledger.time;
+    change(ledger, group, |it| (it.pending, it.due) = (true, Some(now)));
 }
 
 fn begin_return(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) -> Option<()> {
@@ -187,12 +203,20 @@ fn begin_return(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) -> Op
         trial: false,
         reason: String::new(),
     };
-    begin_shift(ledger, entry, command).ok().map(drop)
+    begin_shift(ledger, entry, command, Origin::SplitReturn).ok().map(drop)
 }
 
 impl Ledger {
     pub(crate) fn has_split(&self, group: &GroupName) -> bool {
         self.settings.group(group).is_some_and(|settings| !settings.split.is_empty())
+    }
+
+    /// Returns whether `plane` had only the smaller share of the users before the group's last switchover.
+    pub(crate) fn had_minor_share(&self, group: &GroupName, plane: &PlaneName) -> bool {
+        let last = self.last_switchover(group).map(|it| it.id);
+        let share = self.settings.group(group).and_then(|it| it.split.get(plane));
+        share.is_some_and(|it| *it < 50)
+            && self.split_return(group).is_some_and(|it| it.pending || it.ended_by == last)
     }
 
     fn split_return(&self, group: &GroupName) -> Option<&SplitReturn> {
@@ -217,18 +241,13 @@ impl Ledger {
 
     /// Returns why the split cannot return now, although both planes are healthy.
     fn against_return(&self, group: &GroupName) -> Option<Reason> {
-        let facts = self.facts(group, Evidence::Reports)?;
-        let mode = facts.mode();
-        // Users must not go to a plane from which the cooldown or the budget would allow no failover.
-        let lasts = |hold: &Hold| matches!(hold, Hold::Dwell { .. } | Hold::Budget { .. });
-        let held = holds_in_outage(facts).into_iter().find(lasts);
-        let held = held.or_else(|| (mode == Mode::Observe).then_some(Hold::Observed));
+        let to = self.settings.other_plane(&self.routes().get(group)?.plane)?;
+        let held = match self.next_return(&self.intent(group, to, Origin::SplitReturn)?, None) {
+            Return::Go => None,
+            Return::Wait(why) | Return::GiveUp(why) => Some(why),
+        };
         let obstacles = self.against_shift(group, &shift::limits::STEPS);
-        obstacles
-            .into_iter()
-            .next()
-            .or_else(|| Some(held?.reason()))
-            .or_else(|| self.broken_path(group))
+        obstacles.into_iter().next().or(held).or_else(|| self.broken_path(group))
     }
 
     /// Returns the alarm which says that users cannot reach the plane without users.

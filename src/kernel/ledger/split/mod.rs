@@ -63,7 +63,7 @@ impl Ledger {
         let route = self.routes().get(group)?;
         let own = self.settings.plane_index(&route.plane)?;
         if !self.is_split(group) {
-            return Some(own);
+            return self.failed_target(group, evidence).or(Some(own));
         }
         let last = self.last_switchover(group);
         let last = last.filter(|it| {

@@ -3,8 +3,9 @@
 use biplane_model::{GroupName, Reason, Verdict, reasons};
 
 use super::search;
-use crate::drill::{CutScope, SiteDrill, SiteDrillKind, SiteDrillState as State};
-use crate::ledger::{Evacuation, Ledger};
+use crate::drill::{CutScope, SiteDrill, SiteDrillKind, SiteDrillState as State, limits};
+use crate::ledger::limits::DRILL_ALONE;
+use crate::ledger::{ARBITER_SINCE, Evacuation, Ledger};
 use crate::switchover::Kind;
 
 #[derive(Debug)]
@@ -108,6 +109,9 @@ fn trouble_of_move(ledger: &Ledger, drill: &SiteDrill, evacuation: &Evacuation) 
     if let Some(why) = evacuation.departed().find_map(|it| failure_at_home(ledger, drill, it)) {
         return Some(Step::Stop(Verdict::Interrupted, why));
     }
+    if let Some(why) = overdue(ledger, drill, evacuation) {
+        return Some(Step::Stop(Verdict::Failed, why));
+    }
     if let Some((group, why)) = evacuation.left.first_key_value() {
         let why = reasons::site_drill_group(group, why);
         return Some(if has_failed_on_arrival(ledger, drill, group) {
@@ -137,6 +141,19 @@ fn trouble_of_move(ledger: &Ledger, drill: &SiteDrill, evacuation: &Evacuation) 
         }
     }
     None
+}
+
+/// Describes a move that holds up the drill for too long. Delays must not let one person keep a group
+/// with `two_persons` away for longer than a drill of it may last.
+fn overdue(ledger: &Ledger, drill: &SiteDrill, evacuation: &Evacuation) -> Option<Reason> {
+    let is_long = ledger.ruleset() >= ARBITER_SINCE
+        && drill.scheduled.is_none()
+        && drill.began.at + DRILL_ALONE + limits::SETTLED_WITHIN <= ledger.time;
+    let late = evacuation.departed().find(|group| {
+        ledger.last_switchover(group).is_some_and(|it| it.is_overdue(ledger.time))
+            || (is_long && ledger.takes_two(group))
+    })?;
+    Some(reasons::site_drill_group(late, &reasons::hold_overdue()))
 }
 
 /// Describes a failure of the plane that a group has left, or is leaving.

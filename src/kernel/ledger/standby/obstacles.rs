@@ -46,7 +46,12 @@ impl Ledger {
         for group in self.routes().keys() {
             obstacles.extend(self.against_testing(group, plane).or_else(|| match wish.kind {
                 SiteDrillKind::Isolation => self.against_isolating(group, [plane, home]),
-                SiteDrillKind::Site => self.against_moving(group, home, is_long),
+                SiteDrillKind::Site => self.against_moving(group, home, is_long).or_else(|| {
+                    let why = self
+                        .against_scheduled_move(group, plane)
+                        .filter(|_| is_scheduled && self.is_active(group, home))?;
+                    Some(reasons::site_drill_group(group, &why))
+                }),
             }));
         }
         if moves && obstacles.is_empty() {

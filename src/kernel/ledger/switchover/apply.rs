@@ -1,6 +1,5 @@
 //! Applies switchovers: their start, the effect of each step, and the change of the route.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use biplane_model::mutants::{self, Mutant};
@@ -8,17 +7,16 @@ use biplane_model::{
     Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SwitchoverId, Verification, reasons,
 };
 
-use super::budget::cooldowns_from;
+use super::budget::{charge_budget, cooldowns_from};
 use super::checks::{check_base, check_prepared, check_route, check_target, check_way_back, moved};
-use super::command::Move;
 use super::delay::delayed;
 use super::kept::SwitchoverKey;
 use super::last_move::keep_last_move;
 use super::passed_over::passed_over_by;
-use super::recheck::{check_holds, check_resume};
 use super::step::Transition;
 use super::wake::wake_for_switchover;
 use crate::ledger::approval::apply::{close_request_on_switchover, end_proposals};
+use crate::ledger::arbiter::steps::{check_holds, check_resume};
 use crate::ledger::drill::status::{drill_leaves_healthy, of_drill};
 use crate::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
 use crate::ledger::lease::unreturned::missing_stop_reports;
@@ -30,45 +28,7 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
     Applied, EVIDENCE_SINCE, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason, Refused,
 };
-use crate::switchover::{Event, FailedCheck, Handover, Impact, Kind, State, Step, Switchover};
-
-/// Returns the record of a switchover before its first step.
-pub(crate) fn new_switchover(
-    ledger: &Ledger,
-    moved: &Move,
-    route: &Route,
-    kind: Kind,
-    by: &str,
-    cause: Reason,
-) -> Switchover {
-    Switchover {
-        id: SwitchoverId { index: ledger.index, nth: 0 },
-        group: moved.group.clone(),
-        from: route.plane.clone(),
-        to: moved.to.clone(),
-        kind,
-        state: State::Planned,
-        base: moved.base,
-        epoch: None,
-        by: by.into(),
-        cause,
-        question: None,
-        ballots: BTreeMap::new(),
-        guards: None,
-        handover: Handover::default(),
-        impact: Impact::default(),
-        drill: None,
-        shift: None,
-        evacuation: None,
-        stuck_in: None,
-        fencing: Vec::new(),
-        skipped: Vec::new(),
-        passed_over: Vec::new(),
-        steps: Vec::new(),
-        converging: Vec::new(),
-        outcome: Reason::default(),
-    }
-}
+use crate::switchover::{Event, FailedCheck, Kind, State, Step, Switchover};
 
 /// Adds a switchover to the ledger and starts it. An unfinished earlier switchover of the group is
 /// marked as overtaken.
@@ -265,6 +225,7 @@ pub(super) fn take_step(
                 check_holds(ledger.against_leaving(&switchover))?;
             }
             let epoch = route_to(ledger, entry, group, to, opened, *kind);
+            charge_budget(ledger, &switchover);
             note_votes(ledger, id, question, group);
             ledger.switchovers.change(id, |s| s.epoch = Some(epoch));
         }
@@ -281,6 +242,7 @@ pub(super) fn take_step(
             }
         }
         Event::UndoRouted if exclusive => {
+            check_holds(ledger.against_undoing(&switchover))?;
             if ledger.return_is_unproven(&switchover) {
                 return Err(RefusalReason::Behind(reasons::database_loss_unknown(from)));
             }

@@ -7,12 +7,12 @@
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, LedgerTime};
 
-use super::kept::{FAILBACK, SwitchoverKey};
+use super::kept::SwitchoverKey;
 use crate::ledger::groups::GroupStore;
 use crate::ledger::since::{ALL_TIMES_SINCE, ATTEMPTS_SINCE, OWN_COOLDOWN_SINCE};
-use crate::ledger::{Ledger, SERVED_SINCE, is_take_back, limits};
+use crate::ledger::{ARBITER_SINCE, Ledger, SERVED_SINCE, is_take_back, limits};
 use crate::policy::Facts;
-use crate::switchover::{Kind, Step};
+use crate::switchover::{Kind, Step, Switchover};
 
 /// Returns the start of the cooldown for a group whose route is changing. An automatic switchover
 /// starts a cooldown, and an operator's switchover ends it.
@@ -33,7 +33,7 @@ pub(super) fn cooldowns_from(
         && (last.kind == Kind::Automatic || ledger.is_automatic_relief(last.shift));
     // An exclusive group that returns before its target has started gets a new epoch on the same plane.
     let is_attempt = ledger.ruleset() >= ATTEMPTS_SINCE
-        && last.kind != Kind::Automatic
+        && (last.kind != Kind::Automatic || ledger.ruleset() >= ARBITER_SINCE)
         && last.steps.iter().any(|it| it.step == Step::Undoing)
         && last.steps.iter().all(|it| it.step != Step::Routed);
     match last.kind {
@@ -42,9 +42,19 @@ pub(super) fn cooldowns_from(
         Kind::Automatic if !practised => Some(ledger.time),
         // An automatic failback is not an operator's switchover, and it leaves a healthy plane, so
         // the cooldown is unchanged.
-        Kind::Planned if last.by == FAILBACK => before,
+        Kind::Planned if last.is_failback() => before,
         Kind::Planned if ledger.is_automatic_relief(last.shift) => Some(ledger.time),
         Kind::Automatic | Kind::Planned | Kind::Forced | Kind::Approved => None,
+    }
+}
+
+/// Counts an automatic failover against the budget, now that it moves users. One from before ruleset 14
+/// was counted when it was decided, and so is a trial.
+pub(super) fn charge_budget(ledger: &mut Ledger, switchover: &Switchover) {
+    let Switchover { id, group, kind, origin, drill, .. } = switchover;
+    let is_trial = ledger.trial(group).is_some_and(|it| it.switchover == Some(*id));
+    if origin.is_some() && *kind == Kind::Automatic && drill.is_none() && !is_trial {
+        note_automatic(ledger, group);
     }
 }
 
@@ -105,7 +115,7 @@ impl Ledger {
                 Some(at)
             }
             Some((it, at)) if is_take_back(it) => Some(at),
-            Some((it, _)) if it.by == FAILBACK => Some(last),
+            Some((it, _)) if it.is_failback() => Some(last),
             // An operator's switchover ends the cooldown.
             Some(_) => None,
         };

@@ -9,7 +9,7 @@ use crate::policy::{Facts, Hold};
 use crate::switchover::{Kind, Switchover};
 
 /// Returns the `Move` that a switchover performs.
-pub(super) fn moved(switchover: &Switchover) -> Move {
+pub(crate) fn moved(switchover: &Switchover) -> Move {
     let Switchover { group, to, base, .. } = switchover;
     Move { group: group.clone(), to: to.clone(), base: *base }
 }

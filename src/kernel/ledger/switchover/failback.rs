@@ -5,16 +5,15 @@
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
 
-use super::admit::admit;
 use super::apply::begin_switchover;
-use super::command::Move;
-use super::kept::{FAILBACK, FailbackWait, GoesHome, SwitchoverKey};
+use super::kept::{FailbackWait, GoesHome, SwitchoverKey};
+use crate::ledger::arbiter::admit;
+use crate::ledger::arbiter::way_back::Return;
 use crate::ledger::conditions::rules::goes_before;
 use crate::ledger::settings::kept::SettingsStore;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{DATABASES_SINCE, Evidence, limits};
-use crate::policy::MoveKind;
-use crate::switchover::{Kind, State, Switchover};
+use crate::ledger::{DATABASES_SINCE, limits};
+use crate::switchover::{FAILBACK, Origin, State, Switchover};
 
 impl Ledger {
     /// Returns the pending failback of a group, if it has one.
@@ -69,7 +68,7 @@ fn failback_target(ledger: &Ledger, group: &GroupName) -> Option<PlaneName> {
     settings.policy.failback.filter(|_| settings.split.is_empty())?;
     let route = ledger.routes().get(group)?;
     // The wait begins again after a failback that did not succeed.
-    if route.plane == settings.home || unfinished(ledger, group).is_some_and(|it| it.by == FAILBACK)
+    if route.plane == settings.home || unfinished(ledger, group).is_some_and(|it| it.is_failback())
     {
         return None;
     }
@@ -102,7 +101,7 @@ pub(crate) fn start_due_failbacks(ledger: &mut Ledger, entry: &mut Entry) {
     for group in due {
         let goes = free > 0 && begin_failback(ledger, entry, &group).is_some();
         free -= usize::from(goes);
-        // Retry soon if the failback could not start. If it starts and rolls back, wait for the
+        // Retry soon if the failback could not start. If it starts and is abandoned, wait for the
         // full time again.
         let again = failback_after(&ledger.settings, &group).filter(|_| goes);
         let again = now + again.unwrap_or(limits::FAILBACK_LOOK);
@@ -117,7 +116,7 @@ pub(crate) fn start_due_failbacks(ledger: &mut Ledger, entry: &mut Entry) {
 fn failbacks_in_progress(ledger: &Ledger) -> usize {
     let last =
         ledger.groups().values().filter_map(|state| ledger.switchovers().get(&state.switchover?));
-    last.filter(|last| last.by == FAILBACK && !last.state.ended()).count()
+    last.filter(|last| last.is_failback() && !last.state.ended()).count()
 }
 
 fn begin_failback(
@@ -126,8 +125,9 @@ fn begin_failback(
     group: &GroupName,
 ) -> Option<SwitchoverId> {
     let to = failback_target(ledger, group)?;
-    let facts = ledger.facts(group, Evidence::Reports)?;
-    let free = facts.holds_against(MoveKind::Failback).is_empty();
+    let intent = ledger.intent(group, &to, Origin::Failback)?;
+    // The wait for the failback is the pause after an attempt, and `is_failback_given_up` ends it.
+    let free = ledger.next_return(&intent, None) == Return::Go;
     let busy = ledger.drills().live.contains_key(group)
         || ledger.shifts().live.contains_key(group)
         || ledger.site_drill().is_some()
@@ -146,7 +146,6 @@ fn begin_failback(
         0 if ledger.ruleset() >= DATABASES_SINCE => reasons::data_home_recovered(&to, &healthy_ms),
         minutes => reasons::home_recovered(&to, &minutes),
     };
-    let moved = Move { group: group.clone(), to, base: ledger.routes().get(group)?.epoch };
-    let switchover: Switchover = admit(ledger, &moved, Kind::Planned, FAILBACK, cause).ok()?;
+    let switchover = admit(ledger, &intent, FAILBACK, cause).ok()?;
     Some(begin_switchover(ledger, entry, switchover))
 }

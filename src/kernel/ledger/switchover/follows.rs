@@ -8,16 +8,12 @@ use std::sync::Arc;
 
 use biplane_model::{Field, GroupName, PlaneName, Reason, reasons};
 
-use super::admit::admit_return;
 use super::apply::begin_switchover;
-use super::command::Move;
+use crate::ledger::arbiter::admit;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Evidence, RefusalReason};
 use crate::policy::Hold;
-use crate::switchover::{Kind, State, Switchover};
-
-/// The author of a follower's switchover.
-pub const FOLLOWS: &str = "follows";
+use crate::switchover::{FOLLOWS, Origin, State, Switchover};
 
 /// Starts a switchover for each follower that is neither on its leader's plane nor on its way
 /// there. One that cannot start is tried again with the next entry.
@@ -44,8 +40,8 @@ fn move_to_leader(
     if heading == to || open.is_some_and(|last| last.state == State::Undoing) {
         return None;
     }
-    let moved = Move { group: group.clone(), to: to.clone(), base: route.epoch };
-    Some(admit_return(ledger, &moved, Kind::Forced, FOLLOWS, reasons::follows_leader(leader, to)))
+    let intent = ledger.intent(group, to, Origin::Follower)?;
+    Some(admit(ledger, &intent, FOLLOWS, reasons::follows_leader(leader, to)))
 }
 
 impl Ledger {

@@ -3,9 +3,6 @@
 use biplane_model::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
 use serde::{Deserialize, Serialize};
 
-/// The author that the record of an automatic failback names.
-pub const FAILBACK: &str = "failback";
-
 /// The wait for a failback: the group is away, and its preferred plane (home) is healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailbackWait {

@@ -7,11 +7,12 @@ use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, PlaneName, SwitchoverId, reasons};
 use serde::{Deserialize, Serialize};
 
-use super::kept::{FAILBACK, SwitchoverKey};
+use super::kept::SwitchoverKey;
+use crate::ledger::arbiter::way_back::is_last_attempt;
 use crate::ledger::since::ATTEMPTS_SINCE;
 use crate::ledger::users::errors::left_for_user_errors;
 use crate::ledger::{GroupState, Ledger};
-use crate::switchover::{State, Step, Switchover};
+use crate::switchover::{Origin, State, Step, Switchover};
 
 /// The facts of a move that later decisions need. They outlast the switchover's record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +30,7 @@ impl LastMove {
     fn of(last: &Switchover) -> Self {
         let failed_over_to = match last.state {
             // After a failback that was rolled back, the group still counts as having failed over.
-            State::Done | State::Undone if last.by == FAILBACK => Some(last.from.clone()),
+            State::Done | State::Undone if last.is_failback() => Some(last.from.clone()),
             State::Done | State::Undone | State::Overtaken => {
                 (last.kind.by_ballots() && last.drill.is_none()).then(|| last.to.clone())
             }
@@ -54,7 +55,11 @@ impl Ledger {
                 || mutants::active(Mutant::M151AttemptIsLastMove)
         }) {
             Some(last) => Some(LastMove::of(last)),
-            None => state.earlier_move.as_deref().cloned(),
+            None => {
+                let mut earlier = state.earlier_move.as_deref()?.clone();
+                earlier.failed_over_to.take_if(|_| last.is_some_and(|it| is_failback_given_up(it)));
+                Some(earlier)
+            }
         }
     }
 
@@ -71,15 +76,20 @@ impl Ledger {
             State::Stuck | State::Overtaken => last_turn.is_some_and(|it| *it == Step::Routed),
             _ => false,
         };
-        is_routed && !self.is_for_drill(switchover)
+        is_routed
+            && !self.is_for_drill(switchover)
+            && switchover.origin != Some(Origin::FailedTarget)
     }
 
     /// Returns whether a switchover belongs to the drill of a group or of a site.
     pub(crate) fn is_for_drill(&self, switchover: &Switchover) -> bool {
-        switchover.drill.is_some() || self.is_part_of_site_drill(switchover)
+        switchover.drill.is_some()
+            || switchover
+                .origin
+                .map_or_else(|| self.is_part_of_site_drill(switchover), Origin::is_drill)
     }
 
-    /// A site drill moves its groups with an evacuation, and with shifts.
+    /// For records without an origin: a site drill moves its groups with an evacuation, and with shifts.
     fn is_part_of_site_drill(&self, switchover: &Switchover) -> bool {
         let is_way_back = switchover.cause.kind() == reasons::evacuation_returns(&"").kind();
         // An operator's evacuation begins in the entry in which it ends a drill.
@@ -97,15 +107,21 @@ impl Ledger {
     }
 }
 
+/// Returns whether a switchover is a failback that has failed, and is not tried again.
+pub(crate) fn is_failback_given_up(switchover: &Switchover) -> bool {
+    switchover.origin == Some(Origin::Failback) && is_last_attempt(switchover)
+}
+
 /// Stores the group's last move. Call it before a new switchover becomes the group's latest.
 pub(super) fn keep_last_move(ledger: &mut Ledger, group: &GroupName) {
     let Some(mut last) = ledger.last_move(group).filter(|_| ledger.ruleset() >= ATTEMPTS_SINCE)
     else {
         return;
     };
+    let is_given_up = ledger.last_switchover(group).is_some_and(|it| is_failback_given_up(it));
     let active = ledger.routes().get(group).map(|route| route.plane.clone());
     if let Some(state) = ledger.groups.switchover_mut(group, SwitchoverKey(()))
-        && *state.switchover == Some(last.switchover)
+        && (*state.switchover == Some(last.switchover) || is_given_up)
     {
         last.failed_over_to.take_if(|plane| Some(&*plane) != active.as_ref());
         *state.earlier_move = Some(Box::new(last));

@@ -16,7 +16,6 @@ pub(super) mod passed_over;
 pub(super) mod propose;
 pub(super) mod public_endpoint;
 pub(super) mod ratify;
-mod recheck;
 pub(super) mod restore;
 pub(super) mod sleep;
 pub(super) mod state;

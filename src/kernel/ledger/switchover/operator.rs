@@ -63,6 +63,16 @@ pub(crate) fn intervene(
     if last != Some(id) {
         return Err(RefusalReason::NotNow(State::Overtaken));
     }
+    let would_return = what == Intervention::Abort
+        && matches!(
+            switchover.stuck_in.unwrap_or(switchover.state),
+            State::Fencing | State::Activating
+        );
+    if let Some(why) =
+        ledger.primary_down(&switchover.group, &switchover.from).filter(|_| would_return)
+    {
+        return Err(RefusalReason::Database(why));
+    }
     let reason = shortened(reason);
     let (event, done) = match what {
         Intervention::Retry => {

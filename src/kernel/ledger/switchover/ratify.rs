@@ -4,18 +4,19 @@
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::{GroupName, QuestionId, SwitchoverId};
 
-use super::apply::{begin_switchover, new_switchover, take_step};
+use super::apply::{begin_switchover, take_step};
 use super::budget::note_automatic;
 use super::checks::{check_base, check_round};
 use super::command::Move;
 use super::step::Transition;
+use crate::ledger::arbiter::{Intent, Stage, admit_at};
 use crate::ledger::round::verdicts::{Evidence, votes_about};
 use crate::ledger::since::ONE_DECISION_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::users::trial::begin_trial;
-use crate::ledger::{AskState, RefusalReason, Refused, limits};
-use crate::policy::{Hold, Mode, holds};
-use crate::switchover::{Event, Kind, Switchover};
+use crate::ledger::{ARBITER_SINCE, AskState, RefusalReason, Refused, limits};
+use crate::policy::Mode;
+use crate::switchover::{Event, Kind, Origin, Switchover};
 
 pub(crate) fn decide(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, moves: Vec<Move>) {
     let moves = ledger.applying_node.reorder(moves);
@@ -29,7 +30,7 @@ pub(crate) fn decide(ledger: &mut Ledger, entry: &mut Entry, round: QuestionId, 
                 // A drill does not use the budget, which a real outage may need.
                 let automatic = switchover.kind == Kind::Automatic && switchover.drill.is_none();
                 let id = begin_switchover(ledger, entry, switchover);
-                if automatic {
+                if automatic && ledger.ruleset() < ARBITER_SINCE {
                     note_automatic(ledger, &group);
                 }
                 if automatic && routes_too && ledger.tenure(&group).is_none() {
@@ -61,29 +62,30 @@ fn ratify(
         .ok_or_else(|| RefusalReason::NoSuchGroup(moved.group.clone()))?;
     check_base(ledger, moved)?;
     check_round(ledger, round, &moved.group)?;
-    let facts = ledger
+    let mut facts = ledger
         .facts(&moved.group, Evidence::Ballots(round))
         .ok_or_else(|| RefusalReason::NoSuchGroup(moved.group.clone()))?;
     if moved.to != facts.target_name {
         return Err(RefusalReason::AlreadyThere(moved.to.clone()));
     }
-    let mut holds = holds(&facts);
     if mutants::active(Mutant::M62LeaderAloneAsksPeople) {
-        holds.retain(|hold| !matches!(hold, Hold::Frozen(_) | Hold::TargetDrained(_)));
-    }
-    if !holds.is_empty() {
-        return Err(RefusalReason::Held(holds));
+        (facts.frozen, facts.target_drained) = (None, None);
     }
     let from = ledger.settings.other_plane(&moved.to).unwrap_or(&route.plane).clone();
     let cause = facts.source.cause(&from);
     let (kind, by) = kind_and_author(ledger, &moved.group, facts.mode());
     let drill = ledger.rehearsed(&moved.group).filter(|_| facts.source.rehearsed);
+    let origin = match ledger.failed_target(&moved.group, Evidence::Ballots(round)) {
+        Some(_) => Origin::FailedTarget,
+        None => Origin::Failover,
+    };
+    let intent = Intent { kind, ..Intent::new(moved.clone(), origin) };
+    let admitted = admit_at(ledger, &intent, Stage::Decision(&facts), &by, cause)?;
     let switchover = Switchover {
-        from,
         drill,
         question: Some(round),
         ballots: votes_about(ledger, round, &moved.group),
-        ..new_switchover(ledger, moved, route, kind, &by, cause)
+        ..admitted
     };
     Ok((switchover, ledger.is_trial_from(&facts.source)))
 }

@@ -15,17 +15,17 @@ use serde::{Deserialize, Serialize};
 
 use super::UsersKey;
 use crate::ledger::approval::apply::close_request;
+use crate::ledger::arbiter::admit;
 use crate::ledger::outage::impact::{mark_broken, note_setback};
 use crate::ledger::shift::relief::{ReliefSteps, begin_relief};
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::admit::admit;
 use crate::ledger::switchover::apply::begin_switchover;
 use crate::ledger::switchover::budget::note_trial_time;
-use crate::ledger::{Applied, AskState, FAILBACK, Move, SERVED_SINCE, limits};
-use crate::policy::{Mode, PlaneSum};
+use crate::ledger::{Applied, AskState, FAILBACK, SERVED_SINCE, limits};
+use crate::policy::PlaneSum;
 use crate::served::Share;
 use crate::shift::{self, Shift, StepComparisonResult, TRIAL_REQUESTS, TRIAL_STEPS, TrialTerms};
-use crate::switchover::{Kind, Step, Switchover};
+use crate::switchover::{Kind, Origin, Step, Switchover};
 
 /// A group's latest trial.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -352,14 +352,11 @@ fn way_back(
     to: &PlaneName,
     cause: Reason,
 ) -> Option<Switchover> {
-    let is_allowed = ledger.groups().get(group)?.frozen.is_none()
-        && ledger.settings.group(group)?.policy.mode != Mode::Observe
-        && ledger.reported(group, to).good()
-        && !ledger.drills().live.contains_key(group)
-        && !mutants::active(Mutant::M147NeverTakenBack);
-    let moved =
-        Move { group: group.clone(), to: to.clone(), base: ledger.routes().get(group)?.epoch };
-    admit(ledger, &moved, Kind::Planned, FAILBACK, cause).ok().filter(|_| is_allowed)
+    let is_allowed =
+        !ledger.drills().live.contains_key(group) && !mutants::active(Mutant::M147NeverTakenBack);
+    admit(ledger, &ledger.intent(group, to, Origin::TakeBack)?, FAILBACK, cause)
+        .ok()
+        .filter(|_| is_allowed)
 }
 
 /// Returns whether a switchover takes users back after a trial.

@@ -2,6 +2,7 @@
 
 mod moves;
 mod orders;
+mod restarts;
 mod takeovers;
 
 use biplane_kernel::lease::{
@@ -10,6 +11,7 @@ use biplane_kernel::lease::{
 use biplane_kernel::policy::Hold;
 use biplane_kernel::switchover::{AcceptedLoss, Intervention};
 pub(super) use orders::story_of_orders;
+pub(super) use restarts::story_of_failed_restart;
 
 use biplane_model::{Address, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss};
 

@@ -284,6 +284,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     wakings::story_of_wakings(&mut each);
     ways_in::story_of_ways_in(&mut each);
     standby::story_of_site_drills(&mut each);
+    databases::story_of_failed_restart(&mut each);
 }
 
 #[test]
@@ -296,6 +297,7 @@ fn there_is_a_golden_file_for_each_command() {
         Command::ConfigText { .. } => "config-text",
         Command::Token { .. } => "token",
         Command::Tick {} => "tick",
+        Command::Slow { .. } => "slow",
         Command::Report { .. } => "report",
         Command::Faults { .. } => "faults",
         Command::ObserverLost { .. } => "observer-lost",
@@ -366,7 +368,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let reported: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(reported.len(), 64);
+    assert_eq!(reported.len(), 65);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

@@ -14,7 +14,7 @@ const HEALTHY: &str = "web=uu imap=uu";
 const NOT_OF_OPERATORS: &str = "reconfigure members token upgrade configure config-text tick report faults observer-lost \
     users-fail impact trial-failed way-in question ballot decide advance ask ask-over alarms notified logins-failed register \
     started return database outrank forget-seats dissolve hook-ended wake-ended lag scheduled freeze-window lost cut-short \
-    standby compared relieve ask-device confirm device-failed raise rewind-time";
+    standby compared relieve ask-device confirm device-failed raise rewind-time slow";
 
 /// Returns a healthy ledger in which `protected` has `two_persons`. If that is `mail`, it follows `shop`.
 fn protecting(protected: &str) -> TestLedger {

@@ -10,6 +10,8 @@ catalogue! {
         "Biplane restarts and rebuilds only PostgreSQL and MySQL servers, and the engine of {name} is `{engine}`";
     database_forked_is_not_rebuilt(name, plane) =
         "{name} on {plane} has transactions that the primary lacks: run `biplane database rejoin {name}` first";
+    database_has_crashed(database, plane) =
+        "{database} on {plane} has stopped by itself and has not run since, so the move does not return there";
     database_in_maintenance(name, plane, until, by, reason) =
         "{name}[ on {plane}] is in maintenance until {until:time}, by {by}[ ({reason})]; `biplane database maintain {name} --end` ends it";
     database_loss_unknown(plane) = "there is no evidence of which writes {plane} has";

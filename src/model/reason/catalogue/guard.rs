@@ -13,14 +13,17 @@ catalogue! {
     hold_degraded() = "the active plane is degraded, not out" => "the active plane is degraded, but has not failed";
     hold_dwell(left_ms) = "dwell: {left_ms:left} left since the last change"
         => "cooldown: {left_ms:left} left";
+    hold_failover_due() = "the active plane has failed, and its failover comes first";
     hold_frozen(why) = "the group is frozen: {why}" => "the group is frozen[: {why}]";
     hold_in_flight() = "a switchover of this group is under way";
     hold_no_data() = "too few observers can see the active plane";
+    hold_no_way_out(plane, why) = "no failover could leave {plane} again: {why}";
     hold_not_enough_down() = "fewer critical services are down than the group demands"
         => "fewer critical services are down than `out_when` requires";
     hold_observed() = "the group is only observed" => "automatic failover is off for this group (mode `observe`)";
     hold_one_site_voted() = "the ballots against the active plane do not come from two sites"
         => "the health votes against the active plane do not come from two sites";
+    hold_overdue() = "the move has missed its deadline";
     hold_partial() = "observers disagree about the active plane: a path is broken"
         => "observers disagree about the active plane: a network path is broken";
     hold_rule(rule, why) = "rule `{rule}`: {why}";

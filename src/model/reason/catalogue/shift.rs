@@ -15,6 +15,8 @@ catalogue! {
          back";
     shift_of_exclusive_group(group) = "{group} is exclusive: one plane acts for it at a time"
         => "{group} is exclusive: it runs on one plane at a time";
+    shift_overdue(id, share, group, plane) =
+        "a freeze holds {id} with {share} % of {group} on {plane}: thaw the group, or abort the shift";
     shift_paused(id, share, to, why) = "{id} paused with {share} % on {to}: {why}";
     shift_paused_by(by) = "{by} wants to look" => "requested by {by}";
     shift_resumed(id, by) = "{id} goes on, by {by}" => "{id} resumed by {by}";

@@ -7,6 +7,8 @@ catalogue! {
     ends_operation(id, by) = "{id}, by {by}, goes on, and this ends it" => "this ends {id}, which {by} started";
     ends_proposal(by, group, to, id) = "{by} has proposed to move {group} to {to} ({id}), and this ends that"
         => "this cancels the request of {by} to move {group} to {to} ({id})";
+    failback_given_up(id, group, plane, why) =
+        "the failback {id} failed, and is not repeated: {why}. Repair {plane}, then run `biplane switch {group} --to {plane}`";
     home_recovered(to, minutes) = "{to} has been well for {minutes} min"
         => "{to} has been healthy for {minutes} min";
     hook_failed(id, hook, reason) = "{id} hook `{hook}` failed[: {reason}]";
@@ -32,6 +34,9 @@ catalogue! {
     overtaken_by(id) = "overtaken by {id}" => "replaced by {id}";
     replaces_switchover(id, by, state) = "{id}, by {by}, is {state}, and this takes its place"
         => "this replaces switchover {id} (started by {by}, now {state})";
+    return_after_failover(switchover, plane) =
+        "{switchover} was a failover from {plane}, which a drill does not take back";
+    return_target_down(plane, why) = "{plane} is down: {why}";
     routed(group, plane, epoch) = "{group} on {plane} since epoch {epoch}";
     skipped_before_hook() = "hook `before`";
     skipped_drain() = "drain of the target";
@@ -44,6 +49,10 @@ catalogue! {
     skipped_verification() = "verification";
     switchover_changed(id, state, outcome, drill) = "{id} {state}[: {outcome}][ (an exercise: {drill})]"
         => "{id} {state:ending}[: {outcome}][ (drill {drill})]";
+    switchover_expired(id, group, plane) =
+        "{id} was given up at its deadline, so {group} stays on {plane}: `biplane switchover show {id}` has its steps";
+    switchover_overdue(id, group, state) =
+        "{id} of {group} is still {state} after its deadline: `biplane switchover show {id}` says what it waits for; resume or abort it";
     switchover_overtaken(old, id) = "{old} overtaken by {id}" => "{old} cancelled: replaced by {id}";
     switchover_started(id, group, from, to, switchover_kind, by, cause, drill) =
         "{id} begun: {group} from {from} to {to}, {switchover_kind}, by {by}[: {cause}][ (an exercise: {drill})]"

@@ -16,7 +16,7 @@ use super::{Database, mismatch};
 use crate::agent::hooks::HookRunner;
 use crate::agent::{AgentError, access};
 use crate::clock::Clock;
-use crate::limits::LEASE_ANSWER;
+use crate::limits::LEASE_REPEATED;
 
 /// An error that prevents all checks.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +39,8 @@ pub enum PreflightError {
 pub async fn preflight(
     settings: &AgentSettings,
 ) -> Result<Vec<(ServiceName, Vec<Finding>)>, PreflightError> {
-    let table: RouteTable = access::client(settings, LEASE_ANSWER)?.get_json("/v1/routes").await?;
+    let table: RouteTable =
+        access::client(settings, LEASE_REPEATED)?.get_json("/v1/routes").await?;
     let hooks = Arc::new(HookRunner::unrecorded(Arc::new(settings.clone())));
     let mut databases = super::open(settings, &hooks);
     let mut all = Vec::new();

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use biplane_kernel::ledger::{AlarmKind, AskState, Evidence, FAILBACK, Mode, SPLIT, limits};
 use biplane_kernel::policy::Demand;
-use biplane_kernel::switchover::{Hook, Kind, State, Step, Switchover};
-use biplane_model::{PlaneName, Verdict};
+use biplane_kernel::switchover::{Hook, Kind, Step, Switchover};
+use biplane_model::Verdict;
 
 use super::{Duties, Subject};
 use crate::action::Outsider;
-use crate::cluster::{PLANES, plane};
-use crate::oracle::review::{is_for_errors, is_move, time_of};
+use crate::cluster::PLANES;
+use crate::oracle::review::{has_interrupted, is_for_errors, is_move, time_of};
 use crate::queue::{Micros, SECOND};
 use crate::troubles::Trouble;
 use crate::workload::{ALL, GROUP};
@@ -23,10 +23,6 @@ const SAMPLES_KEPT: Micros = 40 * SECOND;
 
 /// The least time after a failed waking until the next one.
 const WAKE_AGAIN: Duration = Duration::from_secs(30);
-
-fn name_of(index: usize) -> PlaneName {
-    plane(PLANES[index])
-}
 
 impl Subject<'_> {
     pub(super) fn owed_moves(&self, duties: &mut Duties) {
@@ -48,10 +44,7 @@ impl Subject<'_> {
             return;
         }
         if source != self.active && !self.ledger.is_split(name) {
-            if self.is_healthy(target)
-                && self.state.frozen.is_none()
-                && !self.troubles.has(Trouble::Users(target))
-            {
+            if self.is_healthy(target) && !self.troubles.has(Trouble::Users(target)) {
                 duties.add(
                     self.time_to_decide(),
                     format!("a shift keeps users of {name} on {from}, which is dead"),
@@ -141,7 +134,10 @@ impl Subject<'_> {
         let cools_down = cools_down || restored.is_some_and(|at| self.now < at + policy.dwell);
         let is_spent = policy.budget.is_some_and(|budget| {
             let counts = |it: &&Switchover| {
-                is_failover(it) && it.drill.is_none() && is_recent(it, budget.window)
+                is_failover(it)
+                    && it.drill.is_none()
+                    && (it.origin.is_none() || time_of(it, Step::Routed).is_some())
+                    && is_recent(it, budget.window)
             };
             self.switchovers().filter(counts).count() as u64 >= budget.switches.into()
         });
@@ -174,22 +170,22 @@ impl Subject<'_> {
             || (self.troubles.any_since(0, Trouble::hinders_decisions) && self.has_alarm(&[AlarmKind::Unstable]))
             || (fails_users && self.settings.policy.max_errors.is_some())
             || self.troubles.any(|it| matches!(it, Trouble::Hook(Hook::Replication | Hook::Wake)))
-            || ledger.against_fence(name, &name_of(target), None).is_some()
-            || self.cannot_start_on(target)
+            || self.settings.follows.is_some()
+            || self.may_lack_data() || self.cannot_start_on(target)
     }
 
     /// Returns whether an exclusive group may have to wait for an agent, for data or for a person.
     pub(super) fn cannot_start_on(&self, target: usize) -> bool {
         let Some(lease) = self.ledger.tenure(self.name) else { return false };
-        let lacks_data = self.settings.database.is_some()
-            && self
-                .switchovers()
-                .next()
-                .is_some_and(|it| it.state == State::Fencing && self.ledger.caught_up(it).is_err());
+
         self.troubles.any(|it| it.hinders_start_on(target))
             || (lease.keeps() && lease.active().is_none())
             || lease.awaits_certificate()
-            || lacks_data
+            || (lease.active().is_none() && self.may_lack_data())
+    }
+
+    fn may_lack_data(&self) -> bool {
+        self.settings.database.is_some() && self.book.protection.is_doubtful(self.troubles)
     }
 
     /// Returns whether an operation, a freeze, a rule or a fault may put off a move without urgency.
@@ -204,6 +200,12 @@ impl Subject<'_> {
             || ledger.config().is_some_and(|it| !it.rules.is_empty())
             || self.troubles.any(|it| !is_harmless(it))
             || self.is_barred(1 - self.active)
+    }
+
+    /// Returns whether a failover could surely bring the group back to where it is now.
+    fn has_way_out(&self) -> bool {
+        self.may_fail_over()
+            && !self.failures.may_flap(self.ledger, self.name, self.active, self.now)
     }
 
     /// Returns the failover that has put the group where it is, unless a restore came after it.
@@ -226,6 +228,11 @@ impl Subject<'_> {
             && self.mode() == Some(Mode::Auto)
             && !self.is_occupied()
             && is_its_turn()
+            && self.has_way_out()
+            && !self
+                .switchovers()
+                .take_while(|it| it.id != failover.id)
+                .any(|it| it.is_failback() && has_interrupted(it))
         {
             let what = format!(
                 "{} is healthy, and {} does not fail back after {}",
@@ -248,7 +255,7 @@ impl Subject<'_> {
         if was_split
             && !has_shifted
             && self.last_failover().is_some()
-            && self.may_fail_over()
+            && self.has_way_out()
             && !self.is_occupied()
         {
             duties.add_after(

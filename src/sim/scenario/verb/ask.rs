@@ -18,7 +18,7 @@ const STAY: Micros = 5 * SECOND;
 
 pub(super) const VERB: Verb = Verb {
     usage: "[ask WHO] switch GROUP [to P] [forced [losing TIME|any]] · propose GROUP [to P] [as proposer] · retry · skip [losing TIME|any] · abort · pause · resume · freeze GROUP|all · thaw GROUP|all · drain P · undrain P · \
-            drill GROUP [outage|controllers|dry-run|errors|delay] [for TIME] · drill site P for TIME · abort drill · evacuate P · abort evacuation · shift GROUP for TIME · pause|resume|skip|abort shift · approve|deny [own] · remove agent N · rejoin · configure N · read · read WHO",
+            drill GROUP [outage|controllers|dry-run|errors|delay] [for TIME] · drill site P for TIME · abort drill · evacuate P [watched] · abort evacuation [back] · shift GROUP for TIME · pause|resume|skip|abort shift · approve|deny [own] · remove agent N · rejoin · configure N · read · read WHO",
     read,
     write,
 };
@@ -81,6 +81,8 @@ fn read_operation(words: &[&str]) -> Option<Result<ClientOperation, String>> {
         ["undrain", name] => drain(name, false),
         ["drill", "site", name, "for", span] => both(plane_name(name), micros(span))
             .map(|(plane, stay)| ClientOperation::SiteDrill { plane, stay_ms: stay / MS }),
+        ["abort", "evacuation", "back"] => Ok(ClientOperation::ReturnEvacuation),
+        ["evacuate", name, "watched"] => plane_name(name).map(ClientOperation::EvacuateWatching),
         ["abort", "evacuation"] => Ok(ClientOperation::AbortEvacuation),
         ["drill", rest @ ..] => drill(rest),
         ["abort", "drill"] => Ok(ClientOperation::AbortDrill),
@@ -190,6 +192,8 @@ fn write(action: &Action) -> Option<String> {
         ClientOperation::SiteDrill { plane, stay_ms } => {
             format!("drill site {plane} for {}", time(stay_ms * MS))
         }
+        ClientOperation::EvacuateWatching(plane) => format!("evacuate {plane} watched"),
+        ClientOperation::ReturnEvacuation => "abort evacuation back".to_owned(),
         ClientOperation::AbortEvacuation => "abort evacuation".to_owned(),
         ClientOperation::AbortDrill => "abort drill".to_owned(),
         ClientOperation::Shift { group, bake_ms } => {

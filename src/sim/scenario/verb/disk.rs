@@ -7,7 +7,7 @@ use crate::scenario::words::{both, micros, node, number, time, who_word};
 
 pub(super) const VERB: Verb = Verb {
     usage: "disk of WHO fails for TIME · disk of WHO is full for TIME · disk of WHO stalls for TIME · \
-            disk of WHO lies for N syncs · disk of WHO rots",
+            disk of WHO lies for N syncs · disk of WHO rots · disk of WHO takes TIME",
     read,
     write,
 };
@@ -19,6 +19,9 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
         }
         ["disk", "of", name, "is", "full", "for", span] => {
             both(node(name), micros(span)).map(|(who, mended)| Action::DiskFull { who, mended })
+        }
+        ["disk", "of", name, "takes", span] => {
+            both(node(name), micros(span)).map(|(who, write)| Action::DiskSlow { who, write })
         }
         ["disk", "of", name, "rots"] => node(name).map(Action::DiskRots),
         ["disk", "of", name, "stalls", "for", span] => {
@@ -38,6 +41,9 @@ fn write(action: &Action) -> Option<String> {
         }
         Action::DiskFull { who, mended } => {
             format!("disk of {} is full for {}", who_word(*who), time(*mended))
+        }
+        Action::DiskSlow { who, write } => {
+            format!("disk of {} takes {}", who_word(*who), time(*write))
         }
         Action::DiskRots(who) => format!("disk of {} rots", who_word(*who)),
         Action::DiskStall { who, span } => {

@@ -6,6 +6,7 @@ mod api;
 mod ask;
 mod calm;
 mod certificates;
+mod chore;
 mod claim;
 mod clock;
 mod crash;
@@ -40,7 +41,7 @@ pub(super) struct Verb {
 }
 
 /// All verbs, in the order in which they are tried.
-pub(super) const VERBS: [Verb; 25] = [
+pub(super) const VERBS: [Verb; 26] = [
     plane::VERB,
     room::VERB,
     sight::VERB,
@@ -67,6 +68,7 @@ pub(super) const VERBS: [Verb; 25] = [
     ask::VERB,
     calm::VERB,
     claim::VERB,
+    chore::VERB,
 ];
 
 /// Parses an action.

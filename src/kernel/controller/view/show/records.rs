@@ -57,6 +57,7 @@ impl View {
             from: s.from.clone(),
             to: s.to.clone(),
             kind: s.kind.to_string(),
+            origin: s.origin,
             state: s.state.to_string(),
             base: s.base,
             epoch: s.epoch,

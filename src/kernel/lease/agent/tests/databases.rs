@@ -37,6 +37,7 @@ struct Host {
 impl Host {
     fn new(active: &str, role: DatabaseRole, max_loss: MaxLoss) -> Self {
         let database = DatabaseEntry {
+            kept: None,
             name: biplane_model::ServiceName::new("orders").unwrap(),
             engine: EngineKind::Hooks,
             endpoints: BTreeMap::new(),

@@ -6,26 +6,60 @@
 use biplane_model::mutants::{self, Mutant};
 use biplane_model::reasons;
 
-use super::admit::holds_of_any_request;
-use super::follows::FOLLOWS;
-use super::kept::FAILBACK;
+use super::start::holds_of_any_request;
+use super::{Intent, Stage, optional};
 use crate::ledger::facts::rules_against_manual_move;
 use crate::ledger::since::RECHECKS_SINCE;
-use crate::ledger::{Ledger, RefusalReason};
+use crate::ledger::{ARBITER_SINCE, Ledger, RefusalReason};
 use crate::policy::{Hold, MoveKind};
-use crate::switchover::{Kind, Switchover};
+use crate::switchover::{Kind, Origin, Switchover};
 
 impl Ledger {
     /// Returns the holds against a switchover that has neither fenced its source nor changed the
     /// route. A forced switchover has none.
     pub(crate) fn against_leaving(&self, switchover: &Switchover) -> Vec<Hold> {
-        holds_against(self, switchover, MoveKind::Leaving)
+        self.holds_at(&Intent::of(switchover), Stage::Leaving(switchover))
     }
 
     /// Returns the hold against giving the lease to the target.
     pub(crate) fn against_opening(&self, switchover: &Switchover) -> Option<Hold> {
-        holds_against(self, switchover, MoveKind::Opening).into_iter().next()
+        self.holds_at(&Intent::of(switchover), Stage::Opening(switchover)).into_iter().next()
     }
+
+    /// Returns the hold against giving the lease back to the source.
+    pub(crate) fn against_undoing(&self, switchover: &Switchover) -> Option<Hold> {
+        self.holds_at(&Intent::of(switchover), Stage::Undoing(switchover)).into_iter().next()
+    }
+}
+
+pub(super) fn leaving(ledger: &Ledger, intent: &Intent, switchover: &Switchover) -> Vec<Hold> {
+    let mut holds = holds_against(ledger, switchover, MoveKind::Leaving);
+    // The return of a drill may be urgent, which its record does not say.
+    if matches!(intent.origin, Origin::Drill | Origin::SiteDrill | Origin::Failback) {
+        let own = optional::holds(ledger, intent).into_iter();
+        holds.extend(own.filter(|it| !matches!(it, Hold::Frozen(_))));
+    }
+    // An operator's own move gets only an alarm, because the operator may still want it.
+    if intent.origin.is_optional() && switchover.is_overdue(ledger.time) {
+        holds.push(Hold::Overdue);
+    }
+    holds
+}
+
+pub(super) fn opening(ledger: &Ledger, switchover: &Switchover) -> Vec<Hold> {
+    holds_against(ledger, switchover, MoveKind::Opening)
+}
+
+/// A source that has failed gets no lease while the target is up. If both fail their checks, the cause
+/// may be that the group runs nowhere.
+pub(super) fn undoing(ledger: &Ledger, switchover: &Switchover) -> Vec<Hold> {
+    let Switchover { group, from, to, .. } = switchover;
+    let source = ledger.reported(group, from);
+    let is_down =
+        ledger.ruleset() >= ARBITER_SINCE && source.down > 0 && ledger.reported(group, to).good();
+    Vec::from_iter(
+        is_down.then(|| Hold::TargetNotGood(reasons::return_target_down(from, &source.reason()))),
+    )
 }
 
 fn holds_against(ledger: &Ledger, switchover: &Switchover, point: MoveKind) -> Vec<Hold> {
@@ -66,14 +100,14 @@ fn broken_rules(ledger: &Ledger, switchover: &Switchover) -> Vec<Hold> {
     rules.into_iter().map(|(rule, why)| Hold::Rule(rule.clone(), why)).collect()
 }
 
-pub(super) fn check_holds(holds: impl IntoIterator<Item = Hold>) -> Result<(), RefusalReason> {
+pub(crate) fn check_holds(holds: impl IntoIterator<Item = Hold>) -> Result<(), RefusalReason> {
     let holds = Vec::from_iter(holds);
     if holds.is_empty() { Ok(()) } else { Err(RefusalReason::Held(holds)) }
 }
 
 /// Checks whether a paused switchover may continue. If not, it stays paused, so that the operator
 /// can remove the obstacle.
-pub(super) fn check_resume(ledger: &Ledger, switchover: &Switchover) -> Result<(), RefusalReason> {
+pub(crate) fn check_resume(ledger: &Ledger, switchover: &Switchover) -> Result<(), RefusalReason> {
     // One operator may move a group that has failed, but not once it has recovered.
     if ledger.ruleset() >= RECHECKS_SINCE
         && is_by_one_operator(switchover)
@@ -86,6 +120,9 @@ pub(super) fn check_resume(ledger: &Ledger, switchover: &Switchover) -> Result<(
 
 fn is_by_one_operator(switchover: &Switchover) -> bool {
     let Switchover { kind, by, drill, shift, .. } = switchover;
-    let by_itself = kind.by_ballots() || *by == FAILBACK || *by == FOLLOWS;
+    let by_itself = kind.by_ballots()
+        || switchover.is_failback()
+        || switchover.is_of_follower()
+        || switchover.origin.is_some_and(Origin::is_drill);
     !by_itself && drill.is_none() && shift.is_none() && by.kind() != Some("approved_author")
 }

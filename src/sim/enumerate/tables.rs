@@ -1,0 +1,169 @@
+//! The clusters, operations and lasting faults that are combined. Each is a few lines of a scenario, with
+//! `;` for the end of a line.
+
+use crate::queue::{Micros, SECOND};
+
+/// The kind of the first group, and the groups that meet it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Setup {
+    Shared,
+    Split,
+    Exclusive,
+    Database,
+    Synchronous,
+    Follower,
+    Room,
+    Many,
+}
+
+use Setup::{Database, Exclusive, Follower, Many, Room, Shared, Split, Synchronous};
+
+pub(super) const SETUPS: &[Setup] =
+    &[Shared, Split, Exclusive, Database, Synchronous, Follower, Room, Many];
+const FEW: &[Setup] = &[Shared, Split, Exclusive, Database, Synchronous, Follower, Room];
+const ONE_EACH: &[Setup] = &[Shared, Exclusive, Database];
+const DATABASES: &[Setup] = &[Database, Synchronous, Follower];
+const LEASED: &[Setup] = &[Exclusive, Database, Synchronous, Follower];
+const UNLEASED: &[Setup] = &[Shared, Split, Room, Many];
+
+impl Setup {
+    pub(super) const fn lines(self) -> &'static str {
+        match self {
+            Shared => "cluster ways_in",
+            Split => "cluster split 10",
+            Exclusive => "cluster exclusive 4s",
+            Database => "cluster exclusive 4s; cluster database rejoin auto",
+            Synchronous => "cluster exclusive 4s; cluster database max_loss none rejoin auto",
+            Follower => "cluster exclusive 4s; cluster database rejoin auto; cluster follower",
+            Room => "cluster groups 2; cluster rule at_most 1 yields mail",
+            Many => "cluster groups 12",
+        }
+    }
+}
+
+/// Who decides on a failover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Decider {
+    Quorum,
+    /// A person approves each request after this time.
+    Person(Micros),
+    Nobody,
+}
+
+/// The late approval comes after several attempts to restart a database.
+pub(super) const DECIDERS: [Decider; 4] =
+    [Decider::Quorum, Decider::Person(SECOND), Decider::Person(35 * SECOND), Decider::Nobody];
+
+/// A limit of the policy that the history of a case reaches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Limit {
+    None,
+    /// The budget allows one failover.
+    Budget,
+    /// The first group has flapped on the second plane.
+    Flapped,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Operation {
+    pub(super) name: &'static str,
+    pub(super) setups: &'static [Setup],
+    /// What happens in any case, and so in the twin too.
+    pub(super) history: &'static str,
+    /// What the twin lacks.
+    pub(super) optional: &'static str,
+    pub(super) limit: Limit,
+    /// The time from which faults are tried.
+    pub(super) begins: Micros,
+}
+
+const fn operation(
+    name: &'static str,
+    setups: &'static [Setup],
+    optional: &'static str,
+) -> Operation {
+    Operation { name, setups, history: "", optional, limit: Limit::None, begins: 8 * SECOND }
+}
+
+impl Operation {
+    const fn after(self, history: &'static str, begins_s: u64) -> Self {
+        Self { history, begins: begins_s * SECOND, ..self }
+    }
+
+    const fn reaching(self, limit: Limit) -> Self {
+        Self { limit, ..self }
+    }
+}
+
+const FLAPPED: &str = "cluster flap_limit 2 in 600s; at 3s service web on west dead; at 5s service web on west up; \
+    at 7s service web on west dead; at 9s service web on west up";
+
+#[rustfmt::skip]
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("nothing", SETUPS, ""),
+    operation("nothing, after flapping", &[Room], "").after(FLAPPED, 12).reaching(Limit::Flapped),
+    operation("failover", SETUPS, "").after("at 8s service web on east dead; on decided plus 1s service web on east up", 8),
+    operation("failover that moves nobody", &[Shared], "").reaching(Limit::Budget).after(
+        "cluster budget 1 in 3600s; at 8s plane east dead; on decided before 12s crash leader for 3s; \
+         on decided before 12s plane west dead; at 13s plane east up; at 15s plane west up", 18),
+    operation("aborted failover", DATABASES, "on switchover activating plus 1s ask leader abort")
+        .after("at 8s database on east crashes for 3600s; on decided database on west starts-slowly for 8s", 8),
+    operation("switch", FEW, "at 8s ask leader switch shop to west"),
+    operation("forced switch", ONE_EACH, "at 8s ask leader switch shop to west forced"),
+    operation("aborted switch", LEASED, "at 8s ask leader switch shop to west; on switchover fencing before 10s ask leader abort"),
+    operation("paused switch", ONE_EACH, "at 8s ask leader switch shop to west; at 9s ask leader pause")
+        .after("cluster hooks on; at 7s program before hangs; at 10s program before passes", 8),
+    operation("proposed switch", ONE_EACH, "at 8s ask leader propose shop to west"),
+    operation("switch to a slow standby", DATABASES, "at 8s ask leader switch shop to west")
+        .after("at 8s database on west starts-slowly for 15s", 8),
+    operation("drill", FEW, "at 8s ask leader drill shop for 10s"),
+    operation("aborted drill", ONE_EACH, "at 8s ask leader drill shop for 60s; at 18s ask leader abort drill"),
+    operation("outage drill", &[Shared, Split, Exclusive, Database], "at 8s ask leader drill shop outage for 10s"),
+    operation("drill of the controllers", ONE_EACH, "at 8s ask leader drill shop controllers"),
+    operation("site drill", &[Shared, Split, Exclusive, Database, Follower, Many], "at 8s ask leader drill site west for 10s"),
+    operation("site drill of the larger plane", &[Split], "at 8s ask leader drill site east for 10s"),
+    operation("site drill, after flapping", ONE_EACH, "at 12s ask leader drill site west for 10s").after(FLAPPED, 12).reaching(Limit::Flapped),
+    operation("shift", &[Shared, Split, Room], "at 8s ask leader shift shop for 2s"),
+    operation("paused shift", &[Shared], "at 8s ask leader shift shop for 5s; at 9s ask leader pause shift"),
+    operation("evacuation", ONE_EACH, "at 8s ask leader evacuate east"),
+    operation("watched evacuation and back", &[Shared, Split, Exclusive, Database, Follower, Room],
+        "at 8s ask leader evacuate east watched; at 18s ask leader abort evacuation back"),
+    operation("failback", FEW, "cluster failback 10s").after("at 8s service web on east dead; at 12s service web on east up", 18),
+    operation("failback, with the budget used up", &[Shared, Split, Database], "cluster failback 10s")
+        .after("cluster budget 1 in 3600s; at 8s service web on east dead; at 12s service web on east up", 18).reaching(Limit::Budget),
+];
+
+/// A fault of one plane that is never healed. In its actions, `$plane` is that plane and its controller,
+/// `$other` the other one, and `$agent` each agent of the plane.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Fault {
+    pub(super) setups: &'static [Setup],
+    pub(super) actions: &'static str,
+    /// The further time that the controllers may need.
+    pub(super) slows_by: Micros,
+}
+
+const fn fault(setups: &'static [Setup], actions: &'static str) -> Fault {
+    Fault { setups, actions, slows_by: 0 }
+}
+
+#[rustfmt::skip]
+pub(super) const FAULTS: &[Fault] = &[
+    fault(SETUPS, "plane $plane dead"),
+    fault(&[Shared, Room, Follower], "service pay on $plane hang"),
+    fault(&[Shared], "path from dns to $plane blocked"),
+    fault(UNLEASED, "plane $plane hang; crash $plane"),
+    fault(LEASED, "plane $plane hang; crash $plane; agent $agent host-dies for 3600s"),
+    fault(&[Exclusive], "plane $plane hang; cut off $plane; agent $agent is-cut-off for 3600s"),
+    fault(&[Exclusive], "agent $agent hooks-hang for 3600s"),
+    fault(&[Database, Synchronous], "plane $plane hang; cut off $plane; agent $agent is-cut-off for 3600s; \
+        database on $plane cannot-replicate for 3600s"),
+    fault(DATABASES, "database on $plane crashes for 3600s"),
+    fault(&[Database], "database on $plane hangs for 3600s"),
+    fault(&[Database], "database on $plane starts-slowly for 3600s"),
+    fault(&[Database], "database on $plane crashes for 1s; database on $plane starts-slowly for 3600s"),
+    fault(&[Database], "database on $plane crashes for 3600s; agent $agent host-dies for 5s"),
+    Fault { slows_by: 45 * SECOND, ..fault(&[Shared], "plane $plane hang; crash $plane; disk of $other takes 2s; disk of third takes 2s") },
+    Fault { slows_by: 20 * SECOND, ..fault(&[Database], "plane $plane hang; crash $plane; agent $agent host-dies for 3600s; \
+        disk of $other takes 400ms; disk of third takes 400ms") },
+];
