@@ -1,4 +1,4 @@
-//! Who wants a move. The rules go by this type, because any token may have any name.
+//! The origin of a move. The rules go by this type, because any token may have any name.
 
 use serde::{Deserialize, Serialize};
 

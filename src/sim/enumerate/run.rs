@@ -27,7 +27,7 @@ const SETTLED: Micros = 16 * SECOND;
 /// A person whose approval has had no effect repeats it after this time.
 const APPROVES_AGAIN: Micros = 3 * SECOND;
 
-/// What the users of one group got.
+/// The service that the users of one group got.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Users {
     /// The time in which some of them were not served.
@@ -131,7 +131,7 @@ fn serves(world: &World, group: &GroupName, plane: usize) -> bool {
         && (world.cluster().groups[group].exclusive.is_none() || world.acts(group, plane))
 }
 
-/// Returns the exception to the promise that applies to a group now. Of the ledger, it reads only which
+/// Returns the exception to the promise that applies to a group now. It asks the ledger only which
 /// plane is excluded, and which has the lease.
 fn exception(case: &Case, world: &World, name: &GroupName) -> Option<Exception> {
     let (troubles, ledger, first) = (world.troubles(), world.ledger(), group(GROUP));

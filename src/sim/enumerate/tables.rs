@@ -41,7 +41,7 @@ impl Setup {
     }
 }
 
-/// Who decides on a failover.
+/// The party that decides on a failover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Decider {
     Quorum,
@@ -68,9 +68,9 @@ pub(super) enum Limit {
 pub(super) struct Operation {
     pub(super) name: &'static str,
     pub(super) setups: &'static [Setup],
-    /// What happens in any case, and so in the twin too.
+    /// The scenario lines that the run and its twin share.
     pub(super) history: &'static str,
-    /// What the twin lacks.
+    /// The scenario lines of the optional operation, which the twin lacks.
     pub(super) optional: &'static str,
     pub(super) limit: Limit,
     /// The time from which faults are tried.

@@ -3,7 +3,7 @@
 //! A write that takes longer than an election timeout makes the node report that it has no quorum,
 //! and makes a leader hand over. After [`STUCK_ELECTIONS`] times as long, the node takes no part in
 //! consensus until the write ends: to its peers it is a paused process. A disk failure is
-//! permanent. If the others form no faster quorum, stepping aside helps nobody, and both times are
+//! permanent. If the others form no faster quorum, stepping aside gains nothing, and both times are
 //! [`STUCK_ELECTIONS`] times as long.
 //!
 //! A node may also receive heartbeats but no entries, on a path that drops large packets (RFC 2923,

@@ -58,7 +58,7 @@ struct Measured<T> {
     value: T,
 }
 
-/// What this controller knows about its own slowness and that of the others.
+/// The known delays of this controller and of its peers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Speeds {
     /// The time for which the process has run. Writes are timed by it, so that a pause is no slow disk.

@@ -1,4 +1,4 @@
-//! What would hold a failover, and which switchovers give way to one.
+//! The holds against a failover, and the switchovers that give way to one.
 
 use biplane_model::{GroupName, PlaneName};
 

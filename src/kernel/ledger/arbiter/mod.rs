@@ -1,4 +1,4 @@
-//! The arbiter: whoever wants a move states an [`Intent`], and [`Ledger::arbitrate`] admits it, at its
+//! The arbiter: each move is stated as an [`Intent`], and [`Ledger::arbitrate`] admits it, at its
 //! start and before each step that users would notice. This directory only reads the ledger.
 //!
 //! `docs/guides/moves.md` explains the four rules, which hold from ruleset 14 on:
