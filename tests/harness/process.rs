@@ -4,6 +4,10 @@ use std::fs::OpenOptions;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -70,6 +74,38 @@ pub fn here() -> Command {
 pub fn signal_to(pid: u32, signal: Signal) {
     if let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw) {
         let _ = kill_process(pid, signal);
+    }
+}
+
+/// Lets a process run for only 10 ms in each 100 ms, until it is dropped.
+#[derive(Debug)]
+pub struct Starvation {
+    ended: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Starvation {
+    pub fn begin(pid: u32) -> Self {
+        let ended = Arc::new(AtomicBool::new(false));
+        let has_ended = Arc::clone(&ended);
+        let thread = std::thread::spawn(move || {
+            while !has_ended.load(Ordering::Relaxed) {
+                for (signal, ms) in [(Signal::STOP, 90), (Signal::CONT, 10)] {
+                    signal_to(pid, signal);
+                    std::thread::sleep(Duration::from_millis(ms));
+                }
+            }
+        });
+        Self { ended, thread: Some(thread) }
+    }
+}
+
+impl Drop for Starvation {
+    fn drop(&mut self) {
+        self.ended.store(true, Ordering::Relaxed);
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join();
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 - `namespaces`: running a script where all ports are free and no child outlives it.
 - `processes`: named processes with their logs.
 - `sites`: three network namespaces, the delay between them (`delay`), and their faults.
+- `slowness`: a slow disk or a tenth of a core for one process.
 - `cluster`: Biplane's files, processes, command line and API.
 - `clients`: DNS and HTTP requests, and the pace at which users send them.
 

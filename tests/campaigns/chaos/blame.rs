@@ -1,5 +1,7 @@
 //! Decides whether an automatic switchover had a cause among the faults that the run injected.
 
+use std::ops::Range;
+
 /// The interval of a fault, in milliseconds since the start of the run. `to` is `None` while the
 /// fault lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,17 +23,27 @@ const DECIDED_WITHIN: u64 = 5_000;
 /// reachable again.
 const REPORTED_FOR: u64 = 1_500;
 
+/// The syncs between the last health check and the commit of the decision: two entries, with two writes of
+/// two syncs each.
+const SYNCS_TO_DECIDE: u64 = 8;
+
 /// The injected faults of planes, and of the network links (`ways`) from nodes to planes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct InjectedFaults {
     planes: [Vec<FaultInterval>; 2],
     ways: [[Vec<FaultInterval>; 2]; 3],
+    /// The periods with a slow disk, each with the milliseconds that a sync waits.
+    slow_disks: Vec<(FaultInterval, u64)>,
 }
 
 impl InjectedFaults {
     /// Records that a plane fails.
     pub(crate) fn plane_out(&mut self, plane: usize, at: u64) {
         self.planes[plane].push(FaultInterval { from: at, to: None });
+    }
+
+    pub(crate) fn disk_slow(&mut self, period: Range<u64>, sync_ms: u64) {
+        self.slow_disks.push((FaultInterval { from: period.start, to: Some(period.end) }, sync_ms));
     }
 
     /// Records that a plane recovers.
@@ -55,6 +67,9 @@ impl InjectedFaults {
     /// least two nodes at once.
     pub(crate) fn justifies_failover(&self, plane: usize, seen: u64) -> bool {
         let from = seen.saturating_sub(DECIDED_WITHIN);
+        let syncs =
+            self.slow_disks.iter().filter(|(it, _)| it.meets(from, seen)).map(|(_, ms)| *ms);
+        let from = from.saturating_sub(syncs.max().unwrap_or(0) * SYNCS_TO_DECIDE);
         if self.planes[plane].iter().any(|spell| spell.meets(from, seen)) {
             return true;
         }

@@ -11,7 +11,7 @@ const LAST: u64 = 3_000;
 const PAUSE: (u64, u64) = (1_200, 2_600);
 /// Most faults take their kind from a rotation that steps through `Kind::ALL` by this stride. The
 /// stride is coprime with the number of kinds, so the rotation visits all of them.
-const STRIDE: usize = 7;
+const STRIDE: usize = 9;
 /// Every `FREE`-th fault has a random kind. The others follow the rotation (see `STRIDE`), so that
 /// a few consecutive seeds cover every kind.
 const FREE: usize = 4;
@@ -81,6 +81,10 @@ kinds! {
     FullDisk "full-disk" 3_000 6_000;
     /// Delays a node's disk syncs.
     SlowDisk "slow-disk" 3_000 8_000;
+    /// Kills a plane and its node, and delays the syncs of one or both other nodes.
+    LoseSiteWithSlowDisks "lose-site-slow-disks" 6_000 14_000;
+    /// Kills a plane and its node, and leaves one or both other nodes a tenth of a core.
+    LoseSiteWhileStarved "lose-site-starved" 4_000 8_000;
     /// Steps a node's wall clock, and steps it back at the end.
     StepClock "step-clock" 7_000 12_000;
     /// Makes a node's monotonic and wall clocks run fast or slow.
@@ -91,6 +95,12 @@ kinds! {
     PastCertificates "clock-past-certificates" 4_000 7_000;
     /// Creates, uses and revokes a token.
     RevokeToken "revoke-token" 3_000 5_000;
+}
+
+impl Kind {
+    pub(crate) const fn loses_site(self) -> bool {
+        matches!(self, Self::LoseSiteWithSlowDisks | Self::LoseSiteWhileStarved)
+    }
 }
 
 /// The kinds that cause switchovers. Half of the random faults are drawn from these.
@@ -132,9 +142,21 @@ impl Trouble {
         self.at + self.lasts
     }
 
+    /// Returns the nodes that a fault makes slow. Beside a lost site, `way` chooses one or both.
+    pub(crate) fn slowed_nodes(&self) -> Vec<usize> {
+        let (other_plane, third) = (1 - self.plane, 2);
+        match self.way {
+            _ if !self.kind.loses_site() => vec![self.node],
+            Way::In => vec![other_plane],
+            Way::Out => vec![third],
+            Way::Both => vec![other_plane, third],
+        }
+    }
+
     /// Returns whether two faults must not overlap because they manipulate the same resource.
     pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
-        let all = |kind| matches!(kind, Kind::RestartAll | Kind::KillLeader);
+        let all =
+            |kind: Kind| kind.loses_site() || matches!(kind, Kind::RestartAll | Kind::KillLeader);
         let node = |kind| {
             all(kind)
                 || matches!(
@@ -146,7 +168,9 @@ impl Trouble {
                         | Kind::PastCertificates
                 )
         };
-        let plane = |kind| matches!(kind, Kind::KillPlane | Kind::StopPlane);
+        let plane =
+            |kind: Kind| kind.loses_site() || matches!(kind, Kind::KillPlane | Kind::StopPlane);
+        let disk = |kind| matches!(kind, Kind::SlowDisk | Kind::LoseSiteWithSlowDisks);
         let gateway = |kind| matches!(kind, Kind::KillGateway | Kind::ReplaceGateway);
         let clock =
             |kind| matches!(kind, Kind::StepClock | Kind::DriftClock | Kind::PastCertificates);
@@ -156,7 +180,7 @@ impl Trouble {
             || (clock(a) && clock(b))
             || (gateway(a) && gateway(b))
             || (a == b && a == Kind::SwapUpstreams)
-            || (a == b && a == Kind::SlowDisk && self.node == other.node)
+            || (disk(a) && disk(b) && (a != b || self.node == other.node))
     }
 }
 
@@ -251,7 +275,8 @@ fn place(
 
 fn amount(rng: &mut Rng, kind: Kind) -> i64 {
     let (low, high, both) = match kind {
-        Kind::SlowDisk => (20, 400, false),
+        Kind::SlowDisk => (20, 1_000, false),
+        Kind::LoseSiteWithSlowDisks => (100, 1_000, false),
         Kind::StepClock => (2_500, 3_600_000, true),
         Kind::DriftClock => (150_000, 300_000, true),
         Kind::LosePackets => (5, 30, false),

@@ -9,6 +9,7 @@ use std::thread::JoinHandle;
 
 use biplane_harness::cluster::{NODES, PLANES};
 use biplane_harness::network::Network;
+use biplane_harness::process::Starvation;
 
 use super::api::{Api, Tls, told_group};
 use super::bulk::{self, Configured};
@@ -40,6 +41,7 @@ enum FaultState {
     /// The length of the process's log before the fault.
     Log(u64),
     Token(JoinHandle<Revoked>),
+    Starved(Vec<Starvation>),
     /// The length of the node's log, and the stop flag and thread of the client that applies large
     /// configurations.
     Bulk(u64, Arc<AtomicBool>, JoinHandle<Vec<Configured>>),
@@ -118,6 +120,11 @@ impl FaultInjector {
     fn strike(&mut self, number: usize, trouble: &Trouble) -> Result<FaultState, String> {
         let Trouble { kind, node, plane, amount, .. } = *trouble;
         let now = self.world.now();
+        if kind.loses_site() {
+            self.world.harm.plane_out(plane, now);
+            self.world.kill_plane(plane);
+            self.world.kill_node(plane);
+        }
         match kind {
             Kind::KillNode => self.world.kill_node(node),
             Kind::StopNode => self.stop_node(node, true),
@@ -145,10 +152,18 @@ impl FaultInjector {
                 let bulk = std::thread::spawn(move || bulk::run(number, &tls, &token, &its));
                 return Ok(FaultState::Bulk(log, stop, bulk));
             }
-            Kind::SlowDisk => {
-                let before = self.world.preloads[node].slowed();
-                self.world.preloads[node].slow(amount.unsigned_abs())?;
-                return Ok(FaultState::Slowed(before));
+            Kind::SlowDisk | Kind::LoseSiteWithSlowDisks => {
+                self.world.harm.disk_slow(now..trouble.end(), amount.unsigned_abs());
+                return self.delay_syncs(trouble, amount.unsigned_abs()).map(FaultState::Slowed);
+            }
+            Kind::LoseSiteWhileStarved => {
+                let nodes = trouble
+                    .slowed_nodes()
+                    .into_iter()
+                    .filter_map(|it| self.world.nodes[it].as_ref());
+                return Ok(FaultState::Starved(
+                    nodes.map(|it| Starvation::begin(it.id())).collect(),
+                ));
             }
             Kind::SwapUpstreams => Network::swap_planes(true)?,
             Kind::StepClock => self.world.preloads[node].wall(amount)?,
@@ -229,10 +244,12 @@ impl FaultInjector {
                 seen = self.make_room(node, log)?;
                 self.configured.extend(bulk.join().map_err(|_| "the bulk's thread panicked")?);
             }
-            Kind::SlowDisk => {
+            Kind::SlowDisk | Kind::LoseSiteWithSlowDisks => {
                 let before = if let FaultState::Slowed(before) = held { before } else { 0 };
-                seen = self.world.preloads[node].slowed() > before;
-                self.world.preloads[node].slow(0)?;
+                seen = self.delay_syncs(&trouble, 0)? > before;
+            }
+            Kind::LoseSiteWhileStarved => {
+                seen = matches!(held, FaultState::Starved(nodes) if !nodes.is_empty())
             }
             Kind::StepClock | Kind::DriftClock => {
                 seen = self.clock_seen(&trouble);
@@ -273,12 +290,22 @@ impl FaultInjector {
                 seen = self.world.network.mend(number)? > 0;
             }
         }
+        if kind.loses_site() {
+            self.world.start_plane(plane)?;
+            self.world.start_node(plane)?;
+        }
         let now = self.world.now();
-        if matches!(kind, Kind::KillPlane | Kind::StopPlane) {
+        if kind.loses_site() || matches!(kind, Kind::KillPlane | Kind::StopPlane) {
             self.world.harm.plane_back(plane, now);
         }
         self.counts.entry(kind).or_default().1 += u64::from(seen);
         Ok(())
+    }
+
+    /// Sets the delay of each sync on the nodes of a fault, and returns how many were delayed so far.
+    fn delay_syncs(&self, trouble: &Trouble, delay_ms: u64) -> Result<u64, String> {
+        let preloads = trouble.slowed_nodes().into_iter().map(|node| &self.world.preloads[node]);
+        preloads.map(|it| it.slow(delay_ms).map(|()| it.slowed())).sum()
     }
 
     /// Returns whether the new gateway process logged its takeover after the offset `log`, and

@@ -14,6 +14,7 @@ from lab import Lab
 from pyharness.cluster import Cluster
 from pyharness.processes import send
 from pyharness.sites import ADDRESS, OTHER, PLANES
+from pyharness.slowness import Disk
 from pyharness.steps import Failed, require, until
 
 CLUSTER = string.Template((Path(__file__).parent / "cluster.toml").read_text())
@@ -42,6 +43,7 @@ class ManagedLab(Lab):
         self.binary, self.setup = binary, setup
         self.configured_loss, self.earlier = max_loss, {}
         self.cluster = Cluster(sites, binary, self.cluster_file())
+        self.disks = {site: Disk(self.dir, site) for site in ADDRESS}
         for site in ADDRESS:
             self.start_controller(site)
         engine.create()
@@ -63,7 +65,7 @@ class ManagedLab(Lab):
         return CLUSTER.substitute(words, max_loss=max_loss)
 
     def start_controller(self, site):
-        self.cluster.start("controller", site, site=site)
+        self.cluster.start("controller", site, site=site, env=self.disks[site].environment)
 
     def stop_controller(self, site):
         self.sites.stop(site)

@@ -14,6 +14,7 @@ import administrator
 from answers import GROUP
 from pyharness.processes import send
 from pyharness.sites import ADDRESS
+from pyharness.slowness import starved
 from pyharness.steps import Failed, require, until
 
 # Longer than a lease and the wait for it, in seconds: what has not happened by then will not happen.
@@ -73,6 +74,24 @@ def power_loss(lab, old, new):
     lab.power_off(old)
     lab.await_writes(new)
     lab.power_on(old)
+
+
+def slow_controllers(sync_ms=None, both=True):
+    """Returns a power loss at which the remaining controllers have slow disks, or else a tenth of a core."""
+
+    def act(lab, old, new):
+        with contextlib.ExitStack() as faults:
+            for site in [new, "third"] if both else [new]:
+                faults.enter_context(lab.disks[site].slowed(sync_ms) if sync_ms else starved(lab.sites.started[site].pid))
+            since = time.monotonic()
+            time.sleep(LONG_ENOUGH)
+            failures = [error for name, at, error in list(lab.clients.failures) if name == "gateway" and at > since]
+            require(not failures, f"slow controllers alone made writes fail: {failures[:1]}")
+            lab.power_off(old)
+            lab.await_writes(new, seconds=180)
+        lab.power_on(old)
+
+    return act
 
 
 def agent_boots_late(lab, old, new):
@@ -276,6 +295,12 @@ SCENARIOS = {
         Scenario("planned-while-lagging", planned_while_lagging, moves=None, lossless=True),
         Scenario("drill", drill, moves=True, **PLANNED),
         Scenario("power-loss", power_loss, moves=True),
+        Scenario("one-sync-100ms", slow_controllers(100, both=False), moves=True, **POSTGRESQL),
+        Scenario("both-sync-100ms", slow_controllers(100), moves=True, **POSTGRESQL),
+        Scenario("one-sync-1s", slow_controllers(1000, both=False), moves=True, **POSTGRESQL),
+        Scenario("both-sync-1s", slow_controllers(1000), moves=True, **POSTGRESQL),
+        Scenario("one-starved", slow_controllers(both=False), moves=True, **POSTGRESQL),
+        Scenario("both-starved", slow_controllers(), moves=True, **POSTGRESQL),
         Scenario("agent-boots-late", agent_boots_late, moves=True),
         Scenario("returns-stale", returns_stale, moves=True, setup=Setup(rejoin="ask")),
         Scenario("failback", failback, moves=True, setup=Setup(group='failback = { after = "10s" }')),
