@@ -218,7 +218,7 @@ labelled! {
 }
 
 labelled! {
-    /// An operator's request that moves no group, and whose answer no client waits for.
+    /// An operator's work that moves no group, and whose result no client waits for.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[non_exhaustive]
     pub enum Chore {
@@ -234,6 +234,10 @@ labelled! {
         RemoveGateway = "remove-gateway",
         /// Begins five seconds of maintenance of the database.
         Maintain = "maintain",
+        /// Gives the controllers the text of their cluster file, from their next start on.
+        CopyFile = "copy-file",
+        /// Restores the first gateway from a copy that has a later epoch than the controllers.
+        RestoreGateway = "restore-gateway",
     }
 }
 

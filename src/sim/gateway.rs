@@ -151,6 +151,11 @@ impl Gateway {
         }
     }
 
+    /// Makes it follow an epoch of the group that the controllers have not reached.
+    pub(crate) fn run_ahead(&mut self, group: &GroupName) {
+        self.epochs.entry(group.clone()).and_modify(|it| *it = it.next().next());
+    }
+
     /// Connects to another node, which begins with whole tables.
     pub(crate) fn follow(&mut self, node: usize) {
         self.follows = node;

@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn scenarios_send_every_action_and_every_command() {
         let (mut actions, mut commands) = (variants::<Action>(), variants::<Command>());
-        commands.retain(|it| !NOT_SIMULATED.contains(&it.as_str()));
+
         for name in SCENARIOS {
             let path = format!("{}/../../simulations/{name}.txt", env!("CARGO_MANIFEST_DIR"));
             let runs = Scenario::parse_all(&std::fs::read_to_string(path).unwrap()).unwrap();
@@ -76,10 +76,7 @@ mod tests {
         );
     }
 
-    /// Simulated controllers start without the text of their file, and no scenario puts a gateway ahead of them.
-    const NOT_SIMULATED: [&str; 2] = ["config-text", "outrank"];
-
-    /// Files that together send everything else.
+    /// Files that together send everything.
     const SCENARIOS: &[&str] = &[
         "all-wall-clocks-jump-and-return",
         "an-ask-dies-with-its-cause",
@@ -97,6 +94,7 @@ mod tests {
         "exclusive-group-is-shared-for-a-while",
         "exclusive-restore-of-shorter-leases",
         "failback-outlasts-a-drill",
+        "gateway-that-is-ahead-follows-a-failover",
         "hook-is-skipped",
         "replace-and-the-newcomer-dies",
         "report-a-dead-store-moves-nobody",

@@ -84,6 +84,13 @@ fn good_file_passes_and_output_lists_what_was_not_simulated() {
 }
 
 #[test]
+fn file_with_a_follower_passes_the_search() {
+    let ended =
+        simulate(&["--search", "--cluster", "simulations/clusters/follows.toml", "--seeds", "1"]);
+    assert!(ended.status.success() && said(&ended).contains(", 0 violations, "), "{ended:?}");
+}
+
+#[test]
 fn json_output_contains_findings_advice_and_rerun() {
     let file = "simulations/clusters/elections-too-soon.toml";
     let ended = simulate(&["--cluster", file, "--trial", "calm", "--seeds", "1", "--json"]);

@@ -30,7 +30,7 @@ pub struct SimulateArgs {
     /// Scenario files to run
     #[arg(value_name = "FILE", required_unless_present_any = ["seeds", "search", "time", "shrink", "trace", "cluster", "compare", "explore", "branches", "enumerate"])]
     files: Vec<PathBuf>,
-    /// Run at most this many combinations of each file with `each` lines, always the same ones
+    /// Run a sample, always the same one: at most this many combinations of each file with `each` lines, or about this many runs of --enumerate
     #[arg(long, value_name = "N", conflicts_with_all = ["seeds", "search", "time", "shrink", "cluster", "compare"], value_parser = clap::value_parser!(u16).range(1..))]
     runs: Option<u16>,
     /// Search for violated guarantees: one random run for each seed [default: 2000 seeds]

@@ -176,7 +176,14 @@ impl Case {
         outcome: &mut Outcome,
     ) {
         outcome.runs += 1;
-        let late = || run.users.iter().filter(|(_, it)| it.longest > self.served_within(strike));
+        // The fault of an operation's history needs an approval of its own.
+        let has_two_faults = !self.operation.history.is_empty() && run.approvals.len() > 1;
+        let limit = self.served_within(strike) + if has_two_faults { self.approval() } else { 0 };
+        let late = || {
+            run.users
+                .iter()
+                .filter(|(_, it)| it.longest > limit || it.waiting > self.served_within(strike))
+        };
         if let Some(exception) = late().find_map(|(_, it)| it.exception) {
             *outcome.excepted.entry(exception).or_default() += 1;
         }

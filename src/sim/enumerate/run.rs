@@ -172,7 +172,10 @@ fn exception(case: &Case, world: &World, name: &GroupName) -> Option<Exception> 
         .tenure(name)
         .and_then(|it| it.active())
         .is_some_and(|(it, _)| it.as_str() == PLANES[other]);
-    let never_starts = troubles.has(Trouble::Agent(other, AgentTrouble::Hang))
+    let has_users = planes_with_users(world, name).any(|it| it == other);
+    let never_starts = (!has_users
+        && troubles.has(Trouble::Database(other, DatabaseTrouble::Hang)))
+        || troubles.has(Trouble::Agent(other, AgentTrouble::Hang))
         || troubles.has(Trouble::Database(other, DatabaseTrouble::SlowStart));
     if has_lease && never_starts && world.planes().serves(name, other) {
         return Some(Exception::EndlessStart);

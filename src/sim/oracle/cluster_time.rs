@@ -9,6 +9,7 @@ use biplane_model::{MemberId, WallTime};
 
 use super::{Book, Committed, End, Finding, Oracle, majority};
 use crate::queue::{MS, Micros, SECOND};
+use crate::troubles::Trouble;
 
 /// The error that late messages may cause.
 const TOLERANCE: Micros = 5 * SECOND;
@@ -91,7 +92,10 @@ impl Oracle for ClusterTime {
         // Late messages, and a process that has heard no other clock yet, make the time lag.
         let knows_all_clocks =
             book.calm_since.is_some_and(|since| since + CLOCKS_KNOWN <= entry.born);
-        let error_ms = if knows_all_clocks { lead_ms.abs() } else { lead_ms };
+        // A leader dates an entry when it proposes it, but orders its write only once its disk has room.
+        let was_held =
+            book.troubles.any_since(entry.born.saturating_sub(SECOND), |it| it == Trouble::Disk);
+        let error_ms = if knows_all_clocks && !was_held { lead_ms.abs() } else { lead_ms };
         if error_ms > tolerance_ms(book, entry.born) && book.has_true_time() {
             return Err(format!(
                 "entry {} is dated {}, {lead_ms} ms from the true time, although a majority of the clocks is right",

@@ -25,6 +25,14 @@ impl World {
             Chore::FailLogin => {
                 return Some(Input::LoginsFailed { count: 1, from: "192.0.2.99".to_owned() });
             }
+            Chore::CopyFile => {
+                self.processes.nodes.iter_mut().for_each(|it| it.file_text = "# The cluster file.");
+                return None;
+            }
+            Chore::RestoreGateway => {
+                self.gateways.all.first_mut()?.run_ahead(&group(GROUP));
+                return None;
+            }
             Chore::Look => Action::Look,
             Chore::Explain => Action::Explain(group(GROUP)),
             Chore::Acknowledge => Action::Acknowledge {

@@ -76,6 +76,8 @@ pub(super) struct Node {
     pub(super) rotten: bool,
     /// The log index at which the sizes of its ledger were last checked.
     pub(super) sized: u64,
+    /// The text of its cluster file. The kernel only stores it.
+    pub(super) file_text: &'static str,
 }
 
 impl Node {
@@ -108,6 +110,7 @@ impl Node {
             disk_failed: false,
             rotten: false,
             sized: 0,
+            file_text: "",
         }
     }
 
@@ -117,7 +120,7 @@ impl Node {
             me: self.id,
             cluster: Arc::clone(&self.file),
             founders: Some(self.founders.clone()),
-            text: Arc::from(""),
+            text: Arc::from(self.file_text),
             certificate_until: None,
             recovered,
             seed: env.params.seed,

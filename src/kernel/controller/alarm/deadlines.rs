@@ -1,6 +1,6 @@
 //! The conditions for alarms about moves that have missed their deadline, or that Biplane has given up.
 
-use biplane_model::{reasons, whole_ms};
+use biplane_model::{Origin, reasons, whole_ms};
 
 use super::conditions::Conditions;
 use crate::controller::Context;
@@ -28,8 +28,9 @@ pub(super) fn conditions_of_deadlines(cx: &Context, all: &mut Conditions) {
                 Some(group.clone());
         } else if switchover.has_expired() {
             let text = reasons::switchover_expired(id, group, from);
-            all.add(AlarmKind::Drill, &format!("move of {group}"), text).group =
-                Some(group.clone());
+            let is_drill = switchover.origin.is_some_and(Origin::is_drill);
+            let kind = if is_drill { AlarmKind::Drill } else { AlarmKind::Standby };
+            all.add(kind, &format!("move of {group}"), text).group = Some(group.clone());
         }
     }
     // A paused shift has its alarm at once, so only a freeze can hold one unnoticed.

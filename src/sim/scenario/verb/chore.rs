@@ -4,7 +4,7 @@ use super::Verb;
 use crate::action::{Action, Chore};
 
 pub(super) const VERB: Verb = Verb {
-    usage: "chore look|explain|acknowledge|create-token|fail-login|remove-gateway|maintain",
+    usage: "chore look|explain|acknowledge|create-token|fail-login|remove-gateway|maintain|copy-file|restore-gateway",
     read,
     write,
 };
