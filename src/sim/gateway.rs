@@ -43,6 +43,8 @@ pub struct Gateway {
     /// The share and the traffic counts of each group in a gradual shift.
     traffic: BTreeMap<GroupName, (u8, Traffic)>,
     epochs: BTreeMap<GroupName, Epoch>,
+    /// The epochs that it has from a restored copy, and that no controller has published.
+    ahead: BTreeMap<GroupName, Epoch>,
     /// The DNS name table (the route that each name follows), as last received from a controller
     /// with a quorum.
     names: Option<NameTable>,
@@ -68,6 +70,7 @@ impl Gateway {
             routes: BTreeMap::new(),
             traffic: BTreeMap::new(),
             epochs: BTreeMap::new(),
+            ahead: BTreeMap::new(),
             names: None,
             stream: NameStream::default(),
             up: true,
@@ -117,7 +120,8 @@ impl Gateway {
         for (group, route) in view.routes.iter() {
             let any = mutants::active(Mutant::M30OldRouteFollowed);
             let newer = |known: &Epoch| *known < route.epoch || (any && *known != route.epoch);
-            if self.epochs.get(group).is_none_or(newer) {
+            if self.ahead.get(group).or_else(|| self.epochs.get(group)).is_none_or(newer) {
+                self.ahead.remove(group);
                 self.epochs.insert(group.clone(), route.epoch);
                 self.routes.insert(group.clone(), (route.epoch, route.plane.clone()));
                 self.traffic.remove(group);
@@ -153,7 +157,7 @@ impl Gateway {
 
     /// Makes it follow an epoch of the group that the controllers have not reached.
     pub(crate) fn run_ahead(&mut self, group: &GroupName) {
-        self.epochs.entry(group.clone()).and_modify(|it| *it = it.next().next());
+        self.ahead.extend(self.epochs.get(group).map(|it| (group.clone(), it.next().next())));
     }
 
     /// Connects to another node, which begins with whole tables.
@@ -188,6 +192,7 @@ impl Gateway {
             served: BTreeMap::new(),
             credential: None,
         };
+        report.groups.extend(self.ahead.clone());
         self.http.iter().for_each(|route| route.add_to(&mut report));
         report
     }

@@ -53,6 +53,8 @@ pub(super) struct QuorumDecision {
     /// The ways in that a majority of the controllers has found dead.
     dead_ways_in: BTreeSet<(GroupName, PlaneName)>,
     shown: BTreeMap<GroupName, Epoch>,
+    /// The number of epochs that each route has skipped, to get above that of a gateway.
+    skipped: BTreeMap<GroupName, u64>,
     /// The first epoch of each group that a later configuration added.
     began: BTreeMap<GroupName, Epoch>,
     /// The epoch at which each exclusive group was last seen active. Its route may follow much
@@ -81,6 +83,7 @@ impl QuorumDecision {
             at_decision: BTreeMap::new(),
             dead_ways_in: BTreeSet::new(),
             shown: BTreeMap::new(),
+            skipped: BTreeMap::new(),
             began: BTreeMap::new(),
             opened: BTreeMap::new(),
             activated: BTreeMap::new(),
@@ -449,7 +452,16 @@ impl Oracle for QuorumDecision {
             let shifts = view.ledger.shifts().kept.values().filter(|shift| shift.group == *group);
             let shared = shifts.flat_map(|shift| &shift.rungs);
             let shared = shared.filter(|rung| rung.epoch.counter > began).count();
-            let changes = route.epoch.counter - began;
+            let mut commands =
+                book.chain.iter().flat_map(|it| &it.envelope).flat_map(|it| &it.commands);
+            let outranks = |it: &Command| matches!(it, Command::Outrank { group: of, above } if of == group && above.next() == route.epoch);
+            let skipped = self.skipped.entry(group.clone()).or_default();
+            if let Some(shown) =
+                shown.filter(|it| it.next() < route.epoch && commands.any(outranks))
+            {
+                *skipped += route.epoch.counter - shown.counter;
+            }
+            let changes = route.epoch.counter - began - *skipped;
             // A database's lease may be given and taken back between two publications.
             let unseen = of_group.iter().filter(|s| {
                 has(s, "fenced") && s.epoch.is_none() && !self.activated.contains_key(&s.id)

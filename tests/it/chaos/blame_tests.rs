@@ -33,3 +33,13 @@ fn failover_is_justified_by_two_cut_off_nodes_but_not_one() {
     turns.way_cut(1, 0, 4_000);
     assert!(!turns.justifies_failover(0, 6_000));
 }
+
+#[test]
+fn slow_disk_excuses_a_late_failover_but_not_one_from_a_healthy_plane() {
+    let mut faults = InjectedFaults::default();
+    faults.plane_out(0, 1_000);
+    faults.plane_back(0, 5_000);
+    assert!(!faults.justifies_failover(0, 14_000));
+    faults.disk_slow(1_000..14_000, 1_000);
+    assert!(faults.justifies_failover(0, 14_000) && !faults.justifies_failover(1, 14_000));
+}

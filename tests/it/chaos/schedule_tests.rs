@@ -44,3 +44,11 @@ fn faults_do_not_conflict_and_end_within_the_run() {
         }
     }
 }
+
+#[test]
+fn lost_site_slows_one_or_both_of_the_other_nodes() {
+    let troubles = (1..40).flat_map(|seed| Schedule::draw(seed, 60_000).troubles);
+    let losses: Vec<_> = troubles.filter(|it| it.kind.loses_site()).collect();
+    assert!(losses.iter().all(|it| !it.slowed_nodes().contains(&it.plane)));
+    assert!([1, 2].iter().all(|count| losses.iter().any(|it| it.slowed_nodes().len() == *count)));
+}
