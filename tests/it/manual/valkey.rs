@@ -22,7 +22,12 @@ const SET_UP: &[Step] = &[
 ];
 
 const SWITCH: &[Step] = &[
+    // A worker that reconnects would end at this error.
+    Do(
+        "until valkey-cli -p 6382 ROLE | grep -q master; do valkey-cli -p 6381 SET job 1; sleep 0.05; done &> worker & worker=$!",
+    ),
     Await("biplane switch cache"),
+    Do("wait $worker; grep -q refused worker && ! grep READONLY worker"),
     Until("role 7472 primary && role 7471 standby"),
     Do("has_all 6382"),
 ];
