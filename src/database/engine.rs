@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use biplane_model::{
-    Address, Concern, ConcernKind, DatabaseState, EngineKind, Epoch, MaxLoss, PlaneName,
+    Address, Concern, ConcernKind, DatabaseState, EngineKind, Epoch, LocalFacts, MaxLoss,
+    PlaneName, Promotions,
 };
 
 use crate::mysql::{Mysql, MysqlSettings};
@@ -52,7 +53,7 @@ pub struct EngineContext {
     pub directory: PathBuf,
 }
 
-/// The part of the cluster file that an engine needs.
+/// The part of the controllers' knowledge that an engine needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topology {
     /// The address at which the other plane reaches this server.
@@ -60,6 +61,7 @@ pub struct Topology {
     /// The address of the other plane's server.
     pub other: Address,
     pub max_loss: MaxLoss,
+    pub promotions: Promotions,
 }
 
 /// A failed step. The text says what happened and what to do, and holds no password.
@@ -166,6 +168,34 @@ pub trait Engine: fmt::Debug + Send + Sync {
     /// Like `preflight`, without what the other plane's agent reports. It is repeated while
     /// replication runs.
     async fn review(&self, topology: &Topology) -> Vec<Finding>;
+
+    /// Returns what the last `state` has found beside the state.
+    fn local_facts(&self) -> LocalFacts {
+        LocalFacts::default()
+    }
+
+    /// Like `fence`, but the site's other servers may go on.
+    async fn fence_own(&self) -> Result<(), EngineError> {
+        self.fence().await
+    }
+
+    /// Returns whether the server runs, if the engine can tell without asking it.
+    fn has_process(&self) -> Option<bool> {
+        None
+    }
+
+    /// Returns the directories on this host in which the server writes its data.
+    fn directories(&self) -> Vec<PathBuf>;
+
+    /// Returns the concern of a primary whose archive fails at this moment.
+    async fn archive_failure(&self) -> Option<Concern> {
+        None
+    }
+
+    /// Keeps what the agent has created from filling a disk. Unlike `tend`, it also runs in a maintenance.
+    async fn enforce_bounds(&self) -> Result<(), EngineError> {
+        Ok(())
+    }
 
     /// Does the upkeep that no change of role triggers. It is repeated every few seconds.
     async fn tend(&self, _: &Topology) -> Result<(), EngineError> {

@@ -548,7 +548,8 @@ pub mod lease {
         TermsError, Unwell, answer,
     };
     pub use biplane_model::{
-        Concern, ConcernKind, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss,
+        Concern, ConcernKind, DatabaseRole, DatabaseState, Duty, EngineKind, Fork, LocalFacts,
+        MaxLoss, Promotions,
     };
 
     #[doc(hidden)]

@@ -210,4 +210,38 @@ impl DatabaseState {
     }
 }
 
+/// An agent's part in a site with several servers, each of which has its own agent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Duty {
+    /// The plane has no other agent.
+    #[default]
+    Sole,
+    /// Its server leads the site. It reports the site's state, and may make that server the primary.
+    Leader,
+    /// No server is known to lead. It only reports the site's state.
+    Deputy,
+    /// Another server leads. It only keeps its lease.
+    Spare,
+}
+
+/// The facts about a server that only its own agent needs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LocalFacts {
+    pub duty: Duty,
+    /// Whether a primary has restarted, and refuses writes until it is activated.
+    pub awaits_opening: bool,
+    /// Whether the server's disk refuses writes, or has not finished one for seconds.
+    pub is_disk_stuck: bool,
+}
+
+/// The promotions before the present lease, so that the next history can be numbered above theirs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Promotions {
+    /// The history of the last primary that was reported.
+    pub history: String,
+    /// The number of promotions that may have followed without a report.
+    pub unreported: u32,
+}
+
 crate::text_fields!(DatabaseRole, MaxLoss);

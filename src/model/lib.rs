@@ -56,7 +56,8 @@ pub use certificate::{
 };
 pub use collect::Collect;
 pub use database::{
-    Concern, ConcernKind, DATABASE_TEXT, DatabaseRole, DatabaseState, EngineKind, Fork, MaxLoss,
+    Concern, ConcernKind, DATABASE_TEXT, DatabaseRole, DatabaseState, Duty, EngineKind, Fork,
+    LocalFacts, MaxLoss, Promotions,
 };
 pub use decimal::Decimal;
 pub use epoch::Epoch;

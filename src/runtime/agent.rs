@@ -28,7 +28,7 @@ use biplane_model::{Epoch, GroupName, HolderName, Moment};
 use biplane_net::identity::IdentityError;
 
 use crate::config::AgentSettings;
-use database::{Databases, LeaseRecords, PeerAsker};
+use database::{Databases, Extent, LeaseRecords, PeerAsker};
 pub use database::{PreflightError, preflight};
 use disk::DiskWatch;
 use guard::GuardKeeper;
@@ -262,6 +262,9 @@ impl RunningAgent {
                 end.clone().run_until_cancelled_owned(Arc::clone(database).keep_reviewing()),
             );
             tasks.spawn(end.clone().run_until_cancelled_owned(Arc::clone(database).keep_tending()));
+            tasks.spawn(
+                end.clone().run_until_cancelled_owned(Arc::clone(database).keep_testing_storage()),
+            );
             let asker = PeerAsker::new(Arc::clone(database), Arc::clone(key), gate.clone());
             peers.insert(group.clone(), Arc::new(asker));
         }
@@ -439,7 +442,8 @@ impl RunningAgent {
         self.spawn(async move {
             let mut state = database.noted_state().await;
             state.concerns.extend(disk);
-            let _ = into.send(AgentInput::StateRead { group, state }).await;
+            let local = database.local_facts();
+            let _ = into.send(AgentInput::ServerRead { group, state, local }).await;
         });
     }
 
@@ -470,6 +474,8 @@ impl RunningAgent {
         self.kills.insert(group.clone(), kill.clone());
         let hands = Arc::clone(&self.hooks);
         let database = self.databases.get(&group).filter(|_| hook != HookKind::Check).cloned();
+        let extent =
+            if locked(&self.machine).is_revoked(&group) { Extent::Site } else { Extent::OwnServer };
         let name = group.clone();
         let stops = matches!(hook, HookKind::Deactivate | HookKind::Fence);
         let gate = self.gate.clone().filter(|_| stops);
@@ -480,7 +486,7 @@ impl RunningAgent {
         self.tasks.spawn(async move {
             let order = HookOrder { group, hook, epoch, reason, by };
             let well = match database {
-                Some(database) => database.run(order, kill).await,
+                Some(database) => database.run(order, extent, kill).await,
                 // A hook that is not configured cannot confirm anything, so it counts as failed.
                 None => !none && hands.run(order, kill).await.well,
             };
@@ -553,7 +559,7 @@ async fn fence_all(settings: &AgentSettings, hooks: &HookRunner, databases: &Dat
         let kill = CancellationToken::new();
         let fence = async {
             match database {
-                Some(database) => database.run(order, kill.clone()).await,
+                Some(database) => database.run(order, Extent::OwnServer, kill.clone()).await,
                 None => hooks.run(order, kill.clone()).await.well,
             }
         };

@@ -9,6 +9,7 @@ const transactions = number => (number == null ? "an unknown number of transacti
 export function serverWords({ role, streaming, synchronous, fork }, lag) {
   if (role === "primary") return synchronous ? "primary, synchronous" : "primary";
   if (role === "forked") return `forked, with ${transactions(fork?.transactions)} that the primary lacks`;
+  if (role === "stopped") return "accepts no writes";
   if (role !== "standby") return role;
   if (!streaming) return "standby, not streaming";
   return `standby, ${lag == null ? "lag unknown" : `${lag < 1000 ? "less than 1 s" : span(lag)} behind`}`;

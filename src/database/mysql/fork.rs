@@ -170,8 +170,11 @@ async fn write_output(command: &mut tokio::process::Command, path: &Path) -> io:
     let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(path).await?;
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
     let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
-    if tokio::io::copy(&mut output.take(SAVED_BYTES), &mut file).await? == SAVED_BYTES {
-        return Err(io::Error::other(format!("they need more than {} GiB", SAVED_BYTES >> 30)));
+    // The server may share this disk.
+    let disk = rustix::fs::fstatvfs(&file)?;
+    let limit = SAVED_BYTES.min(disk.f_bavail.saturating_mul(disk.f_frsize) / 2);
+    if tokio::io::copy(&mut output.take(limit), &mut file).await? == limit {
+        return Err(io::Error::other(format!("they need more than {} MiB", limit >> 20)));
     }
     let status = child.wait().await?;
     if !status.success() {

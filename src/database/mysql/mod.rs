@@ -33,11 +33,12 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use biplane_model::{DatabaseState, Epoch};
+use biplane_model::{DatabaseState, Epoch, LocalFacts};
 
 use self::fence::Haste;
 use self::record::RecordFile;
@@ -57,6 +58,10 @@ pub(crate) struct Mysql {
     watch: tokio::sync::Mutex<state::Watch>,
     counter: tokio::sync::Mutex<binlog::Counter>,
     progress: Progress,
+    /// Whether the server answered the last reading as the primary.
+    is_open: AtomicBool,
+    /// Whether it answered the last reading as a former primary that refuses writes.
+    is_closed: AtomicBool,
 }
 
 impl Mysql {
@@ -70,6 +75,8 @@ impl Mysql {
             watch: tokio::sync::Mutex::default(),
             counter: tokio::sync::Mutex::default(),
             progress: Progress::default(),
+            is_open: AtomicBool::new(false),
+            is_closed: AtomicBool::new(false),
         }
     }
 
@@ -117,6 +124,21 @@ impl Engine for Mysql {
 
     async fn review(&self, topology: &Topology) -> Vec<Finding> {
         preflight::run(self, topology, Scope::Own).await
+    }
+
+    fn local_facts(&self) -> LocalFacts {
+        // Without a restart, an administrator has made the server read-only on purpose.
+        let awaits_opening = self.is_closed.load(Ordering::SeqCst)
+            && self.record.read().is_ok_and(|it| it.writer != self.process_id());
+        LocalFacts { awaits_opening, ..LocalFacts::default() }
+    }
+
+    fn has_process(&self) -> Option<bool> {
+        self.process().ok().map(|it| it.is_some())
+    }
+
+    fn directories(&self) -> Vec<PathBuf> {
+        Vec::from_iter(self.data_dir().ok().flatten())
     }
 
     async fn stop_standby(&self) -> Result<(), EngineError> {

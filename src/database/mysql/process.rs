@@ -107,6 +107,10 @@ impl Mysql {
         Process::find(self.data_dir()?.as_deref())
     }
 
+    pub(super) fn process_id(&self) -> Option<i32> {
+        Some(self.process().ok()??.pid.as_raw_nonzero().get())
+    }
+
     /// Returns the server's data directory on this host, if it is known.
     pub(super) fn data_dir(&self) -> Result<Option<PathBuf>, EngineError> {
         match &self.settings.data_dir {

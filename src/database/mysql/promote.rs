@@ -20,6 +20,18 @@ async fn waits_for_lock(session: &mut Session) -> Result<bool, EngineError> {
     Ok(!session.rows(query).await?.is_empty())
 }
 
+/// Ends the sessions of backups and dumps. Under their locks, a replica can neither stop nor accept writes.
+async fn end_backups(session: &mut Session) -> Result<(), EngineError> {
+    let query = "SELECT DISTINCT PROCESSLIST_ID AS id FROM performance_schema.metadata_locks \
+        JOIN performance_schema.threads ON THREAD_ID = OWNER_THREAD_ID \
+        WHERE OBJECT_TYPE IN ('BACKUP LOCK', 'GLOBAL', 'COMMIT') AND LOCK_TYPE = 'SHARED' AND PROCESSLIST_ID <> CONNECTION_ID()";
+    while let Some(holder) = session.rows(query).await?.first() {
+        session.kill(holder.number("id")).await?;
+        sleep(POLL).await;
+    }
+    Ok(())
+}
+
 impl Mysql {
     pub(super) async fn promote(&self) -> Result<(), EngineError> {
         if matches!(self.record.read()?.phase, Phase::Cloning { .. }) {
@@ -34,7 +46,10 @@ impl Mysql {
             semisync::release(session).await?;
         }
         if snapshot.channel.is_some() {
+            end_backups(session).await?;
             self.apply_relay_log(session).await?;
+            // Another may have begun meanwhile.
+            end_backups(session).await?;
         }
         self.record.update(|record| record.is_promoting = true)?;
         if snapshot.channel.is_some() {

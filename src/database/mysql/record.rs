@@ -22,6 +22,8 @@ pub(super) struct Record {
     pub(super) is_standby: bool,
     /// Whether `activate` has begun since the last `follow`.
     pub(super) is_promoting: bool,
+    /// The id of the last process that was seen to accept writes.
+    pub(super) writer: Option<i32>,
     pub(super) source: Option<Source>,
     /// The binary log, if it is known to have every write of a server that was last no replica.
     pub(super) binlog: Option<Binlog>,

@@ -1,6 +1,7 @@
 //! Reads the server's role and position.
 
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use biplane_model::{ConcernKind, DatabaseRole, DatabaseState};
@@ -39,6 +40,16 @@ impl Mysql {
         let began = Instant::now();
         let read = timeout(STATE_TIMEOUT, self.ask_server()).await;
         let read = read.unwrap_or_else(|_| Err(Failure::timeout(&self.settings.local)));
+        self.is_closed.store(
+            read.as_ref().is_ok_and(|it| it.role == DatabaseRole::Stopped),
+            Ordering::SeqCst,
+        );
+        let is_open = read.as_ref().is_ok_and(|it| it.role == DatabaseRole::Primary);
+        if !self.is_open.swap(is_open, Ordering::SeqCst) && is_open {
+            let writer = self.process_id();
+            // Without the record, a maintenance takes any read-only primary for a restarted one.
+            self.record.update(|record| record.writer = writer).ok();
+        }
         let mut state = read.unwrap_or_else(|failure| self.state_without_answer(failure));
         let record = match self.record.read() {
             Ok(record) => record,

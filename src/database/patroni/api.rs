@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use super::dynamic::Dynamic;
 use super::miss::{self, Miss, within};
 use super::settings::PatroniSettings;
+use super::site::Listed;
 use crate::login::{Login, Tls};
 
 /// The size of the largest answer that is read.
@@ -32,6 +33,12 @@ pub(super) struct Status {
     /// Whether the member holds the leader lock.
     #[serde(skip)]
     pub(super) leads: bool,
+}
+
+impl Status {
+    pub(super) fn is_promoted(&self) -> bool {
+        ["master", "primary", "promoted"].contains(&self.role.as_str())
+    }
 }
 
 #[derive(Debug)]
@@ -66,9 +73,14 @@ impl Api {
         Ok(has_leader(&cluster["members"], "role"))
     }
 
-    pub(super) async fn cluster_size(&self) -> Result<usize, Miss> {
+    pub(super) async fn members(&self) -> Result<Vec<Listed>, Miss> {
         let cluster = self.json(Method::GET, "/cluster", None).await?;
-        Ok(cluster["members"].as_array().map_or(0, Vec::len))
+        Ok(cluster["members"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|it| Listed::deserialize(it).ok())
+            .collect())
     }
 
     /// Returns the dynamic configuration as the member last saw it.

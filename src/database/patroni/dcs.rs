@@ -1,6 +1,7 @@
 //! Reads and changes the site's DCS: through any member that answers, else with `patronictl`.
 
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_ok};
@@ -18,10 +19,11 @@ const CTL_TIMEOUT: Duration = Duration::from_secs(8);
 
 impl Patroni {
     /// Returns the dynamic configuration, and the member that was first to read it.
-    pub(super) async fn config(&self) -> Result<(Dynamic, &Api), EngineError> {
-        let requests = self.members.iter().map(|member| {
+    pub(super) async fn config(&self) -> Result<(Dynamic, Arc<Api>), EngineError> {
+        let members = self.members();
+        let requests = members.iter().map(|member| {
             let api = &member.api;
-            Box::pin(async move { Ok((api.wake().await.map_err(miss::of(api))?, api)) })
+            Box::pin(async move { Ok((api.wake().await.map_err(miss::of(api))?, Arc::clone(api))) })
         });
         select_ok(requests).await.map(|(first, _)| first)
     }
@@ -40,7 +42,7 @@ impl Patroni {
 
     /// Makes each member that answers within `limit` run its loop.
     pub(super) async fn wake_all(&self, limit: Duration) {
-        join_all(self.members.iter().map(|it| miss::within(limit, it.api.wake()))).await;
+        join_all(self.members().iter().map(|it| miss::within(limit, it.api.wake()))).await;
     }
 
     /// Writes the fence, unless the site is a standby. Returns the mode that it had.
@@ -76,7 +78,7 @@ impl Patroni {
 
     /// Returns whether any member holds the leader lock.
     pub(super) async fn is_locked(&self) -> Result<bool, EngineError> {
-        match select_ok(self.members.iter().map(|it| Box::pin(it.api.is_locked()))).await {
+        match select_ok(self.members().iter().map(|it| Box::pin(it.api.is_locked()))).await {
             Ok((locked, _)) => Ok(locked),
             Err(_) => {
                 let list = run(self.ctl()?.args(["list", "--format", "json"])).await?;

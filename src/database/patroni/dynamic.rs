@@ -7,6 +7,8 @@
 //! A promotion takes two changes, and the second one removes only `host` and `port`. Neither undoes
 //! a fence if it arrives late.
 
+use std::time::Duration;
+
 use serde_json::{Map, Value, json};
 
 /// The `restore_command` of a fenced site.
@@ -80,6 +82,12 @@ impl Dynamic {
 
     pub(super) fn is_on(&self, key: &str) -> bool {
         is_set(&self.0[key])
+    }
+
+    /// Returns the time in which Patroni replaces a lost leader: its lock expires, and one loop elects and one promotes.
+    pub(super) fn election_time(&self) -> Duration {
+        let seconds = |key: &str, default| self.0[key].as_u64().unwrap_or(default).min(3_600);
+        Duration::from_secs(seconds("ttl", 30) + 2 * seconds("loop_wait", 10))
     }
 
     pub(super) fn mode(&self) -> Mode {

@@ -31,7 +31,7 @@ enum Verdict {
 }
 
 /// `spared` is whether the site was a standby already, so that no promotion can be under way.
-fn verdict(look: &Look<'_>, spared: bool) -> Verdict {
+fn verdict(look: &Look, spared: bool) -> Verdict {
     let status = match (&look.patroni, &look.postgres) {
         _ if look.is_primary() => return Verdict::Open,
         (Ok(status), _) => status,
@@ -86,7 +86,8 @@ impl Patroni {
     /// member would keep the failure, and at its next promotion give up the lock for `ttl`.
     pub(super) async fn await_pre_promote(&self) {
         let is_promoting = async || {
-            let mut looks: FuturesUnordered<_> = self.members.iter().map(Member::look).collect();
+            let members = self.members();
+            let mut looks: FuturesUnordered<_> = members.iter().map(Member::look).collect();
             while let Some(look) = looks.next().await {
                 if look.is_primary() || look.leads() {
                     return look.postgres.is_ok_and(|it| !it.is_primary);
@@ -105,7 +106,7 @@ impl Patroni {
     }
 
     async fn halt_primaries(&self) {
-        join_all(self.members.iter().map(|it| it.server.halt_primary(LOOK_TIMEOUT))).await;
+        join_all(self.members().iter().map(|it| it.server.halt_primary(LOOK_TIMEOUT))).await;
         // A hung primary obeys neither Patroni nor SQL, and would accept writes when it wakes up.
         if let Some(run) = self.last_primary.get().and_then(|it| it.run)
             && let Err(error) = run.kill()
@@ -145,12 +146,13 @@ impl Patroni {
     /// Patroni demotes with an immediate shutdown, and the other site gets the last writes only
     /// after the crash recovery. A checkpoint shortens that.
     pub(super) async fn checkpoint(&self) {
+        let members = self.members();
         let on_primary = |member| async move {
             let member: &Member = member;
             let is_primary = member.server.read(LOOK_TIMEOUT).await.is_ok_and(|it| it.is_primary);
             is_primary && member.server.execute(CHECKPOINT_TIMEOUT, "CHECKPOINT").await.is_ok()
         };
-        let all: FuturesUnordered<_> = self.members.iter().map(on_primary).collect();
+        let all: FuturesUnordered<_> = members.iter().map(on_primary).collect();
         let first = all.any(std::future::ready);
         if tokio::time::timeout(CHECKPOINT_TIMEOUT, first).await.is_err() {
             tracing::info!("the site is fenced before its checkpoint has ended");

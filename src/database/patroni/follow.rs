@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use biplane_model::Fork;
+use biplane_model::{Duty, Fork};
 
 use super::dynamic::{Dynamic, Mode};
 use super::progress::{Progress, Stretch};
@@ -29,6 +29,12 @@ impl Patroni {
     ) -> Result<(), EngineError> {
         let (host, port) = host_and_port(&topology.other);
         let other = Server::new(&host, port, &self.settings.login, &self.names);
+        if self.site().duty == Duty::Deputy && self.look_at_all().await.iter().any(Look::is_primary)
+        {
+            return Err(EngineError(
+                "a member of this site is the primary, and its own agent stops it".to_owned(),
+            ));
+        }
         // Patroni must not start while its DCS says "primary".
         self.fence_site().await?;
         self.start().await?;
@@ -39,6 +45,11 @@ impl Patroni {
         }
         let is_standby = config.mode() == Mode::Standby && stage != Some(Stage::Forked);
         let looks = if is_standby { self.look_at_all().await } else { self.await_members().await };
+        if self.is_shared() && !self.is_in_charge(&config, &looks).await {
+            return Err(EngineError(
+                "the agent of another member makes the site follow".to_owned(),
+            ));
+        }
         // The primary is read last, so that a standby cannot seem to be ahead of it.
         let found = match (furthest(&looks), primary_of(&other).await) {
             (Some((look, own)), Ok(primary)) => Some((look, own, self.extra_wal(own, &primary)?)),
@@ -52,6 +63,12 @@ impl Patroni {
             if !config.follows(&host, port) && !looks.iter().any(|it| it.leads() && it.streams()) {
                 primary_of(&other).await?;
                 self.change(|config| Some(config.follow(&host, port))).await?;
+            }
+            if config.end_rewind().is_some()
+                && looks.iter().all(|it| it.patroni.is_err() || it.streams())
+            {
+                // The agent that began the rejoin may have been lost.
+                self.change(Dynamic::end_rewind).await?;
             }
             return self.last_primary.set(None);
         };
@@ -76,8 +93,18 @@ impl Patroni {
         self.discard(&other, &host, port).await
     }
 
+    /// Returns whether this agent is the one that compares a site with several agents: that of the leader, or else of
+    /// the member with the most WAL, unless a rejoin is under way.
+    async fn is_in_charge(&self, config: &Dynamic, looks: &[Look]) -> bool {
+        let own = self.own.look().await;
+        let run = |look: &Look| look.postgres.as_ref().ok()?.run.clone();
+        let is_furthest = furthest(looks).is_some_and(|(look, _)| run(look) == run(&own));
+        own.leads()
+            || (is_furthest && config.end_rewind().is_none() && !looks.iter().any(Look::leads))
+    }
+
     /// Waits until the members that answer have every write, or some are taken to be lost.
-    async fn await_members(&self) -> Vec<Look<'_>> {
+    async fn await_members(&self) -> Vec<Look> {
         let began = Instant::now();
         loop {
             let looks = self.look_at_all().await;
@@ -142,7 +169,7 @@ impl Patroni {
         while since.elapsed() < STREAM_TIMEOUT {
             let (looks, ()) = tokio::join!(self.look_at_all(), self.wake_all(LOOK_TIMEOUT));
             let primary = primary_of(other).await?;
-            let follows = |look: &Look<'_>| {
+            let follows = |look: &Look| {
                 look.replayed().is_some_and(|it| Some(it.name()) != end)
                     && !is_stuck(look, &primary)
             };
@@ -151,7 +178,7 @@ impl Patroni {
             {
                 return Ok(true);
             }
-            let busy = |look: &Look<'_>| look.patroni.is_ok() && look.postgres.is_err();
+            let busy = |look: &Look| look.patroni.is_ok() && look.postgres.is_err();
             if leader && looks.iter().any(busy) && !looks.iter().any(Look::is_standby_leader) {
                 since = Instant::now();
             }
@@ -162,7 +189,7 @@ impl Patroni {
 }
 
 /// Returns whether a member runs, but does not stream on the primary's timeline.
-fn is_stuck(look: &Look<'_>, primary: &Progress) -> bool {
+fn is_stuck(look: &Look, primary: &Progress) -> bool {
     look.progress().is_some_and(|own| !look.streams() || own.lineage != primary.lineage)
 }
 

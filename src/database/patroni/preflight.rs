@@ -5,7 +5,7 @@ use std::time::Duration;
 use biplane_model::MaxLoss;
 
 use super::dynamic::{Dynamic, Mode};
-use super::miss::{Miss, within};
+use super::miss::{self, Miss, within};
 use super::server::{Server, missed};
 use super::state::{Look, furthest};
 use super::{NO_SYNCHRONOUS, Patroni, host_and_port};
@@ -73,6 +73,7 @@ impl Patroni {
         if topology.max_loss == MaxLoss::None {
             found.fail(Error, NO_SYNCHRONOUS, "set `max_loss` to a time");
         }
+        self.discover().await;
         let looks = self.look_at_all().await;
         let mut config = None;
         for look in &looks {
@@ -140,7 +141,7 @@ impl Patroni {
     async fn check_config(
         &self,
         config: &Dynamic,
-        looks: &[Look<'_>],
+        looks: &[Look],
         scope: Scope,
         found: &mut Findings,
     ) {
@@ -155,9 +156,18 @@ impl Patroni {
             Some(leader) => found.pass(format!("{} is the leader", leader.member.api)),
             None => found.fail(Error, "no member in `api` is the leader", "list every member"),
         }
-        if let Ok((_, api)) = self.config().await
-            && let Ok(size) = api.cluster_size().await
-            && size > self.members.len()
+        if self.settings.api.len() > 1 {
+            let text = "the site has one agent, so the loss of its host stops the database until a person acts";
+            found.fail(
+                Warning,
+                text,
+                "run an agent on every member, as docs/guides/patroni.md shows",
+            );
+        }
+        if !self.settings.names_only_own_member()
+            && let Ok((_, api)) = self.config().await
+            && let Ok(size) = api.members().await.map(|it| it.len())
+            && size > self.members().len()
         {
             let text = format!("the cluster has {size} members, and `api` has {}", looks.len());
             found.fail(Error, text, "list every member, or a fence cannot check them all");
@@ -167,9 +177,11 @@ impl Patroni {
             found.fail(Warning, text, "remove it from standby_cluster, and raise wal_keep_size");
         }
         let asks = config.get("postgresql", "pre_promote").as_str();
-        if asks.is_some_and(|command| command.contains("/may-act/")) {
+        if let Some(command) = asks.filter(|it| it.contains("/may-act/") && self.is_shared()) {
+            self.check_agents(command, looks, found).await;
+        } else if asks.is_some_and(|command| command.contains("/may-act/")) {
             found.pass("each member asks the agent before it promotes");
-        } else if self.members.len() > 1 || self.settings.start.is_empty() {
+        } else if self.members().len() > 1 || self.settings.start.is_empty() {
             let text = "after a power loss, Patroni would accept writes without a lease";
             let advice = "set postgresql.pre_promote as docs/guides/patroni.md shows";
             found.fail(Error, text, advice);
@@ -193,7 +205,33 @@ impl Patroni {
         }
     }
 
-    async fn check_endpoints(&self, topology: &Topology, looks: &[Look<'_>], found: &mut Findings) {
+    /// Checks that `pre_promote`, which is `command`, finds an agent on each member's own host.
+    async fn check_agents(&self, command: &str, looks: &[Look], found: &mut Findings) {
+        let port_after =
+            |host| command.split_once(host)?.1.split_once("/may-act/")?.0.parse::<u16>().ok();
+        let Some(port) =
+            ["//127.0.0.1:", "//localhost:", "//[::1]:"].into_iter().find_map(port_after)
+        else {
+            let text = "pre_promote does not ask the agent on the member's own host";
+            return found.fail(
+                Error,
+                text,
+                "let it ask 127.0.0.1, as docs/guides/patroni.md shows",
+            );
+        };
+        found.pass("each member asks its own agent before it promotes");
+        for host in looks.iter().filter(|it| it.patroni.is_ok()).map(|it| &it.member.api.url.host) {
+            if matches!(miss::connect(&self.names, host, port).await, Err(Miss::Refused)) {
+                found.fail(
+                    Warning,
+                    format!("no agent runs on {host}, so that member cannot become the primary"),
+                    "start one there",
+                );
+            }
+        }
+    }
+
+    async fn check_endpoints(&self, topology: &Topology, looks: &[Look], found: &mut Findings) {
         let Some((_, own)) = furthest(looks) else { return };
         let mut primaries = 0;
         for endpoint in [&topology.own, &topology.other] {

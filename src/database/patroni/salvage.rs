@@ -13,11 +13,14 @@ use super::progress::{Progress, Stretch};
 use super::server::{Server, missed};
 use super::{Patroni, miss};
 use crate::engine::EngineError;
+use crate::postgresql::files::free_bytes;
 use crate::postgresql::timeline::Lsn;
 use crate::tool;
 
 /// The most WAL that is saved for one fork. A longer fork is neither saved nor counted.
 const FORK_BYTES: u64 = 4 << 30;
+/// The number of forks of a Patroni site whose WAL is kept.
+const FORKS_KEPT: usize = 5;
 /// The number of bytes that one query reads.
 const CHUNK_BYTES: u64 = 1 << 20;
 
@@ -42,7 +45,9 @@ impl Patroni {
         }
         let directory = self.context.directory.join(format!("fork-{id}"));
         let bytes: u64 = extra.iter().map(|it| it.end.saturating_sub(it.begin)).sum();
-        let major = if bytes > FORK_BYTES { None } else { save(server, extra, &directory).await? };
+        // The server may share this disk.
+        let limit = FORK_BYTES.min(free_bytes(&self.context.directory)? / 2);
+        let major = if bytes > limit { None } else { save(server, extra, &directory).await? };
         let Some(major) = major else {
             tracing::warn!("the WAL of fork {id} in {} is too long, or gone", own.history());
             remove(&directory).await;
@@ -56,6 +61,7 @@ impl Patroni {
             remove(&directory).await;
             return Ok(Fork { id, transactions, saved: None });
         }
+        remove_oldest(&self.context.directory).await;
         Ok(Fork { id, transactions, saved: Some(directory.display().to_string()) })
     }
 
@@ -65,6 +71,16 @@ impl Patroni {
         let found =
             || usual.into_iter().map(PathBuf::from).find(|it| it.join("pg_waldump").exists());
         self.settings.bin_dir.clone().or_else(found).unwrap_or_default().join("pg_waldump")
+    }
+}
+
+async fn remove_oldest(parent: &Path) {
+    let entries = std::fs::read_dir(parent).into_iter().flatten().flatten();
+    let mut forks: Vec<_> =
+        entries.filter(|it| it.file_name().to_string_lossy().starts_with("fork-")).collect();
+    forks.sort_by_cached_key(|it| it.metadata().and_then(|it| it.modified()).ok());
+    for fork in forks.iter().rev().skip(FORKS_KEPT) {
+        remove(&fork.path()).await;
     }
 }
 

@@ -11,7 +11,7 @@ use crate::login::{Login, Tls};
 pub struct PatroniSettings {
     /// A superuser of PostgreSQL.
     pub login: Login,
-    /// The REST API of each member. The first one is on the agent's host.
+    /// The REST API of the member on the agent's host. Further ones make this the site's only agent.
     pub api: Vec<Url>,
     /// The user of the REST API. Its `tls` is not used.
     pub api_login: Option<Login>,
@@ -27,6 +27,13 @@ pub struct PatroniSettings {
     pub start: Vec<String>,
     /// The directory of `pg_waldump`, if it is not in a usual place.
     pub bin_dir: Option<PathBuf>,
+}
+
+impl PatroniSettings {
+    /// Returns whether any other member has its own agent. `start` is for a site with one member.
+    pub(super) const fn names_only_own_member(&self) -> bool {
+        self.api.len() == 1 && self.start.is_empty()
+    }
 }
 
 /// A text that is not the URL of a REST API. The text is left out, because it may hold a password.

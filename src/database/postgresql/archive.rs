@@ -51,6 +51,8 @@ struct Archive {
     /// On a standby, the first segment that its primary had not archived.
     unarchived: Option<String>,
     gaps: Vec<Gap>,
+    /// The timeline with which this server has left out those of another, until a base backup is made on it.
+    outranking: Option<u32>,
     /// On a former primary, the files that it still has to archive.
     pending: Vec<String>,
     /// The reason why the first of them was not archived.
@@ -91,7 +93,8 @@ impl Server {
 
     /// Records what the archive may lack after the promotion that has just ended.
     pub(super) async fn note_archive_gap(&self, session: &Session) -> Result<()> {
-        if session.setting("archive_mode").await? != "on" {
+        let mode = session.setting("archive_mode").await?;
+        if mode == "off" {
             return Ok(());
         }
         let sql = "SELECT bytes_per_wal_segment AS size FROM pg_control_init()";
@@ -101,6 +104,13 @@ impl Server {
         // The new timeline begins with a copy of the segment in which the old one ends.
         let number = (lineage.current.begin.0 / size).checked_sub(1);
         let Some(((ancestor, _), number)) = ancestor.zip(number) else { return Ok(()) };
+        if lineage.current.number > ancestor.number + 1 {
+            return self
+                .change_archive(|archive| archive.outranking = Some(lineage.current.number));
+        }
+        if mode != "on" {
+            return Ok(());
+        }
         let last = Segment { timeline: ancestor.number, number }.name(size);
         self.change_archive(|archive| {
             let first = archive.unarchived.take();
@@ -160,10 +170,17 @@ impl Server {
         }
         let mut shell = self.as_server(&self.programs()?, "/bin/sh")?;
         // Its output could quote credentials, which do not belong in the cluster's log.
-        tool::output(shell.arg("-c").arg(command_for(&template, name))).await.map_err(|error| {
-            tracing::warn!(%error, "archive_command failed for {name}");
-            EngineError("archive_command fails: see the agent's log".into())
-        })?;
+        let ended = timeout(
+            ARCHIVE_TIME,
+            tool::output_of_group(shell.arg("-c").arg(command_for(&template, name)), drop),
+        )
+        .await;
+        ended.unwrap_or_else(|_| Err(EngineError("it did not end in time".into()))).map_err(
+            |error| {
+                tracing::warn!(%error, "archive_command failed for {name}");
+                EngineError("archive_command fails: see the agent's log".into())
+            },
+        )?;
         let status = |end: &str| self.file("pg_wal/archive_status").join(format!("{name}.{end}"));
         // A rewind has removed the status.
         std::fs::rename(status("ready"), status("done")).ok();
@@ -178,11 +195,15 @@ impl Server {
         topology: &Topology,
     ) -> Result<()> {
         let archive = self.archive()?;
-        if session.setting("archive_mode").await? != "on" {
+        if session.setting("archive_mode").await? == "off" {
             return self.change_archive(|archive| *archive = Archive::default());
         }
         if !is_standby {
-            return if archive.gaps.is_empty() { Ok(()) } else { self.close_gaps(session).await };
+            return if archive.gaps.is_empty() && archive.outranking.is_none() {
+                Ok(())
+            } else {
+                self.close_gaps(session).await
+            };
         }
         // Operators hear of a primary that is away in other ways.
         let Ok(primary) = self.primary_at(&topology.other).await else { return Ok(()) };
@@ -201,6 +222,7 @@ impl Server {
         let backup = Segment::timeline_of(primary.row(LAST_BACKUP).await?.text("segment"));
         self.change_archive(|archive| {
             archive.gaps.retain(|gap| Some(gap.timeline) > backup);
+            archive.outranking.take_if(|it| Some(*it) <= backup);
             let is_needed = |name: &String| {
                 name.get(..8).and_then(|it| u32::from_str_radix(it, 16).ok()) >= backup
             };
@@ -231,7 +253,11 @@ impl Server {
             let text = format!("{name} from its time as the primary is not archived: {why}");
             Concern::new(ConcernKind::Backup, text, "repair that, or take a new base backup")
         });
-        Ok(gaps.chain(failed).collect())
+        let outranking = archive.outranking.map(|timeline| {
+    let text = format!("the archive may have a timeline that was given up, so an older backup may not restore the rows of timeline {timeline}");
+    Concern::new(ConcernKind::Backup, text, "take a new base backup on the primary")
+});
+        Ok(outranking.into_iter().chain(gaps).chain(failed).collect())
     }
 }
 

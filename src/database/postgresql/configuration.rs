@@ -45,12 +45,19 @@ pub(super) fn value(text: &str, name: &str) -> Option<String> {
     }
 }
 
-/// Returns the configuration file `old` with `name` set to `new`. Other lines keep their bytes,
-/// whatever their encoding.
-fn with_setting(old: &[u8], name: &str, new: &str) -> Vec<u8> {
+/// Returns the configuration file `old` without `name`. Other lines keep their bytes, whatever their encoding.
+fn without_setting(old: &[u8], name: &str) -> Vec<u8> {
     let sets = |line: &[u8]| split(&String::from_utf8_lossy(line)).0.eq_ignore_ascii_case(name);
-    let lines = old.split_inclusive(|byte| *byte == b'\n');
-    let mut text: Vec<u8> = lines.filter(|line| !sets(line)).flatten().copied().collect();
+    old.split_inclusive(|byte| *byte == b'\n')
+        .filter(|line| !sets(line))
+        .flatten()
+        .copied()
+        .collect()
+}
+
+/// Returns the configuration file `old` with `name` set to `new`.
+fn with_setting(old: &[u8], name: &str, new: &str) -> Vec<u8> {
+    let mut text = without_setting(old, name);
     if text.last().is_some_and(|byte| *byte != b'\n') {
         text.push(b'\n');
     }
@@ -143,6 +150,13 @@ impl Server {
             files::write_with_mode(&path, &new, Some(self.owner()?), self.file_mode())?;
         }
         Ok(new != old)
+    }
+
+    /// Removes a setting, so that the value in the administrator's files applies.
+    pub(super) fn unconfigure(&self, name: &str) -> Result<()> {
+        let path = self.file(AUTO_CONF);
+        let new = without_setting(&files::read(&path)?.unwrap_or_default(), name);
+        files::write_with_mode(&path, &new, Some(self.owner()?), self.file_mode())
     }
 
     /// Returns a setting's value in `postgresql.auto.conf`, unless it is missing or empty.

@@ -5,7 +5,7 @@
 
 use std::fs::{File, OpenOptions, Permissions};
 use std::io::{self, ErrorKind, Read as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -100,6 +100,23 @@ pub(super) fn remove(path: &Path) -> Result<()> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         result => result.and_then(|()| sync_parent(path)).map_err(cannot("remove", path)),
     }
+}
+
+/// Returns the bytes that the server could still write on the disk of `path`.
+pub(crate) fn free_bytes(path: &Path) -> Result<u64> {
+    let disk = rustix::fs::statvfs(path).map_err(io::Error::from).map_err(cannot("read", path))?;
+    Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Returns the disk space of all that is readable in a directory, without following links.
+pub(super) fn used_bytes(directory: &Path) -> u64 {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let bytes = |entry: std::fs::DirEntry| {
+        entry
+            .metadata()
+            .map_or(0, |it| if it.is_dir() { used_bytes(&entry.path()) } else { it.blocks() * 512 })
+    };
+    entries.map(bytes).sum()
 }
 
 pub(super) fn parent(path: &Path) -> &Path {

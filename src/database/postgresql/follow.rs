@@ -38,6 +38,7 @@ impl Server {
         if self.records.is_set(Flag::Promoting)? {
             // A promotion cannot be called off.
             self.halt().await?;
+            self.end_overrides()?;
             self.records.clear(Flag::Promoting)?;
         }
         let rejoin = self.records.load::<Rejoin>()?;
@@ -165,15 +166,21 @@ impl Server {
 
     /// Starts or reloads a server that has `standby.signal`.
     async fn start_recovery(&self) -> Result<Session> {
+        self.prepare_recovery()?;
+        self.stop_waiting_for_standby()?;
+        self.start().await?;
+        self.wait_until_ready().await
+    }
+
+    /// Makes a recovery accept connections, and go on to the end of the WAL.
+    pub(super) fn prepare_recovery(&self) -> Result<()> {
         self.configure(&[("recovery_target_timeline", "latest"), ("hot_standby", "on")])?;
         for target in RECOVERY_TARGETS {
             if self.configured(target)?.is_some() {
                 self.configure(&[(target, "")])?;
             }
         }
-        self.stop_waiting_for_standby()?;
-        self.start().await?;
-        self.wait_until_ready().await
+        Ok(())
     }
 
     async fn stream_from(&self, primary: &Primary) -> Result<()> {
@@ -207,6 +214,7 @@ impl Server {
             );
             let listed = !primary.session.rows(&sql).await?.is_empty();
             if own.streaming && listed && own.lineage == primary.lineage {
+                self.end_overrides()?;
                 return self.records.clear(Flag::Restored);
             }
             let reached = Some((own.position, own.backlog));

@@ -16,8 +16,8 @@ use super::timeline::{Lsn, Relation};
 use super::wal::{Segment, Select, WalRecord};
 use super::{Result, Server, files};
 
-/// Maximum size of the WAL that is saved for one fork of PostgreSQL, in bytes. With more, the whole
-/// data directory is set aside.
+/// Maximum size of the WAL that is saved for one fork of PostgreSQL, in bytes. With more, or more than
+/// half of the free space, the whole data directory is set aside.
 const SAVED_WAL_BYTES: u64 = 4 << 30;
 
 /// Maximum size of the readable listing of a fork's WAL, in bytes.
@@ -104,9 +104,21 @@ impl Server {
         path.with_added_extension(format!("fork-{id}"))
     }
 
+    /// Returns a former data directory that was set aside. It may hold the only copy of some rows, so a person deletes it.
+    pub(super) fn directory_set_aside(&self) -> Option<PathBuf> {
+        let prefix = self.aside_path("");
+        let (parent, start) = (prefix.parent()?, prefix.file_name()?.to_str()?);
+        files::names(parent)
+            .ok()?
+            .iter()
+            .filter(|it| it.starts_with(start))
+            .min()
+            .map(|it| parent.join(it))
+    }
+
     /// Removes the history files that a forked standby has fetched. If it were started with them,
     /// it would leave its own timeline at the fork point.
-    fn forget_later_timelines(&self, stopped: &Stopped) -> Result<()> {
+    pub(super) fn forget_later_timelines(&self, stopped: &Stopped) -> Result<()> {
         for name in files::names(&self.file("pg_wal"))? {
             let number = name.strip_suffix(".history").map(|it| u32::from_str_radix(it, 16));
             if number.is_some_and(|it| it.is_ok_and(|it| it > stopped.lineage.current.number)) {
@@ -144,7 +156,9 @@ impl Server {
         };
         let saved = if tail.commits == 0 {
             None
-        } else if tail.segments.len() as u64 * stopped.geometry.segment.get() > SAVED_WAL_BYTES {
+        } else if tail.segments.len() as u64 * stopped.geometry.segment.get()
+            > SAVED_WAL_BYTES.min(files::free_bytes(&draft)? / 2)
+        {
             remedy = Remedy::SetAside(self.aside_path(&id));
             Some(self.aside_path(&id))
         } else {

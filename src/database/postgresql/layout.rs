@@ -150,6 +150,16 @@ impl Server {
     }
 }
 
+/// Returns a data directory, and those of its WAL and its tablespaces that lie elsewhere.
+pub(crate) fn directories_of(data_dir: &Path) -> Vec<PathBuf> {
+    let tablespaces = std::fs::read_dir(data_dir.join("pg_tblspc")).into_iter().flatten().flatten();
+    let links = tablespaces
+        .map(|it| it.path())
+        .chain([data_dir.join("pg_wal")])
+        .filter(|it| it.is_symlink());
+    links.filter_map(|it| it.canonicalize().ok()).chain([data_dir.to_owned()]).collect()
+}
+
 /// Finds the Debian cluster whose `data_directory` is `data_dir`.
 fn debian_config_file(root: &Path, data_dir: &Path) -> Option<PathBuf> {
     let children = |path: &Path| {

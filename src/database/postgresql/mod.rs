@@ -3,12 +3,13 @@
 //!
 //! The steps:
 //! - `state`, `stop`, `promote`, `follow`, `synchronous`, `mark`, `preflight`: one step each.
-//! - `fork`, `rejoin`: the parts of `follow` that count lost transactions, and discard them.
+//! - `fork`, `rejoin`, `copy`: the parts of `follow` that count lost transactions, and discard them.
+//! - `renumber`: the part of `promote` that keeps a timeline above all earlier ones.
 //! - `archive`, `slots`, `closed`: the WAL archive, replication slots, and starts by other programs.
 //! - `concerns`, `survey`: the checks that are made with each state, and those shared with Patroni.
 //!
 //! Their parts:
-//! - `layout`, `files`, `configuration`: the server's programs and files.
+//! - `layout`, `files`, `configuration`, `overrides`: the server's programs and files.
 //! - `process`, `start`: its processes.
 //! - `control`, `timeline`, `wal`: what its data directory says about its history.
 //! - `session`, `primary`, `conninfo`, `cleartext`: connections, of the agent and of PostgreSQL's own tools.
@@ -21,17 +22,20 @@ pub(crate) mod concerns;
 mod configuration;
 mod conninfo;
 mod control;
-mod files;
+mod copy;
+pub(crate) mod files;
 mod follow;
 mod fork;
 mod layout;
 pub(crate) mod mark;
+mod overrides;
 mod preflight;
 mod primary;
 pub(crate) mod process;
 mod promote;
 mod record;
 mod rejoin;
+mod renumber;
 mod session;
 mod slots;
 mod start;
@@ -47,10 +51,11 @@ mod wal;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use biplane_model::{DatabaseState, Epoch};
+use biplane_model::{Concern, DatabaseState, Epoch};
 use tokio::sync::Mutex;
 
 use self::record::Records;
@@ -58,6 +63,8 @@ use self::state::Observer;
 use self::timeline::Lsn;
 use crate::engine::{Engine, EngineContext, EngineError, Finding, Scope, Topology};
 use crate::login::Login;
+
+pub(crate) use self::layout::directories_of;
 
 type Result<T, E = EngineError> = std::result::Result<T, E>;
 
@@ -101,6 +108,10 @@ struct Server {
     /// The end of the WAL before a planned stop whose shutdown has not ended by itself. The standby
     /// may then lack the shutdown's checkpoint, although it has every commit.
     before_unfinished_stop: Mutex<Option<Lsn>>,
+    /// Whether a stop has left the server to send its last WAL.
+    is_left_to_drain: AtomicBool,
+    /// Whether the server did not answer the last reading of its state.
+    hangs: AtomicBool,
 }
 
 impl Server {
@@ -133,6 +144,8 @@ impl Postgresql {
             changing_synchronous: Mutex::default(),
             archiving: Mutex::default(),
             before_unfinished_stop: Mutex::default(),
+            is_left_to_drain: AtomicBool::new(false),
+            hangs: AtomicBool::new(false),
         }))
     }
 }
@@ -151,8 +164,8 @@ impl Engine for Postgresql {
         self.0.deactivate().await
     }
 
-    async fn activate(&self, _: &Topology) -> Result<()> {
-        self.0.activate().await
+    async fn activate(&self, topology: &Topology) -> Result<()> {
+        self.0.activate(&topology.promotions).await
     }
 
     async fn follow(&self, topology: &Topology, discard: Option<&str>) -> Result<()> {
@@ -175,6 +188,29 @@ impl Engine for Postgresql {
         self.0.preflight(topology, Scope::Own).await
     }
 
+    fn has_process(&self) -> Option<bool> {
+        Some(self.0.postmaster().ok()?.is_some_and(|it| it.phase != process::Phase::Stopping))
+    }
+
+    fn directories(&self) -> Vec<PathBuf> {
+        directories_of(self.0.data_dir())
+    }
+
+    async fn archive_failure(&self) -> Option<Concern> {
+        concerns::of_archiver(&self.0.connect_local().await.ok()?.client, Duration::ZERO)
+            .await
+            .ok()?
+    }
+
+    async fn enforce_bounds(&self) -> Result<()> {
+        let server = &self.0;
+        let rotated = server.rotate_log();
+        if server.postmaster()?.is_none_or(|it| it.phase != process::Phase::Ready) {
+            return rotated;
+        }
+        server.drop_oversized_slots(&server.connect_local().await?).await.and(rotated)
+    }
+
     async fn tend(&self, topology: &Topology) -> Result<()> {
         let server = &self.0;
         if server.postmaster()?.is_none_or(|it| it.phase != process::Phase::Ready) {
@@ -183,8 +219,10 @@ impl Engine for Postgresql {
         let session = server.connect_local().await?;
         let is_standby = session.is_in_recovery().await?;
         let closed = server.close_to_packages(!is_standby);
-        server.bound_slots(&session).await?;
-        server.tend_archive(&session, is_standby, topology).await.and(closed)
+        // A promotion may have been interrupted before it gave the settings back.
+        let restored = if is_standby { Ok(()) } else { server.end_overrides() };
+        let bounded = server.bound_slots(&session).await.and(restored);
+        server.tend_archive(&session, is_standby, topology).await.and(closed).and(bounded)
     }
 
     fn hand_over(&self) -> Result<()> {

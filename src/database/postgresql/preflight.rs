@@ -56,6 +56,12 @@ const FACTS: &str = "
             HAVING count(*) > 1) AS receivers,
            (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replication_slots AS slot
              WHERE (to_jsonb(slot) ->> 'failover')::bool AND NOT temporary) AS failover_slots,
+           (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replication_slots
+            WHERE NOT temporary AND NOT pg_is_in_recovery() AND slot_name <> 'biplane_standby'
+              AND NOT EXISTS (SELECT FROM pg_stat_replication WHERE pid = active_pid AND application_name = 'biplane_standby')
+              AND EXISTS (SELECT FROM pg_file_settings WHERE name = 'max_slot_wal_keep_size' AND setting LIKE E'%\\tMB')) AS bound_slots,
+           current_setting('restore_command') <> '' AS restores,
+           current_setting('recovery_end_command') <> '' AS has_end_command,
            current_setting('archive_mode') AS archive_mode,
            current_setting('archive_library', true) <> '' AS archives_by_library,
            current_setting('wal_level') AS wal_level,
@@ -104,6 +110,13 @@ impl Server {
             self.settings.database
         );
         self.check_start(findings).await;
+        if let Some(path) = self.directory_set_aside() {
+            findings.add(
+                Severity::Warning,
+                format!("{} takes room beside the data", path.display()),
+                "delete it when you no longer need that fork",
+            );
+        }
         let other = findings.require(self.connect_to(&topology.other).await, &access);
         let programs = match &other {
             Some(other) if self.is_empty()? => {
@@ -290,6 +303,18 @@ async fn check_settings(
         "drop them, or set max_slot_wal_keep_size"
     };
     flag(!slots.is_empty(), Warning, &what, advice);
+    let slots = facts.text("bound_slots");
+    let what = format!("gives up these slots before their WAL fills half of its disk: {slots}");
+    flag(!slots.is_empty(), Warning, &what, "to choose another bound, set max_slot_wal_keep_size");
+    let what = "has a restore_command: a promotion does not use it, and restarts the server if a call hangs";
+    flag(
+        facts.is("restores") && facts.is("standby"),
+        Warning,
+        what,
+        "give that command a short timeout, or remove it",
+    );
+    let what = "has a recovery_end_command, for which a promotion waits only one second";
+    flag(facts.is("has_end_command"), Warning, what, "let nothing depend on its end");
     let receivers = facts.text("receivers");
     let what = format!("sends WAL to receivers that the agents do not move: {receivers}");
     let advice = "let them connect through a gateway, and create their slots again after a move. A \

@@ -65,6 +65,36 @@ fn parse_pid(text: &str) -> Option<Pid> {
     Pid::from_raw(text.parse().ok().filter(|number| *number > 0)?)
 }
 
+/// Returns the title of one of the server's processes, without "postgres: " and the `cluster_name`.
+fn title_of(pid: Pid) -> String {
+    let title = std::fs::read_to_string(format!("/proc/{}/cmdline", pid.as_raw_nonzero()))
+        .unwrap_or_default();
+    title.splitn(3, ": ").last().unwrap_or_default().trim_end_matches(['\0', ' ']).to_owned()
+}
+
+/// Returns whether a process with this title only finishes a shutdown.
+fn outlives_clients(title: &str) -> bool {
+    let helpers = ["checkpointer", "archiver", "logger", "stats collector", "io worker"];
+    // A session's title begins with its user, who may have one of these names, and then has the client's address.
+    title.starts_with("walsender ")
+        || (helpers.iter().any(|it| title.starts_with(it)) && !title.contains(['(', '[']))
+}
+
+/// Kills the server in `data_dir`, which another program manages, and makes it start as a standby. Returns whether
+/// it had ended already.
+pub(crate) fn kill_to_standby(data_dir: &Path) -> Result<bool> {
+    let directory = DataDir(data_dir);
+    let processes = directory.processes(SERVER)?;
+    processes.iter().for_each(|pid| directory.signal(*pid, SERVER, Signal::KILL));
+    let signal = data_dir.join("standby.signal");
+    if let Ok(owner) = data_dir.join("PG_VERSION").metadata()
+        && !signal.exists()
+    {
+        files::write(&signal, b"", Some(files::Owner { uid: owner.uid(), gid: owner.gid() }))?;
+    }
+    Ok(processes.is_empty())
+}
+
 /// Identifies one run of a server: the first lines of its `postmaster.pid`, which have the process
 /// id, the data directory and the start time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +104,13 @@ impl ServerRun {
     pub(crate) fn parse(pid_file: &str) -> Option<Self> {
         let mut lines = pid_file.lines().map(str::to_owned);
         Some(Self([lines.next()?, lines.next()?, lines.next()?]))
+    }
+
+    /// Returns the server's data directory, if this process can see it and the server's processes.
+    pub(crate) fn local_data_dir(&self) -> Option<&Path> {
+        let Self([pid, path, _]) = self;
+        let directory = DataDir(Path::new(path));
+        directory.owns(parse_pid(pid)?, SERVER).then_some(directory.0)
     }
 
     /// Kills the server's processes, unless it is on another host or has been restarted.
@@ -172,9 +209,35 @@ impl Server {
 
     /// Returns the WAL segment that recovery is reading, from the title of its process.
     pub(super) fn recovering_segment(&self) -> Option<String> {
-        self.processes(SERVER).ok()?.into_iter().find_map(|pid| {
-            let title = std::fs::read_to_string(format!("/proc/{}/cmdline", pid.as_raw_nonzero()));
-            Some(title.ok()?.split_once("startup recovering ")?.1.get(..24)?.to_owned())
-        })
+        let mut titles = self.processes(SERVER).ok()?.into_iter().map(title_of);
+        titles.find_map(|it| Some(it.strip_prefix("startup recovering ")?.get(..24)?.to_owned()))
+    }
+
+    /// Returns the process of a program for which recovery waits, such as `restore_command`.
+    pub(super) fn program_of_recovery(&self) -> Option<Pid> {
+        let startup = self
+            .processes(SERVER)
+            .ok()?
+            .into_iter()
+            .find(|it| title_of(*it).starts_with("startup"))?;
+        let parent_of = |name: &str| {
+            let stat = std::fs::read_to_string(format!("/proc/{name}/stat")).ok()?;
+            parse_pid(stat.rsplit_once(") ")?.1.split(' ').nth(1)?)
+        };
+        parse_pid(
+            files::names(Path::new("/proc"))
+                .ok()?
+                .iter()
+                .find(|it| parent_of(it) == Some(startup))?,
+        )
+    }
+
+    /// Returns whether the server is shutting down, and has no process left that could commit. It starts no new one.
+    pub(super) fn is_draining(&self) -> bool {
+        let Ok(Some(Postmaster { pid, phase: Phase::Stopping, .. })) = self.postmaster() else {
+            return false;
+        };
+        self.processes(SERVER)
+            .is_ok_and(|all| all.into_iter().all(|it| it == pid || outlives_clients(&title_of(it))))
     }
 }

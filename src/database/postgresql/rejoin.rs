@@ -1,16 +1,12 @@
-//! Replaces the server's data with the primary's, by `pg_rewind`, or else from a backup or by
-//! `pg_basebackup`.
+//! Replaces the server's data with the primary's, by `pg_rewind`, or else by a fresh copy.
 
-use std::fs::DirBuilder;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, chown};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use super::archive::COPY_LABEL;
 use super::control::ClusterState;
 use super::layout::Programs;
 use super::primary::Primary;
-use super::process::COPIERS;
-use super::record::{Comparison, Flag, Rejoin, Remedy, Stage};
+use super::record::{Comparison, Rejoin, Remedy, Stage};
 use super::session::host_of;
 use super::{Result, Server, files, slots};
 use crate::engine::{EngineError, Topology};
@@ -61,7 +57,7 @@ impl Server {
                 self.plan()?
             }
         };
-        self.try_replication(&self.programs_of(primary.major)?, &primary.address).await?;
+        self.check_copy(&primary, &rejoin).await?;
         self.records.store(&Rejoin { stage: Stage::Copying, ..rejoin })
     }
 
@@ -116,7 +112,7 @@ impl Server {
         Ok(())
     }
 
-    fn advance(&self, rejoin: &mut Rejoin, stage: Stage) -> Result<()> {
+    pub(super) fn advance(&self, rejoin: &mut Rejoin, stage: Stage) -> Result<()> {
         rejoin.stage = stage;
         self.records.store(rejoin)?;
         match self.records.load::<Comparison>()? {
@@ -127,7 +123,7 @@ impl Server {
 
     /// Gives a crashed primary the clean shutdown that `pg_rewind` needs. In single-user mode, no
     /// client can connect.
-    async fn finish_crash_recovery(&self, programs: &Programs) -> Result<()> {
+    pub(super) async fn finish_crash_recovery(&self, programs: &Programs) -> Result<()> {
         if self.control_file()?.state() == ClusterState::ShutDown || self.has_standby_data()? {
             return Ok(());
         }
@@ -147,7 +143,7 @@ impl Server {
         let mut rewind = programs.command("pg_rewind");
         rewind.args(["--no-ensure-shutdown", "--source-server", &login.conninfo]);
         rewind.arg("--target-pgdata").arg(self.data_dir()).current_dir(self.data_dir());
-        tool::output(&mut rewind).await?;
+        self.run_copier(&mut rewind).await?;
         // pg_rewind succeeds without doing anything if both timelines have the same number.
         let label = files::read_text(&self.file("backup_label"))?.unwrap_or_default();
         let first = label.split_once("(file ").and_then(|(_, rest)| rest.get(8..24));
@@ -158,75 +154,6 @@ impl Server {
             ));
         }
         Ok(())
-    }
-
-    async fn copy(&self, primary: &Primary, rejoin: &mut Rejoin) -> Result<()> {
-        let programs = self.programs_of(primary.major)?;
-        // Nothing is deleted unless a copy can follow.
-        self.try_replication(&programs, &primary.address).await?;
-        self.advance(rejoin, Stage::Copying)?;
-        self.halt().await?;
-        // An agent that was killed leaves its tool running.
-        self.end_processes(COPIERS).await?;
-        let directory = self.data_dir().canonicalize().unwrap_or_else(|_| self.data_dir().into());
-        if let Some(aside) = &rejoin.aside
-            && !files::exists(aside)?
-        {
-            let moved =
-                std::fs::rename(&directory, aside).and_then(|()| biplane_files::sync_parent(aside));
-            moved.map_err(files::cannot("rename", &directory))?;
-        }
-        if !files::exists(&directory)? {
-            let created = DirBuilder::new().mode(0o700).create(&directory);
-            let owner = programs.owner;
-            let owned = created.and_then(|()| chown(&directory, Some(owner.uid), None));
-            owned.map_err(files::cannot("create", &directory))?;
-        }
-        // The server refuses a directory that others can enter, and pg_basebackup keeps its mode.
-        let restrict = directory.metadata().and_then(|metadata| {
-            let mode = if metadata.permissions().mode() & 0o777 == 0o750 { 0o750 } else { 0o700 };
-            std::fs::set_permissions(&directory, std::fs::Permissions::from_mode(mode))
-        });
-        restrict.map_err(files::cannot("change the mode of", &directory))?;
-        let empty = async || {
-            for path in rejoin.wal_dir.iter().chain([&directory]) {
-                remove_entries(&programs, path, "").await?;
-            }
-            for path in &rejoin.tablespaces {
-                remove_entries(&programs, path, &format!("PG_{}_", primary.major)).await?;
-            }
-            Ok::<_, EngineError>(())
-        };
-        empty().await?;
-        let has_failed = self.records.is_set(Flag::Restored)?;
-        if let Some((program, arguments)) = self.settings.restore.split_first()
-            && !has_failed
-        {
-            let restored = tool::output(self.as_server(&programs, program)?.args(arguments)).await;
-            match restored.and_then(|_| self.control_file()) {
-                Ok(file) if file.system() == primary.lineage.system => {
-                    // With this file, the server would promote itself at the end of the archive.
-                    files::remove(&self.file("recovery.signal"))?;
-                    rejoin.restore_command = self.configured("restore_command")?;
-                    self.records.set(Flag::Restored)?;
-                    return self.advance(rejoin, Stage::Copied);
-                }
-                Ok(_) => tracing::warn!("`restore` gave another database; copying the primary"),
-                Err(error) => tracing::warn!(%error, "`restore` failed; copying the primary"),
-            }
-            empty().await?;
-        }
-        let login = self.tool_login(&primary.address, programs.owner)?;
-        let mut backup = programs.command("pg_basebackup");
-        backup.args(["--no-password", "--checkpoint=fast", "--wal-method=stream", "--no-manifest"]);
-        backup
-            .args(["--label", COPY_LABEL, "--dbname", &login.conninfo, "--pgdata"])
-            .arg(&directory);
-        if let Some(wal_dir) = &rejoin.wal_dir {
-            backup.arg("--waldir").arg(wal_dir);
-        }
-        tool::output(backup.current_dir(&directory)).await?;
-        self.advance(rejoin, Stage::Copied)
     }
 
     /// Starts the server on the new data. It accepts connections once that is consistent.
@@ -241,7 +168,11 @@ impl Server {
             }
             if let Some(command) = self.records.load::<Rejoin>()?.and_then(|it| it.restore_command)
             {
-                self.configure(&[("restore_command", &command)])?;
+                if !has_own_files {
+                    self.unconfigure("restore_command")?;
+                }
+                // A standby that streams needs no archive, which may be lost with the primary.
+                self.override_setting("restore_command", &command)?;
             }
             let slot = self.configured("primary_slot_name")?.filter(|_| has_own_files);
             let slot = slot.unwrap_or_default();
@@ -252,12 +183,4 @@ impl Server {
         self.start_standby(&topology.other).await?;
         self.records.forget::<Rejoin>()
     }
-}
-
-/// Deletes the entries of a directory whose names begin with `prefix`. The data's owner does that,
-/// because that user can choose where the links in the data directory lead.
-async fn remove_entries(programs: &Programs, directory: &Path, prefix: &str) -> Result<()> {
-    let names = files::names(directory)?;
-    let paths = names.iter().filter(|name| name.starts_with(prefix)).map(|it| directory.join(it));
-    tool::output(programs.as_owner("rm").args(["-rf", "--"]).args(paths)).await.map(drop)
 }

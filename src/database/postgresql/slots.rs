@@ -5,17 +5,28 @@ use super::session::{Session, failure};
 use super::synchronous::STANDBY_NAME;
 use super::{Result, Server, files};
 
-/// Lists the unused slots that the agent may drop, with the WAL that only they keep. On a primary
-/// that is the standby's slot. A standby's slots were left behind by their consumers.
-const UNUSED: &str = "
-    SELECT slot_name, (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
+/// Lists the slots that the agent may drop, with the WAL that only they keep. On a primary that is the standby's
+/// slot. A standby's unused slots were left behind by their consumers.
+const DISPENSABLE: &str = "
+    SELECT slot_name, active_pid, (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
                             ELSE pg_current_wal_lsn() END - restart_lsn
                        - pg_size_bytes(current_setting('wal_keep_size')))::bigint AS kept
       FROM pg_replication_slots AS slot
-     WHERE NOT active AND restart_lsn IS NOT NULL
+     WHERE NOT (active AND pg_is_in_recovery()) AND restart_lsn IS NOT NULL
        AND NOT coalesce((to_jsonb(slot) ->> 'synced')::bool, false)
        AND (pg_is_in_recovery()
             OR slot_name::text IN ('biplane_standby', current_setting('primary_slot_name')))";
+
+/// The WAL that a replication slot may keep even on a full disk, in bytes.
+const SPARED_BYTES: u64 = 16 << 20;
+
+const BOUND: &str = "max_slot_wal_keep_size";
+const FOR_BOUND: &str = "
+    SELECT pg_size_bytes(current_setting('max_wal_size')) AS between_checkpoints,
+           EXISTS (SELECT FROM pg_file_settings
+                   WHERE name = 'max_slot_wal_keep_size' AND sourcefile NOT LIKE '%/postgresql.auto.conf') AS is_set";
+/// The agent writes a tab before the unit, so that it knows its own value, also in a copy of another server's file.
+const OWN_UNIT: &str = "\tMB";
 
 /// Lists the logical slots that PostgreSQL 17 and later copy to a standby.
 const FOR_FAILOVER: &str = "
@@ -85,18 +96,46 @@ impl Server {
         Ok(())
     }
 
-    /// Drops an unused slot that keeps more WAL than its disk has room left.
+    /// Lets PostgreSQL keep all slots within half of the room for WAL, unless the administrator has set a bound.
     pub(super) async fn bound_slots(&self, session: &Session) -> Result<()> {
+        let (facts, configured) = (session.row(FOR_BOUND).await?, self.configured(BOUND)?);
+        let own: Option<u64> =
+            configured.as_ref().and_then(|it| it.strip_suffix(OWN_UNIT)?.parse().ok());
+        match own {
+            Some(_) if facts.is("is_set") => {
+                return self.unconfigure(BOUND).and_then(|()| self.reload());
+            }
+            None if facts.is("is_set") || configured.is_some() => return Ok(()),
+            _ => {}
+        }
         let wal = self.file("pg_wal");
-        let disk = rustix::fs::statvfs(&wal).map_err(std::io::Error::from);
-        let disk = disk.map_err(files::cannot("read", &wal))?;
-        for slot in session.rows(UNUSED).await? {
-            if slot.get("kept").is_ok_and(|kept: u64| kept > disk.f_bavail * disk.f_frsize) {
+        let room = files::free_bytes(&wal)? + files::used_bytes(&wal);
+        // PostgreSQL applies the bound only at a checkpoint.
+        let bytes = (room / 2).saturating_sub(facts.get("between_checkpoints")?).max(room / 4);
+        let megabytes = (bytes >> 20).min(i32::MAX.unsigned_abs().into());
+        if own.is_none_or(|it| it.abs_diff(megabytes) > it / 8) {
+            self.configure(&[(BOUND, &format!("{megabytes}{OWN_UNIT}"))])?;
+            self.reload()?;
+            tracing::info!(
+                "{BOUND} is now {megabytes} MB, so that no replication slot can fill the disk"
+            );
+        }
+        Ok(())
+    }
+
+    /// Drops a slot that keeps more WAL than its disk has room left, as it can with an administrator's bound.
+    pub(super) async fn drop_oversized_slots(&self, session: &Session) -> Result<()> {
+        let free = files::free_bytes(&self.file("pg_wal"))?;
+        for slot in session.rows(DISPENSABLE).await? {
+            // A standby that is in step keeps little, and a failover from a full disk needs it.
+            if slot.get("kept").is_ok_and(|kept: u64| kept > free.max(SPARED_BYTES)) {
                 let name = slot.text("slot_name");
-                tracing::warn!(
-                    slot = name,
-                    "dropping an unused slot before its WAL fills the disk"
-                );
+                tracing::warn!(slot = name, "dropping a slot before its WAL fills the disk");
+                if let Ok(sender) = slot.get::<u32>("active_pid") {
+                    session
+                        .run(&format!("SELECT pg_terminate_backend({sender}), pg_sleep(0.05)"))
+                        .await?;
+                }
                 drop_slot(session, name, "true").await?;
             }
         }

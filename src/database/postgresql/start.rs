@@ -17,7 +17,7 @@ use crate::engine::EngineError;
 /// The output of a server that has no unit.
 const LOG: &str = "server.log";
 
-/// Size of PostgreSQL's `server.log` above which a start begins a new one, in bytes.
+/// Size of PostgreSQL's `server.log` above which the agent begins a new one, in bytes.
 const LOG_BYTES: u64 = 16 << 20;
 
 /// Number of bytes from the end of PostgreSQL's `server.log` that are searched for an error.
@@ -56,6 +56,7 @@ impl Server {
         self.halt().await?;
         *self.before_unfinished_stop.lock().await = None;
         self.close_for_good(false)?;
+        self.remove_unused_placeholders()?;
         if let Err(error) = self.close_to_packages(false) {
             tracing::warn!(%error, "the package may refuse to start PostgreSQL");
         }
@@ -65,14 +66,22 @@ impl Server {
         }
     }
 
+    /// Begins a new log once it is too large. The server keeps the file open, so it is copied and emptied.
+    pub(super) fn rotate_log(&self) -> Result<()> {
+        let path = self.records.path(LOG);
+        if !path.metadata().is_ok_and(|metadata| metadata.len() > LOG_BYTES) {
+            return Ok(());
+        }
+        // On a full disk, the room matters more than the copy.
+        let copied = std::fs::copy(&path, path.with_extension("log.1")).map(drop);
+        std::fs::write(&path, b"").and(copied).map_err(files::cannot("rotate", &path))
+    }
+
     /// Runs `postgres` directly. Through `pg_ctl`, a shell would start it a moment later, and a
     /// fence in that moment would find nothing to stop.
     async fn spawn(&self) -> Result<()> {
         let path = self.records.path(LOG);
-        if path.metadata().is_ok_and(|metadata| metadata.len() > LOG_BYTES) {
-            let older = path.with_extension("log.1");
-            std::fs::rename(&path, older).map_err(files::cannot("rename", &path))?;
-        }
+
         let log = OpenOptions::new().create(true).append(true).mode(0o600).open(&path);
         let log = log.and_then(|log| Ok((log.try_clone()?, log)));
         let (stdout, stderr) = log.map_err(files::cannot("write", &path))?;
@@ -118,7 +127,9 @@ impl Server {
         });
         let tail = read.map(|_| String::from_utf8_lossy(&tail)).unwrap_or_default();
         let this_run = tail.lines().rev().take_while(|line| !line.contains("starting PostgreSQL"));
-        let reason = this_run.take(LOG_TAIL_LINES).find_map(|line| line.split_once("FATAL:"));
+        let reason = this_run
+            .take(LOG_TAIL_LINES)
+            .find_map(|line| line.split_once("FATAL:").or_else(|| line.split_once("PANIC:")));
         let reason = reason.map(|(_, text)| format!(" ({})", text.trim())).unwrap_or_default();
         EngineError(format!("PostgreSQL did not start{reason}: see {}", path.display()))
     }

@@ -1,6 +1,7 @@
 //! Reads the server's role and position.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use biplane_model::{Concern, DatabaseRole, DatabaseState};
@@ -94,7 +95,9 @@ async fn replay_concern(
 
 impl Server {
     pub(super) async fn state(self: &Arc<Self>) -> DatabaseState {
-        let mut state = match timeout(STATE_TIME, self.observe()).await {
+        let observed = timeout(STATE_TIME, self.observe()).await;
+        self.hangs.store(observed.is_err(), Ordering::SeqCst);
+        let mut state = match observed {
             Ok(Ok(state)) => state,
             Ok(Err(error)) => noted(DatabaseRole::Unknown, error.0),
             Err(_) => noted(DatabaseRole::Unresponsive, "PostgreSQL did not answer in time"),
@@ -128,8 +131,20 @@ impl Server {
         let mut observer = self.observer.lock().await;
         let Some(postmaster) = self.postmaster()? else {
             observer.session = None;
+            if !self.processes(SERVER)?.is_empty() {
+                observer.scan = None;
+                return Ok(noted(
+                    DatabaseRole::Unresponsive,
+                    "PostgreSQL runs without a postmaster",
+                ));
+            }
+            self.is_left_to_drain.store(false, Ordering::SeqCst);
             return self.observe_stopped(&mut observer).await;
         };
+        if postmaster.phase == Phase::Stopping && self.is_left_to_drain.load(Ordering::SeqCst) {
+            let note = Some("PostgreSQL has no clients left, and sends its last WAL".to_owned());
+            return Ok(DatabaseState { note, ..self.observe_stopped(&mut observer).await? });
+        }
         observer.scan = None;
         match postmaster.phase {
             Phase::Ready => {}
@@ -209,14 +224,10 @@ impl Server {
     }
 
     async fn observe_stopped(self: &Arc<Self>, observer: &mut Observer) -> Result<DatabaseState> {
-        if !self.processes(SERVER)?.is_empty() {
-            observer.scan = None;
-            return Ok(noted(DatabaseRole::Unresponsive, "PostgreSQL runs without a postmaster"));
-        }
         if self.is_empty().is_ok_and(|is_empty| is_empty) {
             return Ok(noted(DatabaseRole::Stopped, "the data directory is empty"));
         }
-        // No process runs, so the server has stopped, even if its files are damaged.
+        // The server has stopped, even if its files are damaged.
         let file = match self.control_file() {
             Ok(file) => file,
             // If this is the wrong directory, the server may run in another.

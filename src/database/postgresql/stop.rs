@@ -1,5 +1,6 @@
 //! Stops the server: at once for a fence, or so that the standby receives everything.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -34,12 +35,33 @@ const STANDBY_IS_CONNECTED: &str = "
 
 impl Server {
     pub(super) async fn fence(&self) -> Result<()> {
-        if self.is_spared() { Ok(()) } else { self.halt().await }
+        if self.is_spared() || self.leave_to_drain().await { Ok(()) } else { self.halt().await }
+    }
+
+    /// Lets a primary that has lost its clients send the rest of its WAL, and returns whether it does. The next
+    /// start or `follow` ends it.
+    async fn leave_to_drain(&self) -> bool {
+        if self.records.is_set(Flag::Promoting) != Ok(false) || !self.is_draining() {
+            return false;
+        }
+        if let Some(unit) = &self.settings.unit {
+            // Otherwise systemd might start it again when it has ended.
+            let mut stop = tool::command("systemctl");
+            stop.args(["--no-ask-password", "--no-block", "stop", "--", unit]);
+            if !matches!(timeout(QUIT_TIME, tool::output(&mut stop)).await, Ok(Ok(_))) {
+                return false;
+            }
+        }
+        self.is_left_to_drain.store(true, Ordering::SeqCst);
+        true
     }
 
     pub(super) async fn deactivate(&self) -> Result<()> {
         if self.is_spared() {
             return Ok(());
+        }
+        if self.hangs.load(Ordering::SeqCst) {
+            return self.fence().await;
         }
         if let Ok(Err(error)) = timeout(PREPARATION_TIME, self.prepare_stop()).await {
             tracing::debug!(%error, "no checkpoint before the shutdown");
@@ -48,7 +70,7 @@ impl Server {
         if self.postmaster()?.is_none() {
             *self.before_unfinished_stop.lock().await = None;
         }
-        self.halt().await
+        self.fence().await
     }
 
     pub(super) async fn prepare_stop(&self) -> Result<()> {
@@ -93,6 +115,7 @@ impl Server {
 
     /// Ends every process of the server, and makes sure that systemd starts no new one.
     pub(super) async fn halt(&self) -> Result<()> {
+        self.is_left_to_drain.store(false, Ordering::SeqCst);
         let Some(unit) = &self.settings.unit else { return self.end_processes(SERVER).await };
         let stop = timeout(FENCE_TIME, systemctl("stop", unit));
         let (ended, stopped) = tokio::join!(self.end_processes(SERVER), stop);

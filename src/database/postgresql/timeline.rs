@@ -87,6 +87,11 @@ impl Lineage {
         format!("{}:{}@{}", self.system, self.current.number, self.current.begin)
     }
 
+    /// Returns the timeline's number in the `name` of another lineage, if that is of the same database.
+    pub(super) fn timeline_named(&self, name: &str) -> Option<u32> {
+        name.strip_prefix(&format!("{}:", self.system))?.split_once('@')?.0.parse().ok()
+    }
+
     /// Returns each timeline, oldest first, with its end. The current one has no end.
     pub(crate) fn spans(&self) -> impl Iterator<Item = (Timeline, Option<Lsn>)> {
         let all = || self.ancestors.iter().copied().chain([self.current]);

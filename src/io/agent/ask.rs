@@ -6,6 +6,7 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use biplane_model::{DatabaseState, Epoch, GroupName, HolderName, PlaneName};
 use biplane_net::accept::{Slot, accept_loop};
@@ -117,6 +118,10 @@ pub struct GroupStatus {
 pub trait AgentStatusSource: Send + Sync + 'static {
     /// Returns whether a group may be active. `None` if the agent does not manage the group.
     fn may_act(&self, group: &GroupName) -> Option<MayAct>;
+    /// Returns for how long `may_act` should be put off, because the agent may be about to start.
+    fn time_to_start(&self, _group: &GroupName) -> Duration {
+        Duration::ZERO
+    }
     /// Returns whether a group's service is or could be active here. `None` if the agent does not
     /// manage the group.
     fn ready(&self, group: &GroupName) -> Option<Ready>;
@@ -157,12 +162,13 @@ fn serve_one(asked: &Arc<dyn AgentStatusSource>, stream: Stream, slot: Option<Sl
     let Some(slot) = slot else { return };
     let asked = Arc::clone(asked);
     tokio::spawn(async move {
-        let peer_asked = AtomicBool::new(false);
-        let service = service_fn(|request| async {
+        let is_in_use = AtomicBool::new(false);
+        let service = service_fn(|request: Request<Incoming>| async {
+            await_start(asked.as_ref(), request.uri().path(), &is_in_use).await;
             let mut response = route(asked.as_ref(), request).await;
             // Only the other agent of a database keeps its connection, as it polls every 250 ms.
             if response.headers().contains_key(peer::SIGNATURE) {
-                peer_asked.store(true, Ordering::Relaxed);
+                is_in_use.store(true, Ordering::Relaxed);
             } else {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
@@ -177,10 +183,20 @@ fn serve_one(asked: &Arc<dyn AgentStatusSource>, stream: Stream, slot: Option<Sl
         tokio::pin!(connection);
         // Connection errors are the application's problem, so they are ignored.
         while tokio::time::timeout(APP_REQUEST_TIMEOUT * 2, &mut connection).await.is_err()
-            && peer_asked.swap(false, Ordering::Relaxed)
+            && is_in_use.swap(false, Ordering::Relaxed)
         {}
         drop(slot);
     });
+}
+
+/// Patroni asks `/may-act` as soon as it has elected a member, and gives up the election after one refusal.
+async fn await_start(asked: &dyn AgentStatusSource, path: &str, is_in_use: &AtomicBool) {
+    let Some(Ok(group)) = path.strip_prefix("/may-act/").map(GroupName::new) else { return };
+    let began = tokio::time::Instant::now();
+    while began.elapsed() < asked.time_to_start(&group) {
+        is_in_use.store(true, Ordering::Relaxed);
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
 }
 
 async fn route(asked: &dyn AgentStatusSource, request: Request<Incoming>) -> Response<Full<Bytes>> {

@@ -7,9 +7,10 @@
 //! | `lease.json` | the agent | the lease of a server that may accept writes |
 //! | `fenced-lease.json` | the guard | a copy of the last `lease.json` for which it has fenced |
 //! | `fence.lock` | | locked while the guard fences |
+//! | `interrupted` | either, durably | nothing. It exists if a fence has stopped the server during its maintenance |
 //! | `engine/` | the engine | its own files |
 //!
-//! Each file has one writer, so the guard cannot remove a lease that the agent has just renewed.
+//! Each file with content has one writer, so the guard cannot remove a lease that the agent has just renewed.
 
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
@@ -24,6 +25,7 @@ use super::lock::FileLock;
 use super::process;
 
 const ADOPTED: &str = "adopted";
+const INTERRUPTED: &str = "interrupted";
 const ENTRY: &str = "entry.json";
 const LEASE: &str = "lease.json";
 const FENCED_LEASE: &str = "fenced-lease.json";
@@ -99,6 +101,24 @@ impl DatabaseFiles {
     /// Fails on an I/O error.
     pub fn forget_adoption(&self) -> io::Result<()> {
         remove_if_present(&self.dir.join(ADOPTED))
+    }
+
+    /// Returns whether a fence has stopped the server during its maintenance, and not its administrator.
+    pub fn is_interrupted(&self) -> bool {
+        self.dir.join(INTERRUPTED).exists()
+    }
+
+    /// Records the answer of `is_interrupted`.
+    ///
+    /// # Errors
+    /// Fails on an I/O error.
+    pub fn set_interrupted(&self, is_interrupted: bool) -> io::Result<()> {
+        let file = self.dir.join(INTERRUPTED);
+        if is_interrupted {
+            std::fs::File::create(file)?.sync_all()
+        } else {
+            remove_if_present(&file)
+        }
     }
 
     /// Reads the last entry of the lease table.

@@ -8,6 +8,7 @@
 //! writes the revoked epoch to disk before it confirms that the service has stopped.
 
 mod database;
+mod duty;
 mod exchange;
 mod held;
 mod peer;
@@ -21,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use biplane_model::mutants::{self, Mutant};
-use biplane_model::{Collect as _, DatabaseState, Epoch, GroupName, Moment, PlaneName};
+use biplane_model::{Collect as _, DatabaseState, Epoch, GroupName, LocalFacts, Moment, PlaneName};
 use exchange::RETRY_INTERVAL;
 use held::AgentGroup;
 use serde::{Deserialize, Serialize};
@@ -314,8 +315,15 @@ impl Agent {
             }
             AgentInput::HandOver => self.leaves = true,
             AgentInput::StateRead { group, state } => {
+                self.on_input(AgentInput::ServerRead {
+                    group,
+                    state,
+                    local: LocalFacts::default(),
+                });
+            }
+            AgentInput::ServerRead { group, state, local } => {
                 if let Some(held) = self.groups.get_mut(&group) {
-                    held.on_state(state);
+                    held.on_state(state, local);
                 }
             }
             AgentInput::Reported { group, report } => {
@@ -396,6 +404,7 @@ impl Agent {
                 held.hold.leave();
             }
             held.watch_deadline(group, now, &mut self.outputs);
+            held.review_duty(now);
             held.review_database(now);
             held.act(group, now, (self.patience, self.watch.as_ref()), &mut self.outputs);
             held.tend_database(group, now, &mut self.outputs);
@@ -474,7 +483,7 @@ impl Agent {
             // Confirm the stop only once the fenced epoch is on disk. Otherwise a restarted agent
             // could run the service at that epoch again.
             let kept = held.kept >= held.hold.fenced();
-            let free = kept && held.cleared && held.hook.is_none();
+            let free = kept && held.cleared && held.hook.is_none() && !held.sees_other_primary();
             if !free || held.hold.phase() != (Phase::Stopped {}) {
                 return None;
             }

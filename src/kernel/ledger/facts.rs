@@ -105,6 +105,7 @@ impl Ledger {
                 true => self.against_fenced_failover(group, &target.name),
                 false => self.against_fence(group, &target.name, None),
             },
+            awaits_local_failover: out && self.awaits_local_failover(group, &route.plane),
             follows: settings.follows.as_ref(),
             in_flight: (self.in_flight(group) && !takes_over) || awaits_start,
             member_sites: self.member_sites(),

@@ -39,6 +39,8 @@ pub struct Facts<'a> {
     pub target_unstable: bool,
     /// Why the target lacks too much of the source's data, if it does.
     pub target_lacks_data: Option<Reason>,
+    /// Whether the source's site may yet replace its primary by itself.
+    pub awaits_local_failover: bool,
     /// The group that this one follows, if any.
     pub follows: Option<&'a GroupName>,
     /// Whether a switchover of the group is under way.
@@ -198,6 +200,7 @@ fn target_holds(facts: &Facts<'_>) -> Vec<Hold> {
     if facts.target_unstable {
         holds.push(Hold::TargetUnstable);
     }
+    holds.extend(facts.awaits_local_failover.then_some(Hold::LocalFailover));
     holds.extend(facts.target_lacks_data.clone().map(Hold::TargetLacksData));
     holds.extend(facts.shared_down.map(|service| Hold::SharedDown(service.clone())));
     let broken = facts.rules.iter();

@@ -103,6 +103,8 @@ pub enum Hold {
     NoWayOut(Reason),
     /// The move has missed its deadline.
     Overdue,
+    /// The active site is replacing its primary by itself.
+    LocalFailover,
 }
 
 impl fmt::Display for Hold {
@@ -137,6 +139,7 @@ impl Field for Hold {
             Self::FollowerNotUp(why) | Self::TargetAsleep(why) | Self::NoWayOut(why) => why.clone(),
             Self::FailoverDue => reasons::hold_failover_due(),
             Self::Overdue => reasons::hold_overdue(),
+            Self::LocalFailover => reasons::hold_local_failover(),
             Self::Rule(rule, why) => reasons::hold_rule(&rule, &why),
         }
     }
@@ -155,6 +158,7 @@ impl Hold {
             | Self::Partial
             | Self::Degraded
             | Self::NotEnoughDown
+            | Self::LocalFailover
             | Self::Unproven(_) => &[Failover, Approved],
 
             // The target is unfit. A planned switchover finds out its health in the prechecks.
@@ -214,6 +218,7 @@ impl Hold {
             Self::FailoverDue => "the failover has ended",
             Self::NoWayOut(_) => "a failover could leave the target again, or an operator switches",
             Self::Overdue => "an operator switches",
+            Self::LocalFailover => "Patroni has had its time, or an operator switches",
             Self::NoData | Self::Partial => "a majority of the configured observers agree",
             Self::Degraded => "a critical service is down, or degraded_is_out is set",
             Self::NotEnoughDown => "more critical services are down (out_when)",

@@ -8,6 +8,7 @@
 //! - `peer`: the exchange with the other plane's agent.
 //! - `problems`: where `agent.toml` and the cluster file disagree.
 //! - `preflight`: the checks of `biplane database check`.
+//! - `storage`: the test that the server's disks take writes.
 //! - `review`: the same checks, repeated while the agent runs.
 //! - `orders`: maintenance, restarts and rebuilds, and the engine's upkeep between them.
 
@@ -18,6 +19,7 @@ mod problems;
 mod queries;
 mod review;
 mod steps;
+mod storage;
 mod stored;
 mod topology;
 
@@ -30,12 +32,14 @@ use biplane_io::agent::{AgentStoreError, DatabaseFiles};
 use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry};
 use biplane_model::{Address, EngineKind, GroupName, PlaneName};
 use biplane_net::secret_hosts::SecretHosts;
+use tokio::time::Instant;
 
 use crate::config::AgentSettings;
 pub(super) use peer::{PeerAsker, answer_peer};
 pub use preflight::{PreflightError, preflight};
 pub(super) use problems::mismatch;
 use review::Review;
+pub(super) use steps::Extent;
 pub(super) use stored::LeaseRecords;
 use tokio::sync::{RwLock, watch};
 
@@ -65,6 +69,12 @@ pub(super) struct Database {
     /// The last failure of a step that is retried, until such a step succeeds.
     failure: Mutex<Option<(HookKind, String)>>,
     review: Mutex<Review>,
+    /// The reason why the server's disks take no writes, if they do not.
+    unwritable: Mutex<Option<String>>,
+    /// The start of the test write in progress.
+    writing_since: Mutex<Option<Instant>>,
+    /// Whether the last reading showed a primary.
+    was_primary: AtomicBool,
     /// Held for reading by each step that changes the server.
     steps: RwLock<()>,
     /// The index of the last order that this process has carried out.
@@ -91,6 +101,9 @@ pub(super) fn open(settings: &AgentSettings, hooks: &Arc<HookRunner>) -> Databas
             lease_stored: AtomicBool::new(true),
             failure: Mutex::default(),
             review: Mutex::default(),
+            unwritable: Mutex::default(),
+            writing_since: Mutex::default(),
+            was_primary: AtomicBool::new(false),
             steps: RwLock::default(),
             obeyed: Mutex::default(),
         };

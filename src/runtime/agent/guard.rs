@@ -129,7 +129,12 @@ impl Guard<'_> {
             by: Clock.now() + time_limit,
         };
         let kill = CancellationToken::new();
-        let fenced = super::within(time_limit, &kill, database.run(order, kill.clone())).await;
+        let fenced = super::within(
+            time_limit,
+            &kill,
+            database.run(order, database::Extent::OwnServer, kill.clone()),
+        )
+        .await;
         if !fenced {
             sleep(AGENT_ANSWER).await;
         } else if let Err(error) = database.files.note_fenced(&lease) {

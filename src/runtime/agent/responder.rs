@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use biplane_io::agent::{
     AgentStatus, AgentStatusSource, GroupStatus, MayAct, PeerKey, Ready, Signed,
@@ -69,6 +70,10 @@ impl AgentStatusSource for AgentResponder {
         Some(self.permission(&machine, group, phase))
     }
 
+    fn time_to_start(&self, group: &GroupName) -> Duration {
+        locked(&self.machine).time_to_start(group, Clock.now())
+    }
+
     fn ready(&self, group: &GroupName) -> Option<Ready> {
         let (ready, acts) = {
             let machine = locked(&self.machine);
@@ -84,6 +89,7 @@ impl AgentStatusSource for AgentResponder {
             }
             Err(why) => self.obstacle(group).or(missing).or_else(|| Some(why.to_owned())),
         };
+        let why = why.or_else(|| self.databases.get(group)?.why_unwritable());
         let group = group.clone();
         let plane = self.plane.clone();
         Some(Ready { group, plane, ready: why.is_none(), why })

@@ -88,6 +88,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("monitoring", "promtool test rules tests/data/alerts-test.yml\n", "run by tests/it/alerts"),
     ("partial-outages", "users of shop fail on east", "sample output, not compared"),
     ("partial-outages", "requests failed for users", "sample output, not compared"),
+    ("patroni", "listen orders-agent", "run by tests/campaigns/databases/pairs.py"),
     ("readiness", "NOT READY", "sample output, not compared"),
     ("single-sign-on", "$ biplane login", "run by tests/it/cluster/login.rs"),
     ("single-sign-on", "ann-spare-sso", "run by tests/it/cluster/login.rs"),

@@ -26,12 +26,9 @@ const SET_UP: &[Step] = &[
     Page("patroni"),
     InputOf("CREATE ROLE", "on east \"PGUSER=postgres $(cat)\""),
     InputOf("edit-config", "at_both_sites"),
-    // Each site has one member here.
-    Replace("lease = { on_loss = \"keep\" }", ""),
     InputOf("biplane config apply", "bash -e"),
     Do("for at in east west; do put $at agent.token < agent.token; done"),
     Do("for at in east west; do put $at ca.crt < prod/ca.crt; done"),
-    Replace(", \"http://192.0.2.52:8008\"", ""),
     InputOf("biplane database check", "at_both_sites"),
     InputOf("biplane agent", "at_both_sites"),
     Until("biplane status | grep 'loses at most'"),

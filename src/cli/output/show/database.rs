@@ -3,7 +3,7 @@
 use biplane_kernel::controller::{DatabaseSummary, GroupStatus, HandoverRecord, ServerSummary};
 use biplane_kernel::lease::OrderKind;
 use biplane_kernel::switchover::DataLoss;
-use biplane_model::{Concern, ConcernKind, DatabaseRole, MaxLoss, PlaneName};
+use biplane_model::{Concern, ConcernKind, DatabaseRole, EngineKind, MaxLoss, PlaneName};
 
 use crate::output::render::{millis, printable, wrapped};
 
@@ -64,7 +64,10 @@ pub(crate) fn warnings(group: &GroupStatus) -> Vec<String> {
 }
 
 fn server(database: &DatabaseSummary, plane: &PlaneName, server: &ServerSummary) -> String {
-    let mut words = vec![server.role.to_string()];
+    // The fence of any other engine leaves its server running.
+    let may_run = server.role == DatabaseRole::Stopped && database.engine != EngineKind::Postgresql;
+    let mut words =
+        vec![if may_run { "accepts no writes".to_owned() } else { server.role.to_string() }];
     match server.role {
         DatabaseRole::Primary if server.synchronous => words.push("synchronous".to_owned()),
         DatabaseRole::Standby => {

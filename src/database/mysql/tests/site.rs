@@ -87,7 +87,12 @@ impl Site {
         };
         let link = Link::to(address).await;
         let (own, other) = (link.address.into(), address.into());
-        let topology = Topology { own, other, max_loss: MaxLoss::AtMost(Duration::from_secs(10)) };
+        let topology = Topology {
+            own,
+            other,
+            promotions: Default::default(),
+            max_loss: MaxLoss::AtMost(Duration::from_secs(10)),
+        };
         Self { engine: engine(settings, root), topology, link, directory, _template: template }
     }
 

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use biplane_model::{Address, DatabaseRole, DatabaseState, MaxLoss, PlaneName};
@@ -151,7 +152,12 @@ impl Site {
         tokio::spawn(forward(TcpListener::bind((own.as_str(), PORT)).await.unwrap(), routes));
         let address = |host| Address::try_from(format!("{host}:{PORT}")).unwrap();
         let max_loss = MaxLoss::AtMost(Duration::from_secs(10));
-        let topology = Topology { own: address(own), other: address(other), max_loss };
+        let topology = Topology {
+            own: address(own),
+            other: address(other),
+            max_loss,
+            promotions: Default::default(),
+        };
         let engine = Patroni::new(settings, context);
         Self { engine, topology, hosts, directory: directory.to_owned(), route }
     }
@@ -240,8 +246,8 @@ impl Site {
         self.route.send_replace(member.map(|member| self.hosts[member].clone()));
     }
 
-    fn server(&self, member: usize) -> &Server {
-        &self.engine.members[member].server
+    fn server(&self, member: usize) -> Arc<Server> {
+        Arc::clone(&self.engine.members()[member].server)
     }
 
     pub(super) async fn sql(&self, member: usize, statement: &str) -> bool {

@@ -5,13 +5,13 @@ use biplane_model::ConcernKind;
 use super::*;
 use crate::tool;
 
-fn set(site: &Site, settings: &[(&str, &str)]) {
+pub(super) fn set(site: &Site, settings: &[(&str, &str)]) {
     site.server().configure(settings).unwrap();
     site.server().reload().unwrap();
 }
 
 /// Gives both servers settings that need a restart.
-async fn restart_with(Lab { east, west, .. }: &Lab, settings: &[(&str, &str)]) {
+pub(super) async fn restart_with(Lab { east, west, .. }: &Lab, settings: &[(&str, &str)]) {
     for site in [east, west] {
         site.server().configure(settings).unwrap();
     }
@@ -21,7 +21,7 @@ async fn restart_with(Lab { east, west, .. }: &Lab, settings: &[(&str, &str)]) {
     west.follow().await;
 }
 
-async fn concern(site: &Site, kind: ConcernKind) -> String {
+pub(super) async fn concern(site: &Site, kind: ConcernKind) -> String {
     site.state().await.concern(kind).map(ToString::to_string).unwrap_or_default()
 }
 

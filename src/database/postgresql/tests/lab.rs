@@ -108,8 +108,12 @@ impl Site {
         let address = |port| -> Address {
             serde_json::from_value(format!("127.0.0.1:{port}").into()).unwrap()
         };
-        let topology =
-            Topology { own: address(own), other: address(other), max_loss: MaxLoss::None };
+        let topology = Topology {
+            own: address(own),
+            other: address(other),
+            max_loss: MaxLoss::None,
+            promotions: Default::default(),
+        };
         Self { engine: Postgresql::new(settings, context), topology, home, style }
     }
 

@@ -1,6 +1,7 @@
 //! Runs the engine against two real servers.
 
 mod administration;
+mod availability;
 mod lab;
 
 use std::future::poll_fn;

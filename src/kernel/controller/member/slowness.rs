@@ -102,6 +102,11 @@ impl Speeds {
         self.writes.retain(|(it, _)| *it > number);
     }
 
+    /// A write that has failed never ends, which does not make its disk slow.
+    pub(crate) fn on_disk_failed(&mut self) {
+        self.writes.clear();
+    }
+
     pub(crate) fn on_report(&mut self, from: MemberId, slowness: Slowness, now: Moment) {
         let most = crate::ledger::limits::ALLOWANCE_MAX;
         let value =

@@ -500,11 +500,16 @@ impl<'a> Inspector<'a> {
             role(standby),
             lag.as_deref().unwrap_or("unknown")
         );
-        let concerns = database.concerns().filter_map(|(_, kind, text)| match kind {
+        let concerns = database.concerns().filter_map(|(plane, kind, text)| match kind {
             // The lack of a guarantee names it.
             ConcernKind::Loss => None,
-            ConcernKind::Error => Some(Finding::no(Database, text, "").quiet_if(true)),
-            ConcernKind::Backup | ConcernKind::Warning => Some(Finding::note(Database, text)),
+            ConcernKind::Error if plane == standby => {
+                Some(Finding::no(Database, text, "").quiet_if(true))
+            }
+            // A fault of the primary is no reason against leaving it.
+            ConcernKind::Error | ConcernKind::Backup | ConcernKind::Warning => {
+                Some(Finding::note(Database, text))
+            }
         });
         let limit = match database.guarantee() {
             Ok(MaxLoss::None) => "a failover loses no acknowledged write".to_owned(),

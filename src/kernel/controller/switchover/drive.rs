@@ -103,12 +103,15 @@ impl Driver<'_> {
             false => Event::Route,
         };
         let Switchover { group, to, handover, .. } = switchover;
+        if self.waits_for_standby(switchover) {
+            return;
+        }
         if let Some(why) = self.cx.ledger.against_fence(group, to, handover.accepted_loss) {
             let why = reasons::hold_target_lacks_data(&why);
             return self.steps.advance(self.out, id, Event::Abandon, why);
         }
         let unable = self.cx.ledger.against_takeover(group, to).filter(|_| switchover.graceful());
-        if let Some(why) = unable {
+        if let Some(why) = unable.or_else(|| self.cx.ledger.against_archive(switchover)) {
             return self.steps.advance(self.out, id, Event::Abandon, why);
         }
         let holds = self.cx.ledger.against_leaving(switchover);
@@ -138,6 +141,27 @@ impl Driver<'_> {
             Precheck::Waiting => {}
             Precheck::Failed(why) => self.steps.advance(self.out, id, Event::Abandon, why),
         }
+    }
+
+    /// Gives the standby of a planned move `within` to catch up while writes go on, and then abandons the move.
+    /// Returns whether the precheck must not go on.
+    fn waits_for_standby(&mut self, switchover: &Switchover) -> bool {
+        let (ledger, Switchover { id, group, to, .. }) = (&self.cx.ledger, switchover);
+        let Some((settings, _)) =
+            ledger.database(group).filter(|_| ledger.awaits_catch_up(switchover))
+        else {
+            self.prechecks.standby_is_close(*id);
+            return false;
+        };
+        if self.prechecks.standby_is_behind(self.cx, *id)
+            < settings.within + self.cx.speeds.allowance()
+        {
+            self.fencing.wait_until(*id, self.cx.now + limits::VERIFY_PAUSE);
+        } else {
+            let why = reasons::database_not_caught_up(&settings.name, to, &settings.within);
+            self.steps.advance(self.out, *id, Event::Abandon, why);
+        }
+        true
     }
 
     /// Returns why users could not reach the target of a planned switchover or a drill's. A

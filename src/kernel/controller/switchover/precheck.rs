@@ -1,6 +1,7 @@
 //! Prechecks: fresh health votes (ballots) must confirm the target before a switchover moves users.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use biplane_model::{GroupName, Moment, QuestionId, Reason, SwitchoverId, reasons};
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,9 @@ pub(crate) struct Prechecks {
     /// When a path to the target of a switchover was first seen to be broken.
     #[serde(default)]
     unreachable: BTreeMap<SwitchoverId, Moment>,
+    /// When a switchover began to wait for its standby to catch up.
+    #[serde(default)]
+    behind: BTreeMap<SwitchoverId, Moment>,
 }
 
 impl Prechecks {
@@ -37,6 +41,18 @@ impl Prechecks {
     pub(crate) fn forget(&mut self, id: SwitchoverId) {
         self.asked.remove(&id);
         self.unreachable.remove(&id);
+        self.behind.remove(&id);
+    }
+
+    /// Notes that the standby has not caught up, and returns for how long that has been so.
+    pub(crate) fn standby_is_behind(&mut self, cx: &Context, id: SwitchoverId) -> Duration {
+        // The health votes may expire during the wait.
+        self.asked.remove(&id);
+        cx.now.since(*self.behind.entry(id).or_insert(cx.now))
+    }
+
+    pub(crate) fn standby_is_close(&mut self, id: SwitchoverId) {
+        self.behind.remove(&id);
     }
 
     /// Notes that users cannot reach the target, and returns whether that has lasted for longer

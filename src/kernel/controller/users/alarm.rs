@@ -70,12 +70,15 @@ fn why_it_stays(
 ) -> Reason {
     let ledger = &cx.ledger;
     if ledger.is_exclusive(group) {
-        return reasons::stays_exclusive();
+        return ledger.maintenance(group).unwrap_or_else(reasons::stays_exclusive);
     }
     match ledger.decision(group, Evidence::Reports) {
         Some(Decision::Ask) => return reasons::stays_needs_approval(group),
         Some(Decision::Hold(holds)) => return reasons::several(&holds),
         Some(Decision::Stay | Decision::Switch) | None => {}
+    }
+    if let Some(why) = samples.failed_database(cx, group, plane) {
+        return why;
     }
     if !ledger.reported(group, other).good() {
         return reasons::stays_other_down(other);

@@ -2,8 +2,9 @@
 //! plane fails its users.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use biplane_model::{Collect as _, GatewayName, GroupName, Moment, PlaneName};
+use biplane_model::{Collect as _, GatewayName, GroupName, Moment, PlaneName, Reason};
 use serde::{Deserialize, Serialize};
 
 use super::outages::UserOutages;
@@ -98,8 +99,10 @@ impl UserReports {
                         .proof_against(&group, &plane.name, &gateways, context.as_ref())
                         .is_some()
                 };
-                let is_news =
-                    cx.ledger.is_refuted(&group, &plane.name, &gateways) || (is_due && is_proven());
+                let is_news = cx.ledger.is_refuted(&group, &plane.name, &gateways)
+                    || (is_due
+                        && is_proven()
+                        && self.failed_database(cx, &group, &plane.name).is_none());
                 is_news.then(|| (plane.name.clone(), gateways, context))
             });
             if let Some((plane, gateways, context)) = news {
@@ -137,6 +140,24 @@ impl UserReports {
             sum += more;
             sum
         })
+    }
+
+    /// Describes a failed database that would fail the users on both planes, unless a sample does better on the other.
+    pub(super) fn failed_database(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+        plane: &PlaneName,
+    ) -> Option<Reason> {
+        let failing = self
+            .observations(cx, group, plane)
+            .map(|(_, it)| Duration::from_millis(it.failing_ms))
+            .max();
+        let is_better_there =
+            self.results(cx, group, plane).is_some_and(Results::favours_other_plane);
+        cx.ledger
+            .failed_database(group, failing.unwrap_or(Duration::MAX))
+            .filter(|_| !is_better_there)
     }
 
     /// Returns whether nearly all of the sample fails on the other plane too, so that a move could not help.

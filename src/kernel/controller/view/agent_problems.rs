@@ -73,7 +73,12 @@ impl HolderLiveness<'_> {
     ) -> Option<String> {
         let lease = ledger.tenure(group)?;
         let (plane, _) = lease.active()?;
-        let holders = lease.seats().iter().filter(|(holder, _)| holder.plane == *plane);
+        // In a site with several servers, users depend only on the leader's agent.
+        let status = ledger.database(group).filter(|_| ledger.has_members(group));
+        let leader = status.and_then(|(_, it)| Some(&it.servers.get(plane)?.holder.name));
+        let holders = lease.seats().iter().filter(|(it, _)| {
+            it.plane == *plane && leader.is_none_or(|name| *name == it.holder.name)
+        });
         holders
             .filter_map(|(holder, known)| {
                 let trouble = self.trouble(lease, holder, known)?;

@@ -397,7 +397,10 @@ impl View {
         listener: &HolderLiveness<'_>,
     ) -> String {
         let (asks, stays) = (*decision == Decision::Ask, *decision == Decision::Stay);
-        if let Some(evidence) = self.ledger.failing_users(group).filter(|_| stays) {
+        let closed = self.ledger.closed_primary(group).filter(|_| stays).map(|it| it.to_string());
+        if let Some(evidence) =
+            self.ledger.failing_users(group).filter(|_| stays && closed.is_none())
+        {
             return match self.ledger.trying(group) {
                 Some(shift) => format!("{evidence}; {shift} is trying the other plane"),
                 None => format!(
@@ -410,7 +413,9 @@ impl View {
         let missing = || no_running_agent_reason(group, lease?);
         let unrouted = || self.users_are_elsewhere(group, lease?);
         let behind = || self.waits_for_data(group, lease?);
-        if let Some(missing) = trouble.or_else(unrouted).or_else(behind).or_else(missing) {
+
+        if let Some(missing) = trouble.or_else(unrouted).or_else(behind).or_else(missing).or(closed)
+        {
             return missing;
         }
         if let Some(text) = self.split_words(group).filter(|_| *decision == Decision::Stay) {

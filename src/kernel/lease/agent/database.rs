@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use biplane_model::{DatabaseRole, DatabaseState, Epoch, GroupName, Moment};
+use biplane_model::{DatabaseRole, DatabaseState, Duty, Epoch, GroupName, LocalFacts, Moment};
 use serde::{Deserialize, Serialize};
 
 use super::exchange::{AgentOutput, HookKind};
@@ -37,8 +37,14 @@ pub(super) struct Server {
     /// The time at which this process started.
     pub(super) started: Moment,
     pub(super) state: DatabaseState,
+    #[serde(default)]
+    pub(super) local: LocalFacts,
+    /// The last epoch in which a site with several servers had a primary.
+    pub(super) primary_in: Option<Epoch>,
+    /// The epoch in which this agent has begun to withdraw the guarantee of its site's last leader.
+    pub(super) claimed_in: Option<Epoch>,
     /// The time at which the reading of `state` began.
-    read_at: Option<Moment>,
+    pub(super) read_at: Option<Moment>,
     /// The time at which the reading in progress began.
     reading: Option<Moment>,
     /// The end of the last hook that may have changed the server's role.
@@ -50,7 +56,7 @@ pub(super) struct Server {
     commits_wait: bool,
     /// The log index of the group's current fence, and the time since which this agent has known of
     /// it and run nothing.
-    quiet: Option<(u64, Moment)>,
+    pub(super) quiet: Option<(u64, Moment)>,
     pub(super) guarantor: Option<Guarantor>,
     #[serde(default)]
     pub(super) writes: Writes,
@@ -62,7 +68,7 @@ pub(super) struct Server {
     /// The earliest time for the next `follow`, `synchronous` or `asynchronous`.
     step_at: Moment,
     /// If the primary has ended by itself, the earliest time to start it again.
-    restart_at: Option<Moment>,
+    pub(super) restart_at: Option<Moment>,
     /// The last time at which the server had no reason to be a standby, or was one.
     in_order_at: Moment,
     pub(super) marks: BTreeSet<Epoch>,
@@ -151,12 +157,12 @@ impl AgentGroup {
     }
 
     /// Records the result of `AgentOutput::ReadState`.
-    pub(super) fn on_state(&mut self, state: DatabaseState) {
+    pub(super) fn on_state(&mut self, state: DatabaseState, local: LocalFacts) {
         let running = self.running_hook();
         let Some(server) = &mut self.server else { return };
         let Some(began) = server.reading.take() else { return };
         server.read_at = Some(began);
-        server.state = state.bounded();
+        (server.state, server.local) = (state.bounded(), local);
         if server.state.role == DatabaseRole::Primary && server.writes.lacks_position() {
             server.writes = Writes::Unbounded;
         }
@@ -188,6 +194,17 @@ impl AgentGroup {
                 match (role, self.entry.as_ref().zip(database)) {
                     // The lease goes on, so that the administrator can stop and start the server.
                     _ if is_left_alone => guarantor.withdraw(seq),
+                    // A withdrawal would keep a primary running that cannot write, and prevent its failover. So if the
+                    // standby falls behind, it stops in time, and then counts as crashed.
+                    (
+                        Some(DatabaseRole::Primary | DatabaseRole::Unresponsive),
+                        Some((_, database)),
+                    ) if server.local.is_disk_stuck
+                        && guarantor.deadline() != Moment::NEVER
+                        && !database.is_in_maintenance() =>
+                    {
+                        server.restart_at = Some(now + RESTART_DELAY);
+                    }
                     // A synchronous primary acknowledges nothing without the standby, however slow
                     // it is.
                     (Some(DatabaseRole::Unresponsive), _)
@@ -209,10 +226,7 @@ impl AgentGroup {
                     (Some(_), _) => {
                         let waits = guarantor.binding().is_some();
                         server.restart_at = Some(if waits { now + RESTART_DELAY } else { now });
-                        self.hold.failed();
-                        self.stop_by = self.hold.ends().unwrap_or(now);
-                        self.in_good_order = false;
-                        self.acts = None;
+                        self.stop_at_once(now);
                     }
                 }
             }
@@ -239,19 +253,31 @@ impl AgentGroup {
                     server.guarantor.iter_mut().for_each(|it| it.withdraw(seq));
                 }
                 let adopted = database.is_some_and(|database| database.adopted);
-                if adopted && self.cleared && role == Some(DatabaseRole::Primary) {
+                let is_own_primary =
+                    role == Some(DatabaseRole::Primary) && server.local.duty != Duty::Spare;
+                if adopted && self.cleared && is_own_primary {
                     self.cleared = false;
                     self.unleased = true;
                 }
             }
             Phase::Starting { .. } | Phase::Stopping { .. } => {}
         }
-        self.hold.set_deadline(server.guarantor.as_ref().map_or(Moment::NEVER, |it| it.deadline()));
+        let guarantor = self.server.as_ref().and_then(|it| it.guarantor.as_ref());
+        self.hold.set_deadline(guarantor.map_or(Moment::NEVER, Guarantor::deadline));
+    }
+
+    /// Fences what is left of a server that is no longer the primary.
+    pub(super) fn stop_at_once(&mut self, now: Moment) {
+        self.hold.failed();
+        self.stop_by = self.hold.ends().unwrap_or(now);
+        self.in_good_order = false;
+        self.acts = None;
     }
 
     /// Returns the guarantee with which this agent would vouch for the bound that the log keeps.
     pub(super) fn vouching(&self) -> Option<Guarantor> {
-        let entry = self.entry.as_ref()?;
+        // Another server of the site may have written.
+        let entry = self.entry.as_ref().filter(|_| self.duty() == Duty::Sole)?;
         let kept = entry.database.as_ref()?.kept.as_ref()?;
         (kept.plane == *self.hold.plane()).then(|| Guarantor::vouching(entry.epoch, kept.bound))
     }
@@ -275,7 +301,9 @@ impl AgentGroup {
         let Some(server) = &self.server else { return true };
         // Once the older epochs are on disk, not even the agent's next process renews them for the
         // other plane.
-        self.kept >= self.hold.fenced() && server.guarantor.is_none()
+        self.kept >= self.hold.fenced()
+            && server.guarantor.is_none()
+            && matches!(server.local.duty, Duty::Sole | Duty::Leader)
     }
 
     /// Reads the server's state, and runs the hooks that only a database has.
@@ -307,13 +335,35 @@ impl AgentGroup {
         let step_due = server.step_at <= now;
         match self.running_hook() {
             Some(HookKind::Follow) if !stands_by => self.kill_hook(group, out),
-            None if step_due && stands_by && self.must_follow() => {
+            None if step_due && stands_by && self.may_follow(now) && self.must_follow() => {
                 let epoch = self.entry.as_ref().map(|entry| entry.epoch);
                 self.run(group, (HookKind::Follow, epoch), "it stands by", Moment::NEVER, out);
+            }
+            None if step_due && self.must_open() => {
+                let epoch = self.entry.as_ref().map(|entry| entry.epoch);
+                self.run(
+                    group,
+                    (HookKind::Activate, epoch),
+                    "its administrator has restarted it",
+                    Moment::NEVER,
+                    out,
+                );
             }
             None if step_due => self.change_commit_mode(group, now, out),
             Some(_) | None => {}
         }
+    }
+
+    /// Returns whether a primary in maintenance waits for its agent, without a guarantee that its writes could break.
+    fn must_open(&self) -> bool {
+        let waits = |server: &Server| {
+            server.local.awaits_opening
+                && server.role(None) == Some(DatabaseRole::Stopped)
+                && server.guarantor.as_ref().is_none_or(|it| it.binding().is_none())
+        };
+        self.is_left_alone()
+            && matches!(self.hold.phase(), Phase::Acting { .. })
+            && self.server.as_ref().is_some_and(waits)
     }
 
     /// Returns whether the other plane has the lease of an adopted database, or had it last.

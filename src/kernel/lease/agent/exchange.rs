@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_model::{DatabaseState, Epoch, GroupName, Moment, PlaneName, named};
+use biplane_model::{DatabaseState, Epoch, GroupName, LocalFacts, Moment, PlaneName, named};
 use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
@@ -106,6 +106,12 @@ pub enum AgentInput {
     StateRead {
         group: GroupName,
         state: DatabaseState,
+    },
+    /// Like `StateRead`, with what a built-in engine knows beside the state.
+    ServerRead {
+        group: GroupName,
+        state: DatabaseState,
+        local: LocalFacts,
     },
     /// The log has accepted a `Report`. A refusal needs no input, because the report is repeated.
     Reported {

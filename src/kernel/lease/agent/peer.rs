@@ -33,7 +33,11 @@ impl AgentGroup {
         // `promise` outlasts only a lease that is no longer than the one in this entry.
         let covered = renewal.lease <= entry.length && !renewal.keep;
         let revoked = entry.fence.is_some() && renewal.epoch <= entry.epoch;
-        covered && !revoked && self.cleared && self.hold.promise(renewal, now + database.promise)
+        covered
+            && !revoked
+            && self.cleared
+            && self.speaks_for_site(now)
+            && self.hold.promise(renewal, now + database.promise)
     }
 
     /// Returns the request to send to the other agent now, if one is due.

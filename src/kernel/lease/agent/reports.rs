@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
-use biplane_model::{DatabaseRole, DatabaseState, Moment};
+use biplane_model::{DatabaseRole, DatabaseState, Duty, Moment};
 use serde::{Deserialize, Serialize};
 
+use super::database::POLL_INTERVAL;
 use super::exchange::RETRY_INTERVAL;
 use super::held::AgentGroup;
 use super::writes::Writes;
@@ -35,7 +36,7 @@ impl Reporter {
         self.sent.as_ref().map_or(0, |(report, _)| report.seq)
     }
 
-    fn is_due(&self, next: &DatabaseReport, now: Moment) -> bool {
+    fn is_due(&self, next: &DatabaseReport, refresh: Duration, now: Moment) -> bool {
         let Some((last, at)) = &self.sent else { return true };
         let progress = |report: &DatabaseReport| {
             let lag = report.replication.as_ref().and_then(|it| it.lag_ms);
@@ -46,9 +47,9 @@ impl Reporter {
         } else if !self.accepted {
             RETRY_INTERVAL
         } else if progress(last) != progress(next) {
-            PROGRESS_INTERVAL
+            PROGRESS_INTERVAL.min(refresh)
         } else {
-            REFRESH_INTERVAL
+            refresh
         };
         now.since(*at) >= interval
     }
@@ -68,7 +69,7 @@ impl AgentGroup {
     /// Returns the report to send now, if one is due.
     pub(super) fn database_report(&mut self, now: Moment) -> Option<DatabaseReport> {
         let vouching = self.vouching();
-        let server = self.server.as_mut()?;
+        let server = self.server.as_mut().filter(|it| it.local.duty != Duty::Spare)?;
         let entry = self.entry.as_ref().filter(|entry| entry.database.is_some())?;
         let guarantor = server.guarantor.as_ref();
         let guarantor = guarantor.filter(|it| self.seated && !self.hold.is_fenced(it.epoch()));
@@ -92,7 +93,14 @@ impl AgentGroup {
             key: server.reporter.key.clone(),
             marks: server.marks.clone(),
         };
-        if !server.has_been_read() || !server.reporter.is_due(&report, now) {
+        let database = entry.database.as_ref()?;
+        // The last report is then that of another agent in this site.
+        let is_replaced = server.local.duty == Duty::Leader
+            && database.keys.get(&report.plane) != Some(&report.key);
+        let is_awaited =
+            is_replaced || (database.catch_up.is_some() && report.replication.is_some());
+        let refresh = if is_awaited { POLL_INTERVAL } else { REFRESH_INTERVAL };
+        if !server.has_been_read() || !server.reporter.is_due(&report, refresh, now) {
             return None;
         }
         server.reporter.sent = Some((report.clone(), now));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_model::{Address, EngineKind, MaxLoss, PlaneName, ServiceName, millis};
+use biplane_model::{Address, EngineKind, MaxLoss, PlaneName, Promotions, ServiceName, millis};
 use serde::{Deserialize, Serialize};
 
 use super::order::{DatabaseOrder, OrderKind};
@@ -47,6 +47,13 @@ pub struct DatabaseEntry {
     /// The guarantee that the log keeps while no primary runs. Since ruleset 14.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept: Option<KeptBound>,
+    /// The promotions before this lease. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promotions: Option<Promotions>,
+    /// The log index of a planned move that waits for the standby to catch up. The primary's agent then reports
+    /// each measurement, and gives this index as `obeyed` while its archive works. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub catch_up: Option<u64>,
 }
 
 /// A bound on the loss that holds as long as a stopped primary has accepted no further write.

@@ -32,7 +32,7 @@ pub struct Database {
     /// The most that a failover may lose. `MaxLoss::None` makes replication synchronous.
     pub max_loss: MaxLoss,
     pub rejoin: Rejoin,
-    /// The time that a switchover waits for the standby after the primary has stopped.
+    /// The time that a switchover waits for the standby, before and after the primary stops.
     pub within: Duration,
     /// Whether the standby's agent renews the primary's lease when the controllers do not
     /// (`on_loss = "peer"`).

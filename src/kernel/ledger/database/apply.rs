@@ -8,6 +8,7 @@ use biplane_model::{
 };
 
 use super::kept::is_about_kept;
+use super::members::Claim;
 use super::order::review_order;
 use super::state::{DatabaseKey, DatabaseStatus, Logged};
 use crate::lease::limits::MARKS;
@@ -56,7 +57,7 @@ pub(crate) fn configure_databases(ledger: &mut Ledger, new: &Cluster) {
     }
 }
 
-/// Checks that a database's plane has no other agent. Only one agent's promise not to promote can
+/// Checks that a plane with one server has no other agent. Only one agent's promise not to promote can
 /// speak for the plane.
 pub(crate) fn check_only_agent(
     ledger: &Ledger,
@@ -64,7 +65,10 @@ pub(crate) fn check_only_agent(
     holder: &RegisteredHolder,
     after: &BTreeSet<Run>,
 ) -> Result<(), RefusalReason> {
-    let lease = ledger.database(group).and_then(|_| ledger.tenure(group));
+    let lease = ledger
+        .database(group)
+        .filter(|_| !ledger.has_members(group))
+        .and_then(|_| ledger.tenure(group));
     let Some(lease) = lease else { return Ok(()) };
     let rival = lease.seats().iter().find(|(other, known)| {
         other.plane == holder.plane
@@ -120,7 +124,12 @@ pub(crate) fn lease_began(
             || ledger.tenure(group).is_none_or(|lease| {
                 lease.seats().iter().any(|(it, known)| it.plane == *plane && !known.gateway)
             });
+        let began = (ledger.ruleset() >= ARBITER_SINCE).then_some(entry.index);
         change(ledger, entry, group, |status| {
+            if let Some(index) = began {
+                status.count_promotions(plane, index);
+            }
+            status.claim = None;
             if keeps {
                 status.keep_for_lease(plane);
             } else {
@@ -166,7 +175,11 @@ pub(crate) fn report(
     let automatic = ledger.database(&group).is_some_and(|(it, _)| it.rejoin == Rejoin::Auto);
     let (at, wall) = (ledger.time, ledger.wall);
     let keeps = ledger.ruleset() >= ARBITER_SINCE;
+    let claims = ledger.has_members(&group) && report.replication.is_some();
     change(ledger, entry, &group, |status| {
+        if claims {
+            status.claim = Some(Claim { holder: holder.clone(), seq: report.seq });
+        }
         if keeps {
             status.review_kept(holder, &report);
         }
@@ -175,6 +188,7 @@ pub(crate) fn report(
         {
             if report.state.role == DatabaseRole::Primary {
                 status.adopted = true;
+                status.unreported.clear();
                 status.last_primary = Some((report.plane.clone(), report.state.history.clone()));
             }
             status.replication =
@@ -218,9 +232,11 @@ fn check_report(
             last.report.seq >= report.seq
         } else {
             is_registered(&last.holder)
+                && (last.holder.name == holder.name || !ledger.has_members(group))
         }
     });
-    if superseded {
+    let claim = status.claim.as_ref().filter(|it| is_registered(&it.holder));
+    if superseded || claim.is_some_and(|it| it.outdates(holder, report)) {
         return Err(RefusalReason::Lease(TenureError::OldReport {}));
     }
     let keeps = ledger.ruleset() >= ARBITER_SINCE;

@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use biplane_model::{
-    Collect as _, Concern, ConcernKind, DatabaseState, GroupName, LedgerTime, PlaneName, WallTime,
+    Collect as _, Concern, ConcernKind, DatabaseState, GroupName, LedgerTime, PlaneName,
+    Promotions, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
 use super::kept::KeptGuarantee;
+use super::members::Claim;
 use super::order::GivenOrder;
+use super::promotions::UnreportedLease;
 use crate::lease::{Database, DatabaseEntry, DatabaseReport, Holder, ReplicationReport};
 use crate::ledger::Ledger;
 
@@ -48,6 +51,15 @@ pub struct DatabaseStatus {
     /// Whether the last primary has stopped while it had the lease. Since ruleset 14.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_crashed: bool,
+    /// See [`DatabaseEntry::promotions`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) promotions: Option<Promotions>,
+    /// The leases since `last_primary` under which a server may have been promoted. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) unreported: Vec<UnreportedLease>,
+    /// The agent that may give a guarantee, if a plane can have several. Since ruleset 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) claim: Option<Claim>,
 }
 
 impl DatabaseStatus {
@@ -88,6 +100,8 @@ impl Ledger {
             drill: drill.map(|it| it.id.to_string()),
             order: status.order.as_ref().map(|it| it.order.clone()),
             kept: status.kept.as_ref().and_then(KeptGuarantee::bound),
+            promotions: status.promotions.clone(),
+            catch_up: self.catching_up(group),
         })
     }
 }

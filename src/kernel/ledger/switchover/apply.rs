@@ -26,7 +26,8 @@ use crate::ledger::round::verdicts::{Evidence, votes_about};
 use crate::ledger::split::comeback;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
-    Applied, EVIDENCE_SINCE, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason, Refused,
+    ARBITER_SINCE, Applied, EVIDENCE_SINCE, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason,
+    Refused,
 };
 use crate::switchover::{Event, FailedCheck, Kind, State, Step, Switchover};
 
@@ -85,6 +86,13 @@ pub(crate) fn begin_switchover(
         entry.applied.push(Applied::Switchover(old));
         let text = reasons::switchover_overtaken(&old, &id);
         ledger.emit(entry, EventKind::Switchover, Some(of), text);
+    }
+    if ledger.ruleset() >= ARBITER_SINCE
+        && switchover.graceful()
+        && ledger.database(&switchover.group).is_some()
+    {
+        // Its agents see `catch_up` in the lease table.
+        ledger.routing.revise(entry.index);
     }
     keep_last_move(ledger, &switchover.group);
     if let Some(state) = ledger.groups.switchover_mut(&switchover.group, SwitchoverKey(())) {
@@ -271,7 +279,11 @@ pub(super) fn take_step(
         | Event::Overtake => {}
     }
     note_verification(ledger, id, event, verification);
+    let catching_up = ledger.catching_up(group);
     record_step(ledger, &switchover, event, entry.term);
+    if ledger.catching_up(group) != catching_up {
+        ledger.routing.revise(entry.index);
+    }
     if event == Event::Resume {
         wake_for_switchover(ledger, entry, id);
     }

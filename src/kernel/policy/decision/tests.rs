@@ -47,6 +47,7 @@ fn outage(policy: &Policy) -> Facts<'_> {
         target_drained: None,
         target_unstable: false,
         target_lacks_data: None,
+        awaits_local_failover: false,
         follows: None,
         in_flight: false,
         member_sites: 3,

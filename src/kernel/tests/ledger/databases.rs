@@ -1,7 +1,9 @@
 //! Tests of databases: which reports let a switchover stop the primary and promote the standby.
 
+mod members;
 mod moves;
 mod orders;
+mod promotions;
 mod restarts;
 mod takeovers;
 

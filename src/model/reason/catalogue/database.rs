@@ -3,6 +3,7 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
+    database_archive_fails(concern) = "a planned move would leave WAL that is not archived: {concern}";
     database_cannot_take_over(why) = "the standby cannot take over in time: {why}";
     database_catch_up_timed_out(within_ms, why) = "replication lag: after {within_ms:span} {why}";
     database_concern(name, plane, concern) = "{name} on {plane}: {concern}";
@@ -21,8 +22,11 @@ catalogue! {
     database_missing(group) = "{group} has no database: add it under `databases` in the cluster file";
     database_no_such_fork(name) = "no server of {name} has this fork, or it has changed since";
     database_not_adopted(name, plane) = "no agent has run the primary of {name} on {plane} yet";
+    database_not_caught_up(name, plane, within_ms) =
+        "{name} on {plane} did not catch up within {within_ms:span}, so the primary was left running";
     database_not_promoted(name, plane, within_ms, note) =
         "{name} on {plane} did not take over within {within_ms:span}[ ({note})]";
+    database_not_writing(name, plane, note) = "{name} on {plane} accepts no writes[ ({note})]";
     database_old_report() = "a newer report about this server is in the log";
     database_order_ended(order, name, by) = "the {order} of {name} has ended[, by {by}]";
     database_order_given(by, order, name, plane, reason) = "{by} orders a {order} of {name} on {plane}[: {reason}]";
@@ -49,6 +53,8 @@ catalogue! {
     database_target_silent(name, plane) = "no agent on {plane} has reported on {name}";
     database_transactions_lost(id, transactions, plane, saved) =
         "{id} lost {transactions} transaction(s) that only {plane} had[; they are saved there in {saved}]";
+    database_was_down(name, plane) = "the database {name} has failed on {plane}";
+    hold_local_failover() = "Patroni is choosing another leader in the active site";
     hold_target_lacks_data(why) = "the move could lose data: {why}";
     lag_blocks_fence(plane, lag_ms, max_lag_ms) =
         "{plane} is {lag_ms:lag} behind, and max_lag is {max_lag_ms:lag}";

@@ -79,13 +79,16 @@ impl Database {
             }
             *locked(&self.obeyed) = Some(order.index);
         }
-        let is_due = entry.fence.is_none()
-            && entry.database.is_some_and(|it| it.adopted)
-            && !self.is_left_alone()
-            && self.steps.try_write().is_ok();
-        match self.engine.as_ref().zip(self.topology().ok()).filter(|_| is_due) {
-            Some((engine, topology)) => engine.tend(&topology).await,
-            None => Ok(()),
+        let is_due = entry.fence.is_none() && entry.database.is_some_and(|it| it.adopted);
+        let Some(engine) = self.engine.as_ref().filter(|_| is_due) else { return Ok(()) };
+        let bounded = engine.enforce_bounds().await;
+        match self
+            .topology()
+            .ok()
+            .filter(|_| !self.is_left_alone() && self.steps.try_write().is_ok())
+        {
+            Some(topology) => engine.tend(&topology).await.and(bounded),
+            None => bounded,
         }
     }
 }

@@ -165,7 +165,7 @@ fn check_role(
 /// whether a failover waits for a confirmation instead.
 fn check_other_controllers(controllers: usize, keep: bool) -> Option<Finding> {
     let text = "if only this host fails, a leader on another member keeps writing after a failover";
-    let advice = "give the group lease = { on_loss = \"keep\" }, as docs/guides/patroni.md shows";
+    let advice = "run an agent on every member, as docs/guides/patroni.md shows, or give the group lease = { on_loss = \"keep\" }";
     (controllers > 1 && !keep).then(|| finding(Severity::Warning, text.to_owned(), advice))
 }
 

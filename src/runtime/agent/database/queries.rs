@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use biplane_io::agent::query_hook;
 use biplane_kernel::lease::{Agent, AgentInput, HookKind};
-use biplane_model::{DatabaseRole, DatabaseState, Epoch};
+use biplane_model::{DatabaseRole, DatabaseState, Epoch, LocalFacts};
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -26,19 +27,54 @@ impl Database {
         // Read first, so that the state is newer than the order's effect.
         let obeyed = *locked(&self.obeyed);
         let mut state = DatabaseState { obeyed, ..self.state().await };
+        self.was_primary.store(state.role == DatabaseRole::Primary, Ordering::Relaxed);
+        self.answer_catch_up(&mut state).await;
+        state.concerns.extend(self.storage_concern());
         state.concerns.extend(self.unlisted_endpoint());
         locked(&self.review).complete(&mut state);
         // A `follow` that failed is out of date once the standby streams, unless an order is open.
         let has_followed = state.streaming && self.open_order().is_none();
         let failure = locked(&self.failure).clone();
         let failure = failure.filter(|(hook, _)| !(has_followed && *hook == HookKind::Follow));
-        if state.note.as_ref().is_none_or(String::is_empty) {
-            state.note = failure.map(|(hook, why)| format!("{}: {why}", hook.as_str()));
-        } else if let Some((_, why)) = failure.filter(|_| state.role == DatabaseRole::Rejoining) {
-            // The engine's note names the stage, and would read as progress.
-            state.note = Some(format!("the last attempt failed: {why}"));
+        if let Some((hook, why)) = failure {
+            state.note = Some(match state.note.filter(|it| !it.is_empty() && !why.contains(it)) {
+                None => format!("{}: {why}", hook.as_str()),
+                // The engine's note names the stage, and would read as progress.
+                Some(_) if state.role == DatabaseRole::Rejoining => {
+                    format!("the last attempt failed: {why}")
+                }
+                Some(note) => format!("{}: {why}; {note}", hook.as_str()),
+            });
         }
         state.bounded()
+    }
+
+    /// Tells a planned move whether the primary's archive works. Otherwise a failure counts only after a minute.
+    async fn answer_catch_up(&self, state: &mut DatabaseState) {
+        let Some(index) = self
+            .cluster()
+            .and_then(|it| it.catch_up)
+            .filter(|_| state.role == DatabaseRole::Primary)
+        else {
+            return;
+        };
+        let failure = match &self.engine {
+            Some(engine) => timeout(ENGINE_STATE_TIMEOUT / 3, engine.archive_failure()).await,
+            None => Ok(None),
+        };
+        match failure {
+            Ok(Some(concern)) if !state.concerns.contains(&concern) => {
+                state.concerns.insert(0, concern)
+            }
+            Ok(None) => state.obeyed = Some(index),
+            Ok(Some(_)) | Err(_) => {}
+        }
+    }
+
+    /// Returns what the engine knows beside the last state.
+    pub(in crate::agent) fn local_facts(&self) -> LocalFacts {
+        let of_engine = self.engine.as_ref().map(|it| it.local_facts()).unwrap_or_default();
+        LocalFacts { is_disk_stuck: self.is_disk_stuck(), ..of_engine }
     }
 
     /// Reads the server's state. This always ends, and describes a failure by role and note.

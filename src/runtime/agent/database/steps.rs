@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use biplane_database::{Engine, EngineError};
 use biplane_io::telemetry::names::AGENT_HOOK_FAILURES;
 use biplane_kernel::lease::HookKind;
-use biplane_model::DatabaseRole;
+use biplane_model::{DatabaseRole, Duty};
 use futures_util::FutureExt as _;
 use tokio_util::sync::CancellationToken;
 
@@ -18,9 +18,21 @@ use crate::limits::GUARD_POLL;
 
 const CANCELLED: &str = "it was cancelled, or did not end by its deadline";
 
+/// The servers that a stop is for. They differ only in a site with an agent beside each of its servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::agent) enum Extent {
+    OwnServer,
+    Site,
+}
+
 impl Database {
     /// Runs a step until it ends or `kill` is cancelled. Returns whether it succeeded.
-    pub(in crate::agent) async fn run(&self, order: HookOrder, kill: CancellationToken) -> bool {
+    pub(in crate::agent) async fn run(
+        &self,
+        order: HookOrder,
+        extent: Extent,
+        kill: CancellationToken,
+    ) -> bool {
         let (hook, _running) = (order.hook, self.steps.read().await);
         let stops = matches!(hook, HookKind::Fence | HookKind::Deactivate);
         let adopted = self.is_adopted();
@@ -34,15 +46,21 @@ impl Database {
         if !repeats {
             tracing::info!(group = %self.group, hook = hook.as_str(), "{}", order.reason);
         }
+        if stops && self.is_left_alone() && self.is_open() {
+            self.note_interruption(true);
+        }
         let result = match hook {
             HookKind::Activate if !adopted => {
                 let adopted = kill.run_until_cancelled(self.adopt_primary()).await;
                 adopted.unwrap_or_else(|| Err(CANCELLED.to_owned()))
             }
             HookKind::Activate | HookKind::Follow => self.start(order, &kill).await,
-            _ => self.execute(order, &kill).await,
+            _ => self.execute(order, extent, &kill).await,
         };
         let succeeded = result.is_ok();
+        if succeeded && matches!(hook, HookKind::Activate | HookKind::Follow) {
+            self.note_interruption(false);
+        }
         self.record_result(hook, result, !stops && !kill.is_cancelled());
         succeeded
     }
@@ -50,6 +68,24 @@ impl Database {
     /// Returns whether the engine or a hook implements this step.
     pub(super) fn can(&self, hook: HookKind) -> bool {
         self.engine.is_some() || !self.hooks.program(&self.group, hook).is_empty()
+    }
+
+    /// Returns whether a fence would stop a server. It must not delay that fence, so it does not ask the server.
+    fn is_open(&self) -> bool {
+        self.engine
+            .as_ref()
+            .and_then(|it| it.has_process())
+            .unwrap_or_else(|| self.was_primary.load(Ordering::Relaxed))
+    }
+
+    /// Does not wait for the disk, which could delay a fence.
+    fn note_interruption(&self, is_interrupted: bool) {
+        let (files, group) = (self.files.clone(), self.group.clone());
+        tokio::task::spawn_blocking(move || {
+            if let Err(error) = files.set_interrupted(is_interrupted) {
+                tracing::warn!(%group, "cannot change the file `interrupted` in data_dir: {error}");
+            }
+        });
     }
 
     fn is_adopted(&self) -> bool {
@@ -87,11 +123,19 @@ impl Database {
         if Clock.now() >= order.by {
             return Err(CANCELLED.to_owned());
         }
-        if self.is_left_alone() {
-            // The lease covers the primary when its administrator starts it.
-            return Ok(());
+        if !self.is_left_alone() {
+            return self.execute(order, Extent::Site, kill).await;
         }
-        self.execute(order, kill).await
+        // In a maintenance, the agent only undoes its own fence. The lease covers a start by the administrator.
+        if order.hook == HookKind::Activate
+            && (self.files.is_interrupted() || self.local_facts().awaits_opening)
+        {
+            self.execute(order, Extent::Site, kill).await?;
+            if let Some(Err(error)) = self.engine.as_ref().map(|it| it.hand_over()) {
+                tracing::warn!(group = %self.group, "the package may refuse to restart the server: {error}");
+            }
+        }
+        Ok(())
     }
 
     fn check_lease_stored(&self) -> Result<(), String> {
@@ -111,10 +155,15 @@ impl Database {
         Ok(())
     }
 
-    async fn execute(&self, order: HookOrder, kill: &CancellationToken) -> Result<(), String> {
+    async fn execute(
+        &self,
+        order: HookOrder,
+        extent: Extent,
+        kill: &CancellationToken,
+    ) -> Result<(), String> {
         let discard = self.cluster().and_then(|database| database.discard);
         if let Some(engine) = &self.engine {
-            let step = self.engine_step(engine.as_ref(), order.hook, discard.as_deref());
+            let step = self.engine_step(engine.as_ref(), order.hook, extent, discard.as_deref());
             // The state machine waits for the end of every step, even after a panic.
             let ended = kill.run_until_cancelled(AssertUnwindSafe(step).catch_unwind()).await;
             let ended =
@@ -161,12 +210,20 @@ impl Database {
         &self,
         engine: &dyn Engine,
         hook: HookKind,
+        extent: Extent,
         discard: Option<&str>,
     ) -> Result<(), EngineError> {
         match hook {
             HookKind::Activate => engine.activate(&self.topology_for_activation()?).await,
-            HookKind::Deactivate => engine.deactivate().await,
-            HookKind::Fence => engine.fence().await,
+            HookKind::Fence if extent == Extent::OwnServer => engine.fence_own().await,
+            HookKind::Deactivate
+                if extent == Extent::OwnServer && engine.local_facts().duty != Duty::Sole =>
+            {
+                engine.fence_own().await
+            }
+            // A clean stop has to write.
+            HookKind::Deactivate if self.storage_concern().is_none() => engine.deactivate().await,
+            HookKind::Deactivate | HookKind::Fence => engine.fence().await,
             HookKind::Follow => self.obey_and_follow(engine, &self.topology()?, discard).await,
             HookKind::Synchronous => engine.set_synchronous(true).await,
             HookKind::Asynchronous => engine.set_synchronous(false).await,

@@ -27,7 +27,12 @@ impl Database {
         let database = self.cluster()?;
         let own = database.endpoints.get(&self.plane)?.clone();
         let (_, other) = other_plane(&database.endpoints, &self.plane)?;
-        Some(Topology { own, other: other.clone(), max_loss: database.max_loss })
+        Some(Topology {
+            own,
+            other: other.clone(),
+            max_loss: database.max_loss,
+            promotions: database.promotions.clone().unwrap_or_default(),
+        })
     }
 
     pub(super) fn topology(&self) -> Result<Topology, NoTopology> {

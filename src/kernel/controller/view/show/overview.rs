@@ -259,6 +259,7 @@ impl OverviewBuilder<'_> {
             let now = self.now;
             let runs = lease.active().is_some_and(|(on, epoch)| lease.acting(on, epoch).1 > 0);
             !runs
+                || ledger.closed_primary(name).is_some()
                 || HolderLiveness { contacts, since, now }
                     .trouble_on_active_plane(ledger, name)
                     .is_some()

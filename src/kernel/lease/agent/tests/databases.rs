@@ -1,8 +1,9 @@
 //! Tests of one agent with a scripted database server, standby and log.
 
+mod duties;
 mod tending;
 
-use biplane_model::{Concern, ConcernKind, DatabaseRole, EngineKind, MaxLoss};
+use biplane_model::{Concern, ConcernKind, DatabaseRole, EngineKind, LocalFacts, MaxLoss};
 
 use super::*;
 use crate::lease::{
@@ -20,6 +21,7 @@ struct Host {
     agent: Agent,
     entry: LeaseEntry,
     server: DatabaseState,
+    local: LocalFacts,
     /// The standby's position.
     received: u64,
     replicates: bool,
@@ -38,6 +40,8 @@ impl Host {
     fn new(active: &str, role: DatabaseRole, max_loss: MaxLoss) -> Self {
         let database = DatabaseEntry {
             kept: None,
+            promotions: None,
+            catch_up: None,
             name: biplane_model::ServiceName::new("orders").unwrap(),
             engine: EngineKind::Hooks,
             endpoints: BTreeMap::new(),
@@ -71,6 +75,7 @@ impl Host {
             agent: process(&entry, None, now),
             entry,
             server: DatabaseState { role, history, position: Some(1), ..Default::default() },
+            local: LocalFacts::default(),
             received: 0,
             replicates: true,
             controllers_grant: true,
@@ -146,7 +151,7 @@ impl Host {
                 AgentInput::HookEnded { group, hook, well: true }
             }
             AgentOutput::ReadState { group } => {
-                AgentInput::StateRead { group, state: self.server.clone() }
+                AgentInput::ServerRead { group, state: self.server.clone(), local: self.local }
             }
             AgentOutput::Keep { group, epoch } => AgentInput::Kept { group, epoch },
             AgentOutput::AskPeer(request) if self.peer_answers => {

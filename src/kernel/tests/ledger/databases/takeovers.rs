@@ -111,3 +111,18 @@ fn target_that_was_promoted_just_before_its_fence_gets_the_lease_again() {
     let refusal = Outcome::Refused(RefusalReason::MayHaveWritten(plane("west")));
     assert_eq!(abort(&mut book, id), refusal);
 }
+
+#[test]
+fn error_of_a_primary_explains_failing_users_only_until_health_checks_could_confirm_it() {
+    let mut book = TestLedger::with_concerns();
+    let blamed = |book: &TestLedger| {
+        [5, 60].map(|it| book.ledger.failed_database(&group("mail"), secs(it)).is_some())
+    };
+    assert_eq!(blamed(&book), [false, false]);
+    let mut report = primary(Some(FIVE_SECONDS), 250);
+    report.state.concerns.push(Concern::new(ConcernKind::Error, "its disk is full", ""));
+    book.tell(report);
+    assert_eq!(blamed(&book), [true, false]);
+    book.tell(server("east", DatabaseRole::Stopped, 100));
+    assert_eq!(blamed(&book), [true, true]);
+}

@@ -1,0 +1,55 @@
+//! Lets the standby catch up before a planned move stops the primary. This module only reads the ledger.
+//! Since ruleset 14.
+
+use biplane_model::{ConcernKind, DatabaseRole, GroupName, Reason, reasons};
+
+use crate::ledger::{ARBITER_SINCE, Ledger};
+use crate::switchover::{State, Switchover};
+
+/// Age in milliseconds up to which the standby's last known position counts as caught up. Polling and one round
+/// trip take that long.
+const CAUGHT_UP_MS: u64 = 1_500;
+
+impl Ledger {
+    /// Returns the log index of the planned move that is about to stop the group's database.
+    pub(crate) fn catching_up(&self, group: &GroupName) -> Option<u64> {
+        self.database(group).filter(|(_, it)| it.adopted && self.ruleset() >= ARBITER_SINCE)?;
+        let last = self.last_switchover(group)?;
+        let is_lossless = last.graceful() && last.handover.accepted_loss.is_none();
+        (last.state == State::Prechecking && is_lossless).then_some(last.id.index)
+    }
+
+    /// Returns whether a planned move would stop a primary that works. No user gains from waiting for any other.
+    fn stops_working_primary(&self, switchover: &Switchover) -> bool {
+        let Switchover { id, group, from, .. } = switchover;
+        let server = self.database(group).and_then(|(_, status)| status.server(from));
+        self.catching_up(group) == Some(id.index)
+            && server.is_some_and(|it| it.role == DatabaseRole::Primary)
+            && self.reported(group, from).down == 0
+    }
+
+    /// Returns whether the standby is not yet known to be close, and to have the writes from before the precheck.
+    pub(crate) fn awaits_catch_up(&self, switchover: &Switchover) -> bool {
+        let began = switchover.steps.last().map_or(0, |it| it.at.0);
+        let measured = self.database(&switchover.group).and_then(|(_, it)| it.replication.as_ref());
+        let has_caught_up = measured.is_some_and(|it| {
+            it.report.guarantee.is_some()
+                && it.report.age_ms.is_some_and(|age| age <= CAUGHT_UP_MS && began + age <= it.at.0)
+        });
+        !has_caught_up && self.stops_working_primary(switchover)
+    }
+
+    /// Returns why a planned move would break the archive: a standby deletes the WAL that it has not archived.
+    pub(crate) fn against_archive(&self, switchover: &Switchover) -> Option<Reason> {
+        let (settings, status) =
+            self.database(&switchover.group).filter(|_| self.stops_working_primary(switchover))?;
+        let source =
+            status.server(&switchover.from).filter(|it| it.obeyed != Some(switchover.id.index))?;
+        let concern = source.concern(ConcernKind::Backup)?.to_string();
+        Some(reasons::database_archive_fails(&reasons::database_concern(
+            &settings.name,
+            &switchover.from,
+            &concern,
+        )))
+    }
+}

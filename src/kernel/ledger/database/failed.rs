@@ -1,0 +1,49 @@
+//! Finds a database that takes no writes, so that its fault is not charged to the groups that use it. This module
+//! only reads the ledger.
+
+use std::time::Duration;
+
+use biplane_model::{ConcernKind, DatabaseRole, GroupName, Reason, reasons};
+
+use crate::ledger::Ledger;
+
+/// Time in which health checks confirm an agent's error about its primary, and in which gateways forget the failures
+/// from before a database's failover.
+const DATABASE_SUSPECTED: Duration = Duration::from_secs(20);
+
+impl Ledger {
+    /// Describes a server that has the lease and has stopped. In a maintenance, its health checks still pass.
+    pub(crate) fn closed_primary(&self, group: &GroupName) -> Option<Reason> {
+        let ((settings, status), (plane, _)) =
+            (self.database(group)?, self.tenure(group)?.active()?);
+        let server = status.server(plane).filter(|it| it.role == DatabaseRole::Stopped)?;
+        Some(reasons::database_not_writing(&settings.name, plane, &server.note))
+    }
+
+    /// Describes a failed database that may be why the group's users have been failing for this long. The
+    /// configuration does not say who uses a database, so only those of other teams are left out.
+    pub fn failed_database(&self, group: &GroupName, failing: Duration) -> Option<Reason> {
+        let config = self.config()?;
+        let may_be_used = |it: &&GroupName| {
+            config.team_of(it).is_none_or(|team| config.team_of(group) == Some(team))
+        };
+        self.tenures().keys().filter(may_be_used).find_map(|it| self.fault_of_database(it, failing))
+    }
+
+    fn fault_of_database(&self, group: &GroupName, failing: Duration) -> Option<Reason> {
+        let (settings, status) = self.database(group).filter(|(_, it)| it.adopted)?;
+        let (name, plane) = (&settings.name, &self.routes().get(group)?.plane);
+        let is_down = self.reported(group, plane).down > 0;
+        // An error that no health check confirms is one of the settings, and stops no write.
+        let error = status.server(plane).and_then(|it| it.concern(ConcernKind::Error));
+        if let Some(error) = error.filter(|_| is_down || failing < DATABASE_SUSPECTED) {
+            return Some(reasons::database_concern(name, plane, &error.text));
+        }
+        let failover = self.last_switchover(group).filter(|it| {
+            it.kind.by_ballots()
+                && it.steps.last().is_some_and(|step| self.time < step.at + DATABASE_SUSPECTED)
+        });
+        let failed = is_down.then_some(plane).or_else(|| Some(&failover?.from));
+        self.closed_primary(group).or_else(|| Some(reasons::database_was_down(name, failed?)))
+    }
+}
