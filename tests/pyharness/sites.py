@@ -36,7 +36,7 @@ class Sites(Processes):
     def __init__(self, directory, round_trips, address=ADDRESS, home="third"):
         """`round_trips` has the milliseconds for each pair of sites. Each address is in a /24 whose router ends with 1."""
         super().__init__(directory)
-        self.address = address
+        self.address, self.netem = address, None
         os.makedirs("/run/netns", exist_ok=True)
         run("mount", "-t", "tmpfs", "none", "/run/netns")
         # Servers look up their clients' names, and the machine's name servers are out of reach.
@@ -61,12 +61,22 @@ class Sites(Processes):
     def delay(self, round_trips):
         """Uses netem if the kernel has it and all round trips are equal, and otherwise a process."""
         if len(times := set(round_trips.values())) == 1:
-            netem = "\n".join(f"qdisc add dev {site} root netem delay {max(times) / 2}ms limit 100000" for site in self.address)
+            queue = f"netem delay {max(times) / 2}ms limit 100000"
+            netem = "\n".join(f"qdisc add dev {site} root {queue}" for site in self.address)
             if not subprocess.run([*inside("hub"), "tc", "-batch", "-"], input=netem, text=True, capture_output=True).returncode:
+                self.netem = queue
                 return
         pairs = [f"{self.address[one]},{self.address[other]},{ms}" for (one, other), ms in round_trips.items()]
         self.start("delay", sys.executable, "-B", DELAY_LINE, *pairs, site="hub")
         until("the delay line", lambda: "ready" in self.log("delay"))
+
+    @contextlib.contextmanager
+    def throttled(self, site, rate):
+        """The link that leads to a site carries only `rate`, and queues for at most 100 ms."""
+        replace = [*inside("hub"), "tc", "qdisc", "replace", "dev", site, "root"]
+        run(*replace, "tbf", "rate", rate, "burst", "32k", "latency", "100ms")
+        yield
+        run(*replace, *(self.netem or "pfifo limit 10000").split())
 
     @staticmethod
     def filter(*commands):

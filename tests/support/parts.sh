@@ -251,6 +251,9 @@ part chaos $ALL timed 'build-campaigns tools' tests/campaign chaos 2 40
 part fence $ALL timed 'build-campaigns tools' tests/campaign fence 4
 part postgresql $ALL timed 'build tools' tests/campaign databases quick --engine postgresql --seed 1 --binary "$biplane"
 part mysql $ALL timed 'build tools' tests/campaign databases quick --engine mysql --seed 1 --binary "$biplane"
+# Four members with their agents need both cores.
+part patroni $ALL alone 'build tools' tests/campaign databases quick --engine patroni-pairs --seed 1 --binary "$biplane"
+part all-patroni $CAMPAIGNS alone 'build tools' tests/campaign databases scenarios --one-lab --engine patroni-pairs --binary "$biplane"
 part upgrade $ALL timed 'build-released tools' upgrade_from $last_release quick
 
 # Each campaign that CI runs must fail when the kernel has a fault of the kind that it looks for.
@@ -258,7 +261,7 @@ part planted-chaos $CAMPAIGNS timed 'build-campaigns tools' finds M12 'no order 
 part planted-fence $CAMPAIGNS timed 'build-campaigns tools' finds M19 'writes of an old plane' tests/campaign fence 1 1
 for engine in postgresql mysql; do
     part "planted-$engine" $CAMPAIGNS timed 'build tools' finds M124 'rows .*are lost' \
-        tests/campaign databases scenarios planned-while-lagging --engine $engine --seed 1 --binary "$biplane"
+        tests/campaign databases scenarios planned-while-lagging --control none --engine $engine --seed 1 --binary "$biplane"
 done
 part planted-upgrade $CAMPAIGNS timed 'build-released tools' finds M35 'differs from the majority' upgrade_from $last_release quick
 
@@ -273,7 +276,7 @@ for commit in 6d0a95c 1e29183 ede3ff92; do
     part "build-$commit" $CAMPAIGNS cargo build tests/campaigns/upgrade/build-released $commit
     part "upgrade-$commit" $CAMPAIGNS alone "build-$commit tools" upgrade_from $commit 1
 done
-part all-databases $CAMPAIGNS timed 'build tools' tests/campaign databases scenarios --binary "$biplane"
+part all-databases $CAMPAIGNS timed 'build tools' tests/campaign databases scenarios --engine={postgresql,mysql,patroni} --binary "$biplane"
 for version in postgresql-18 mysql-8.4; do
     part "random-$version" $CAMPAIGNS timed 'build tools' random_rounds_of $version
 done

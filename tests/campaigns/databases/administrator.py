@@ -79,9 +79,7 @@ def primary_maintained(lab, old, new):
     with maintenance(lab, old):
         stays_down(lab, old)
         lab.engine.start_by_hand(old)
-        # PostgreSQL is open now, and MySQL is opened by its agent afterwards.
-        time.sleep(2)
-    lab.await_writes(old)
+        lab.await_writes(old)
 
 
 def standby_restarted(lab, old, new):

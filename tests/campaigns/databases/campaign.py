@@ -2,10 +2,11 @@
 
 Run it as `tests/campaign databases`. docs/development/testing.md describes it.
 
-- `postgresql`, `mysql`, `patroni`: the servers of each engine, and a connection to them.
+- `postgresql`, `mysql`, `patroni`, `pairs`: the servers of each engine, and a connection to them.
 - `clients`: the writers.
 - `lab`: the course of a round. `managed` adds Biplane, and `patroni_alone` adds Patroni's own failover.
-- `scenarios`: the events. `administrator` has those that a person causes.
+- `control`: a round's faults without Biplane.
+- `scenarios`: the events. `administrator` has those that a person causes, and `lasting` those that last.
 - `answers`: Biplane's JSON.
 - `judge`: the rules. `table` prints the results.
 """
@@ -30,9 +31,9 @@ from pyharness.sites import PAIRS, TOOLS, Sites
 from pyharness.steps import binary_or_build, exit_unless_installed, run_script
 from scenarios import RANDOM, SCENARIOS
 
-ENGINES = ["postgresql", "mysql", "patroni"]
+ENGINES = ["postgresql", "mysql", "patroni", "patroni-pairs"]
 # The engines that do not offer `max_loss = "none"`.
-ASYNCHRONOUS = ["patroni"]
+ASYNCHRONOUS = ["patroni", "patroni-pairs"]
 # The other `max_loss` of random rounds, in seconds.
 RANDOM_LOSS = 5
 # Patroni without Biplane, for `compare`.
@@ -41,8 +42,10 @@ POSTGRESQL = ["psycopg2"], ["pg_ctlcluster"]
 PATRONI = ["psycopg2"], ["pg_ctlcluster", "patroni", "patronictl", "etcd", "curl"]
 # The Python modules and the programs that each kind of lab needs.
 NEEDS = {"postgresql": POSTGRESQL, "mysql": (["pymysql"], ["mysqld", "mysqlbinlog"]), "patroni": PATRONI}
-NEEDS |= dict.fromkeys(RIVALS, (PATRONI[0], [*PATRONI[1], "haproxy"]))
-QUICK = ["planned", "site-cut-off"]
+NEEDS |= dict.fromkeys([*RIVALS, "patroni-pairs"], (PATRONI[0], [*PATRONI[1], "haproxy"]))
+QUICK = ["planned", "site-cut-off", "disk-full", "leader-lost", "pairs-planned"]
+# The seconds by which a pause may exceed that without Biplane. Patroni's own failovers differ by its `loop_wait`.
+AS_GOOD_WITHIN = 10
 
 
 @dataclasses.dataclass
@@ -54,18 +57,27 @@ class Plan:
     seed: int
     round_trip_ms: int
     binary: str | None
+    is_control: bool = False
 
 
 def open_lab(plan, directory):
     # These modules need the client libraries, which `main` first checks for.
+    from control import ControlLab
     from managed import ManagedLab
 
-    sites, chance = Sites(directory, dict.fromkeys(PAIRS, plan.round_trip_ms)), random.Random(plan.seed)
+    chance, round_trips = random.Random(plan.seed), dict.fromkeys(PAIRS, plan.round_trip_ms)
     if plan.engine in RIVALS:
-        return importlib.import_module("patroni_alone").PatroniLab(sites, chance, plan.engine)
+        return importlib.import_module("patroni_alone").PatroniLab(Sites(directory, round_trips), chance, plan.engine)
+    if plan.engine == "patroni-pairs":
+        module = importlib.import_module("pairs")
+        # The delay would also apply inside a site.
+        sites, kind = Sites(directory, {}, module.HOSTS), module.PairsLab
+    else:
+        module, sites, kind = importlib.import_module(plan.engine), Sites(directory, round_trips), ManagedLab
+    if plan.is_control:
+        return ControlLab(sites, module.Engine(sites), chance)
     name, max_loss = plan.rounds[0]
-    engine = importlib.import_module(plan.engine).Engine(sites)
-    return ManagedLab(sites, engine, chance, Path(plan.binary), SCENARIOS[name].setup, max_loss)
+    return kind(sites, module.Engine(sites), chance, Path(plan.binary), SCENARIOS[name].setup, max_loss)
 
 
 def play(directory):
@@ -92,7 +104,8 @@ def run_lab(plan, keep):
         elif max_loss == 0 and not name.startswith("sync-"):
             name += ", sync"
         results.append(table.Result(plan.engine, name, verdict, error))
-        print(table.line(results[-1]), flush=True)
+        if not plan.is_control:
+            print(table.line(results[-1]), flush=True)
 
     command = isolated("inside", directory)
     with errors.open("w") as log, subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True) as lab:
@@ -104,6 +117,24 @@ def run_lab(plan, keep):
         print(f"  kept: {directory}", flush=True)
     else:
         shutil.rmtree(directory)
+    return results
+
+
+def run_with_controls(plan, options):
+    """Runs a plan, and repeats without Biplane each round that has failed, or all of them."""
+    results = run_lab(plan, options.keep)
+    for result, (name, max_loss) in zip(results, plan.rounds):
+        if plan.engine in RIVALS or options.control == "none" or not (result.complaints() or options.control == "all"):
+            continue
+        control = run_lab(dataclasses.replace(plan, rounds=[(name, max_loss)], is_control=True), options.keep)[0]
+        if not control.verdict:
+            print(f"{plan.engine} {name} cannot be repeated without Biplane: {control.error.splitlines()[-1]}", flush=True)
+            continue
+        pause = control.verdict.interruptions["any"]
+        print(f"{plan.engine} {name} without Biplane: writes paused for {pause:.1f} s", flush=True)
+        if result.verdict and not SCENARIOS[name].fences and result.verdict.interruptions["any"] > pause + AS_GOOD_WITHIN:
+            result.verdict.violations.append("the database was more available without Biplane")
+            print(table.line(result), flush=True)
     return results
 
 
@@ -122,9 +153,11 @@ def plans(options):
         names = (options.names or list(SCENARIOS)) * options.repeat
         cases = itertools.product(options.engines or ENGINES, names)
         cases = [(engine, name) for engine, name in cases if SCENARIOS[name].suits(engine)]
+        if options.one_lab:
+            return [plan(engine, named(name for _, name in own)) for engine, own in itertools.groupby(cases, lambda it: it[0])]
         return [plan(engine, named([name])) for engine, name in cases if SCENARIOS[name].max_loss or engine not in ASYNCHRONOUS]
     if options.mode == "quick":
-        return [plan(engine, named(QUICK)) for engine in options.engines or ENGINES]
+        return [plan(engine, named(name for name in QUICK if SCENARIOS[name].suits(engine))) for engine in options.engines or ENGINES]
     if options.mode == "compare":
         rounds = named(["planned"] * options.rounds + ["power-loss"] * options.rounds)
         return [plan(engine, rounds) for engine in options.engines or ["postgresql", *RIVALS]]
@@ -132,6 +165,8 @@ def plans(options):
     def drawn(engine):
         weights = {name: weight for name, weight in RANDOM.items() if SCENARIOS[name].suits(engine)}
         names = chance.choices(list(weights), list(weights.values()), k=options.rounds)
+        if engine == "patroni-pairs":
+            return named(names)
         return [(name, SCENARIOS[name].max_loss and chance.choice([RANDOM_LOSS, 0])) for name in names]
 
     return [plan(engine, drawn(engine)) for engine in options.engines or ["postgresql", "mysql"]]
@@ -153,13 +188,15 @@ def parse_options():
         it.add_argument("--seed", type=int, default=random.getrandbits(32), help="repeats the events and their times")
         it.add_argument("--jobs", type=int, default=1, help="labs at the same time [1]")
         it.add_argument("--binary", help="default: a release build")
+        it.add_argument("--control", choices=["failed", "all", "none"], default="failed", help="rounds to repeat without Biplane [failed]")
         it.add_argument("--keep", action="store_true", help="also keep the files of labs that pass")
         return it
 
     named = mode("scenarios", "each scenario in a new lab")
     named.add_argument("names", nargs="*", type=scenario, metavar="NAME", help=f"default: all of {', '.join(SCENARIOS)}")
     named.add_argument("--repeat", type=int, default=1, help="labs for each scenario [1]")
-    mode("quick", "a planned switchover and a failover")
+    named.add_argument("--one-lab", action="store_true", help="play them in a row, with the setup of the first")
+    mode("quick", "a planned switchover, a failover and a full disk")
     mode("random", "random events, in one lab for each engine").add_argument("rounds", nargs="?", type=int, default=30)
     compare = mode("compare", "PostgreSQL under Biplane, and under Patroni alone", ["postgresql", *RIVALS])
     compare.add_argument("rounds", nargs="?", type=int, default=5)
@@ -184,7 +221,7 @@ def main():
         options.binary = binary_or_build(options.binary, "release")
     print(f"seed {options.seed}, {options.delay} ms between sites", flush=True)
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        results = [result for lab in pool.map(lambda plan: run_lab(plan, options.keep), plans(options)) for result in lab]
+        results = [result for lab in pool.map(lambda plan: run_with_controls(plan, options), plans(options)) for result in lab]
     print(table.summary(results))
     sys.exit(any(result.complaints() for result in results))
 

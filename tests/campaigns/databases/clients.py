@@ -44,7 +44,7 @@ class Resolver:
 class Clients:
     """The clients `gateway` and `dns` at the third site, and a local job named after each plane.
 
-    `engine.connect(host, port)` returns a connection with `insert(row)`, which returns the plane that answered, and `close()`.
+    `engine.connect(host, port)` returns a connection with `insert(row)`, which returns the plane that answered, `host` and `close()`.
     """
 
     def __init__(self, engine, dns):
@@ -76,7 +76,7 @@ class Clients:
         row, sent = next(self.rows), time.monotonic()
         try:
             server = connection.insert(row)
-            self.writes.append(Write(row, name, server, sent, time.monotonic()))
+            self.writes.append(Write(row, name, server, sent, time.monotonic(), connection.host))
         except ReadOnly:
             # A local job keeps trying, so it writes as soon as its server lets it. The others look for the primary again.
             if name in self.remote:

@@ -16,6 +16,11 @@ class Write(NamedTuple):
     server: str
     sent: float
     acknowledged: float
+    # It tells apart the servers of one plane.
+    host: str = ""
+
+    def writer(self):
+        return f"{self.server} {self.host}".strip()
 
 
 class Report(NamedTuple):
@@ -75,9 +80,9 @@ def span(writes):
 def terms(writes):
     """Divides the writes into periods in which one server kept acknowledging."""
     found = []
-    ordered = sorted(writes, key=lambda it: (it.server, it.acknowledged))
+    ordered = sorted(writes, key=lambda it: (it.writer(), it.acknowledged))
     for previous, write in zip([None, *ordered], ordered):
-        if not previous or previous.server != write.server or write.acknowledged - previous.acknowledged > TERM_GAP:
+        if not previous or previous.writer() != write.writer() or write.acknowledged - previous.acknowledged > TERM_GAP:
             found.append([])
         found[-1].append(write)
     return found
@@ -85,7 +90,7 @@ def terms(writes):
 
 def two_writers(writes):
     """Describes each pair of terms in which each server certainly committed after the other one."""
-    periods = [(term[0].server, term[0].acknowledged, max(it.sent for it in term)) for term in terms(writes)]
+    periods = [(term[0].writer(), term[0].acknowledged, max(it.sent for it in term)) for term in terms(writes)]
     for (one, one_first, one_last), (other, other_first, other_last) in itertools.combinations(periods, 2):
         if one != other and one_last > other_first and other_last > one_first:
             overlap = max(0, min(one_last, other_last) - max(one_first, other_first))

@@ -38,6 +38,9 @@ port = {port}
 
 
 class ManagedLab(Lab):
+    # The plane of each host that has an agent.
+    agents = {plane: plane for plane in PLANES}
+
     def __init__(self, sites, engine, chance, binary, setup, max_loss):
         super().__init__(sites, engine, chance)
         self.binary, self.setup = binary, setup
@@ -49,14 +52,14 @@ class ManagedLab(Lab):
         engine.create()
         self.cluster.write_settings("gateway", GATEWAY)
         self.cluster.start("gateway", "gateway", site="third")
-        for plane in PLANES:
-            text = AGENT.format(plane=plane, engine=engine.name, keys=engine.agent_keys(plane))
+        for host, plane in self.agents.items():
+            text = AGENT.format(plane=plane, engine=engine.name, keys=engine.agent_keys(host))
             if setup.packet_filter:
                 text += PACKET_FILTER.format(nft=shutil.which("nft"), address=ADDRESS[plane], port=engine.port)
-            self.cluster.write_settings(f"agent-{plane}", text)
-            self.preflight(plane)
-        for plane in PLANES:
-            self.start_agent(plane)
+            self.cluster.write_settings(f"agent-{host}", text)
+            self.preflight(host)
+        for host in self.agents:
+            self.start_agent(host)
         self.start_clients(dns=True)
 
     def cluster_file(self):
@@ -105,6 +108,9 @@ class ManagedLab(Lab):
 
     def status(self):
         return answers.Status(self.get("/v1/status"))
+
+    def await_guarantee(self):
+        until("a guarantee", lambda: self.status().guarantee is not None)
 
     def await_no_guarantee(self):
         until("the guarantee to be withdrawn", lambda: self.status().guarantee is None)

@@ -6,6 +6,7 @@ import shutil
 import pymysql
 
 from clients import CONNECT_LIMIT, QUERY_LIMIT, ReadOnly
+from lasting import mount_disk
 from pyharness.processes import inside
 from pyharness.sites import ADDRESS, PLANES
 from pyharness.steps import Failed, run, until
@@ -82,7 +83,7 @@ class Connection:
         with failures():
             self.connection = pymysql.connect(host=host, port=port, user="app", password=PASSWORD, autocommit=True, **limits)
         (server_id,) = execute(self.connection, "SELECT @@server_id")
-        self.plane = PLANES[server_id - 1]
+        self.plane = self.host = PLANES[server_id - 1]
 
     def insert(self, row):
         execute(self.connection, f"INSERT INTO shop.orders VALUES ({row})")
@@ -125,6 +126,7 @@ class Engine:
     def create(self):
         for id, plane in enumerate(PLANES, 1):
             self.home(plane).mkdir()
+            mount_disk(self.home(plane))
             (self.home(plane) / "my.cnf").write_text(OPTIONS.format(home=self.home(plane), id=id))
         run("mysqld", f"--defaults-file={self.home('east')}/my.cnf", "--initialize-insecure")
         # Without auto.cnf, the copy gets a UUID of its own.
@@ -153,6 +155,13 @@ class Engine:
         """A dump of the replica holds a read lock."""
         with contextlib.suppress(pymysql.Error), self.session(standby) as dump:
             execute(dump, "FLUSH TABLES WITH READ LOCK")
+            yield
+
+    @contextlib.contextmanager
+    def backup_running(self, plane):
+        """XtraBackup holds this lock throughout."""
+        with contextlib.suppress(pymysql.Error), self.session(plane) as backup:
+            execute(backup, "LOCK INSTANCE FOR BACKUP")
             yield
 
     def change(self, plane, statement):

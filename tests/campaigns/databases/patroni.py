@@ -10,7 +10,7 @@ from pyharness.steps import run, until
 
 API_PORT, ETCD_PORT, ETCD_PEER_PORT = 8008, 2379, 2380
 QUICK_RECONNECT = {"wal_retrieve_retry_interval": "500ms"}
-PRE_PROMOTE = """sh -c 'curl -s -m 2 http://127.0.0.1:7470/may-act/orders | grep -Eq "phase.:.(starting|acting)"'"""
+PRE_PROMOTE = """sh -c 'curl -s -m 20 http://127.0.0.1:7470/may-act/orders | grep -Eq "phase.:.(starting|acting)"'"""
 
 
 class Members(postgresql.Servers):
@@ -28,12 +28,12 @@ class Members(postgresql.Servers):
             site=site,
         )
 
-    def write_settings(self, plane, scope, dynamic):
-        home, address = self.home(plane), ADDRESS[plane]
+    def write_settings(self, plane, scope, dynamic, etcd=None):
+        home, address = self.home(plane), self.sites.address[plane]
         settings = {
             "scope": scope,
             "name": plane,
-            "etcd3": {"host": f"{address}:{ETCD_PORT}"},
+            "etcd3": {"host": f"{etcd or address}:{ETCD_PORT}"},
             "restapi": {"listen": f"0.0.0.0:{API_PORT}", "connect_address": f"{address}:{API_PORT}"},
             "watchdog": {"mode": "off"},
             "bootstrap": {
@@ -81,8 +81,11 @@ class Engine(Members):
         self.start_both()
         self.query("east", f"CREATE ROLE biplane LOGIN SUPERUSER PASSWORD '{PASSWORD}'")
         for plane in PLANES:
-            edit = ["patronictl", "-c", self.home(plane) / "patroni.yml", "edit-config", "--force", "--apply", "-"]
-            run(*inside(plane), *edit, input=json.dumps({"postgresql": {"pre_promote": PRE_PROMOTE}}))
+            self.ask_agents(plane)
+
+    def ask_agents(self, member):
+        edit = ["patronictl", "-c", self.home(member) / "patroni.yml", "edit-config", "--force", "--apply", "-"]
+        run(*inside(member), *edit, input=json.dumps({"postgresql": {"pre_promote": PRE_PROMOTE}}))
 
     def boot(self, plane):
         self.start_etcd(plane, [plane])

@@ -4,6 +4,7 @@ import contextlib
 import select
 import shutil
 import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -12,6 +13,7 @@ import psycopg2.errors
 from psycopg2.extensions import POLL_OK, POLL_READ
 
 from clients import CONNECT_LIMIT, QUERY_LIMIT, ReadOnly
+from lasting import mount_disk
 from pyharness.processes import inside, send
 from pyharness.sites import ADDRESS, PLANES
 from pyharness.steps import Failed, require, run, until
@@ -27,6 +29,7 @@ PARAMETERS = {
     "dynamic_shared_memory_type": "sysv",
 }
 ACCESS = ["local all biplane reject", "local all,replication all trust", "host postgres,replication all 0.0.0.0/0 scram-sha-256"]
+DOWNLOAD = "test -e {0}/%f.gz && gunzip < {0}/%f.gz > %p"
 SCHEMA = f"""
 CREATE ROLE app LOGIN PASSWORD '{PASSWORD}';
 -- The standby's local job fails twenty times a second.
@@ -46,6 +49,8 @@ def programs():
 
 class Connection:
     """A client's connection. It is asynchronous, because libpq has no time limit for a query."""
+
+    plane_at = {ADDRESS[plane]: plane for plane in PLANES}
 
     def __init__(self, host, port):
         try:
@@ -80,8 +85,8 @@ class Connection:
         except psycopg2.Error as error:
             raise Failed(str(error).strip()) from None
         self.wait(QUERY_LIMIT)
-        (address,) = cursor.fetchone()
-        return next(plane for plane in PLANES if ADDRESS[plane] == address)
+        (self.host,) = cursor.fetchone()
+        return self.plane_at[self.host]
 
     def close(self):
         self.connection.close()
@@ -92,9 +97,9 @@ class Servers:
 
     port, program, connect = PORT, "postgres", Connection
 
-    def __init__(self, sites):
+    def __init__(self, sites, hosts=PLANES):
         self.sites = sites
-        for plane in PLANES:
+        for plane in hosts:
             self.home(plane).mkdir()
             shutil.chown(self.home(plane), "postgres", "postgres")
         self.password_file = sites.dir / "database.password"
@@ -148,14 +153,17 @@ class Engine(Servers):
             file.writelines(f"{name} = '{value}'\n" for name, value in parameters.items())
 
     def start(self, plane):
-        self.tool(plane, "pg_ctl", "start", "--timeout=200", "--log", self.home(plane) / "server.log")
+        self.tool(plane, "pg_ctl", "start", "--timeout=200", "--log", self.home("backup") / f"{plane}.log")
 
     def create(self):
+        for plane in PLANES:
+            mount_disk(self.home(plane))
+            shutil.chown(self.home(plane), "postgres", "postgres")
         self.tool("east", "initdb", "--no-sync", "--auth=trust")
         (self.home("east") / "data/pg_hba.conf").write_text("\n".join(ACCESS) + "\n")
         self.home("backup").mkdir()
         shutil.chown(self.home("backup"), "postgres", "postgres")
-        upload = "sleep 1 && gzip -1 < %p > {0}/%f.part && mv {0}/%f.part {0}/%f.gz".format(self.home("backup"))
+        upload = self.at_archive("test ! -e {0}/broken && sleep 1 && gzip -1 < %p > {0}/%f.part && mv {0}/%f.part {0}/%f.gz")
         self.configure("east", {"archive_mode": "on", "archive_command": upload})
         self.configure("east", PARAMETERS | {"listen_addresses": "*", "unix_socket_directories": self.home("east")})
         self.start("east")
@@ -165,6 +173,47 @@ class Engine(Servers):
         self.configure("west", {"unix_socket_directories": self.home("west")})
         self.start("west")
         self.back_up("east")
+
+    def at_archive(self, command):
+        return ("while test -e {0}/lost; do sleep 0.2; done; " + command).format(self.home("backup"))
+
+    @contextlib.contextmanager
+    def archive_hung(self):
+        """No call returns, as when the archive's host is lost. Both servers read from the archive from now on."""
+        for plane in PLANES:
+            self.change(plane, f"ALTER SYSTEM SET restore_command = '{self.at_archive(DOWNLOAD)}'")
+        (self.home("backup") / "lost").touch()
+        yield
+        (self.home("backup") / "lost").unlink()
+
+    @contextlib.contextmanager
+    def archive_failing(self, primary):
+        (self.home("backup") / "broken").touch()
+        self.query(primary, "SELECT pg_switch_wal()")
+        until("a failure", lambda: self.query(primary, "SELECT 1 FROM pg_stat_archiver WHERE last_failed_time > last_archived_time"))
+        yield
+        (self.home("backup") / "broken").unlink()
+
+    @contextlib.contextmanager
+    def backup_running(self, plane):
+        slow = ["--format=tar", "--wal-method=none", "--checkpoint=fast", "--max-rate=32k", "--pgdata=-"]
+        self.sites.start("backup", *AS_POSTGRES, programs() / "pg_basebackup", "-h", self.home(plane), *slow, stdout=subprocess.DEVNULL)
+        until("the backup", lambda: self.query(plane, "SELECT 1 FROM pg_stat_progress_basebackup"))
+        yield
+        self.sites.stop("backup")
+
+    @contextlib.contextmanager
+    def little_wal(self, plane):
+        sizes = {"wal_keep_size": "32MB", "min_wal_size": "32MB", "max_wal_size": "64MB"}
+        for name, size in sizes.items():
+            self.change(plane, f"ALTER SYSTEM SET {name} = '{size}'")
+        self.query(plane, "CHECKPOINT")
+        yield
+        for name in sizes:
+            self.change(plane, f"ALTER SYSTEM RESET {name}")
+
+    def write_wal(self, plane, megabytes):
+        self.query(plane, f"SELECT pg_logical_emit_message(false, 'batch', repeat('x', {megabytes << 20}))")
 
     def back_up(self, primary):
         base = self.home("backup") / "base"
@@ -179,9 +228,8 @@ class Engine(Servers):
         run("cp", "-a", self.home("backup") / "base", data)
         (data / "postgresql.auto.conf").write_text("")
         (data / "recovery.signal").touch()
-        download = f"test -e {self.home('backup')}/%f.gz && gunzip < {self.home('backup')}/%f.gz > %p"
         private = {"listen_addresses": "", "unix_socket_directories": self.home("backup"), "archive_mode": "off", "wal_keep_size": 0}
-        self.configure("backup", private | {"restore_command": download})
+        self.configure("backup", private | {"restore_command": self.at_archive(DOWNLOAD)})
         control = [*AS_POSTGRES, programs() / "pg_ctl", "-D", data]
         run(*control, "start", "--log", self.home("backup") / "server.log", cwd="/")
         try:

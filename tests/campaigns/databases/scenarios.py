@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import administrator
+import lasting
 from answers import GROUP
 from pyharness.processes import send
 from pyharness.sites import ADDRESS
@@ -47,11 +48,12 @@ class Scenario:
     max_loss: int = 10
     setup: Setup = Setup()
     max_pause: float | None = None
-    # The engines that it applies to, if not all.
-    engines: tuple = ()
+    engines: tuple = ("postgresql", "mysql", "patroni")
+    # Whether Biplane stops a primary that works, as the manual says, so that writes may pause for longer than without it.
+    fences: bool = False
 
     def suits(self, engine):
-        return engine in (self.engines or [engine])
+        return engine in self.engines
 
 
 def planned(lab, old, new):
@@ -145,11 +147,15 @@ def site_cut_off(lab, old, new):
 
 
 def planned_while_lagging(lab, old, new):
-    """The last rows cannot reach the standby. The switchover may wait, return or be refused, but not go on without them."""
-    lab.sites.cut_link(lab.engine.port)
-    time.sleep(0.2)
-    with contextlib.suppress(Failed):
-        lab.command("switch", GROUP, "--to", new, "--no-wait")
+    """The last rows cannot reach the standby. The switchover may wait or return, but not go on without them."""
+    # A standby that lags earlier would end the move before it stops the primary. So the link breaks after the standby has
+    # caught up, while the paused agent has yet to stop the writes.
+    logged = len(lab.sites.log("third"))
+    lab.command("switch", GROUP, "--to", new, "--no-wait")
+    until("the fence", lambda: "fencing" in lab.sites.log("third")[logged:], every=0.002)
+    with lab.sites.paused(f"agent-{old}"):
+        lab.sites.cut_link(lab.engine.port)
+        time.sleep(0.3)
     time.sleep(LONG_ENOUGH)
     lab.sites.heal()
 
@@ -282,11 +288,46 @@ def packet_filter(lab, old, new):
     lab.start_agent(old)
 
 
+def leader_lost(lab, old, new):
+    with lab.without(lab.engine.leader(old)):
+        lab.await_writes(old)
+        lab.await_guarantee()
+
+
+def leader_cut_off(lab, old, new):
+    lab.sites.cut_off(lab.engine.leader(old))
+    lab.await_writes(old)
+    lab.sites.heal()
+
+
+def leader_switched(lab, old, new):
+    lab.engine.switch_inside(old)
+    lab.await_writes(old)
+
+
+def replica_lost(lab, old, new):
+    with lab.without(lab.engine.replica(old)):
+        time.sleep(LONG_ENOUGH)
+
+
+def standby_leader_lost(lab, old, new):
+    with lab.without(lab.engine.leader(new)):
+        row = lab.clients.latest("gateway", 0).row
+        until("the other member to follow", lambda: max(lab.engine.rows(new)) > row + 100)
+
+
+def etcd_lost(lab, old, new):
+    """The site's load balancer and its controller are lost with it."""
+    with lab.without(old):
+        lab.await_writes(new)
+
+
 STOP, KEEP = (Setup(group=f'lease = {{ on_loss = "{value}" }}') for value in ("stop", "keep"))
 UNNOTICED = {"moves": False, "lossless": True, "seamless": True}
-PLANNED = {"lossless": True, "max_pause": PLANNED_PAUSE}
+PLANNED = {"lossless": True, "max_pause": PLANNED_PAUSE, "fences": True}
 OWN_SERVERS = {"engines": ("postgresql", "mysql")}
 POSTGRESQL = {"engines": ("postgresql",)}
+PAIRS = {"engines": ("patroni-pairs",), "max_loss": 30}
 SCENARIOS = {
     scenario.name: scenario
     for scenario in [
@@ -306,22 +347,22 @@ SCENARIOS = {
         Scenario("failback", failback, moves=True, setup=Setup(group='failback = { after = "10s" }')),
         Scenario("database-dies", database_dies, moves=None),
         Scenario("primary-paused", primary_paused, moves=None),
-        Scenario("site-cut-off", site_cut_off, moves=True),
+        Scenario("site-cut-off", site_cut_off, moves=True, fences=True),
         Scenario("behind-power-loss", behind_then_power_loss, moves=True),
         Scenario("lagging-power-loss", lagging_power_loss, moves=True, max_loss=5),
         Scenario("replay-backlog", replay_backlog, moves=True),
         Scenario("link-cut", link_cut, moves=False, lossless=True),
         Scenario("wrong-password", wrong_password, **UNNOTICED),
         Scenario("no-controllers", no_controllers, **UNNOTICED),
-        Scenario("no-controllers-stop", no_controllers_stop, moves=None, lossless=True, setup=STOP),
+        Scenario("no-controllers-stop", no_controllers_stop, moves=None, lossless=True, setup=STOP, fences=True),
         Scenario("no-controllers-keep", no_controllers, **UNNOTICED, setup=KEEP),
         Scenario("keep-power-loss", keep_power_loss, moves=True, setup=KEEP),
-        Scenario("keep-planned", planned, moves=True, lossless=True, setup=KEEP),
-        Scenario("keep-agent-lost", keep_agent_lost, moves=True, setup=KEEP),
+        Scenario("keep-planned", planned, moves=True, lossless=True, setup=KEEP, fences=True),
+        Scenario("keep-agent-lost", keep_agent_lost, moves=True, setup=KEEP, fences=True),
         Scenario("agent-restarted", agent_restarted, **UNNOTICED),
         Scenario("agent-killed", agent_killed, **UNNOTICED),
-        Scenario("agent-dead-cut-off", agent_dead_cut_off, moves=True),
-        Scenario("packet-filter", packet_filter, moves=True, setup=Setup(packet_filter=True)),
+        Scenario("agent-dead-cut-off", agent_dead_cut_off, moves=True, fences=True),
+        Scenario("packet-filter", packet_filter, moves=True, setup=Setup(packet_filter=True), fences=True),
         Scenario("sync-replication-cut", replication_cut, moves=False, lossless=True, max_loss=0),
         Scenario("sync-power-loss", power_loss, moves=True, max_loss=0),
         Scenario("replay-blocked", administrator.replay_blocked, **UNNOTICED, **OWN_SERVERS),
@@ -335,6 +376,23 @@ SCENARIOS = {
         Scenario("standby-rebuilt", administrator.standby_rebuilt, moves=False, lossless=True, **OWN_SERVERS),
         Scenario("old-primary-started", administrator.old_primary_started, moves=True, **OWN_SERVERS),
         Scenario("pgbouncer", administrator.pgbouncer, moves=True, **PLANNED, **POSTGRESQL),
+        Scenario("disk-full", lasting.disk_full, moves=True, fences=True, **OWN_SERVERS),
+        Scenario("batch-slow-link", lasting.batch_over_slow_link, moves=False, lossless=True, max_pause=10, **POSTGRESQL),
+        Scenario("planned-slow-link", lasting.planned_over_slow_link, moves=True, **PLANNED, **POSTGRESQL),
+        Scenario("backup-power-loss", lasting.backup_power_loss, moves=True, **OWN_SERVERS),
+        Scenario("archive-at-primary", lasting.archive_lost_with, moves=True, **POSTGRESQL),
+        Scenario("archive-at-standby", lasting.archive_lost_with_standby, moves=False, lossless=True, max_pause=10, **POSTGRESQL),
+        Scenario("archive-fails", lasting.archive_fails, **UNNOTICED, **POSTGRESQL),
+        Scenario("second-failure", lasting.second_failure, moves=True, **OWN_SERVERS),
+        Scenario("maintenance-cut-off", lasting.maintenance_cut_off, moves=False, lossless=True, fences=True, **OWN_SERVERS),
+        Scenario("leader-lost", leader_lost, moves=False, **PAIRS),
+        Scenario("pairs-planned", planned, moves=True, **PLANNED, **PAIRS),
+        Scenario("pairs-power-loss", power_loss, moves=True, **PAIRS),
+        Scenario("etcd-lost", etcd_lost, moves=True, **PAIRS),
+        Scenario("leader-switched", leader_switched, moves=False, lossless=True, **PAIRS),
+        Scenario("replica-lost", replica_lost, **UNNOTICED, **PAIRS),
+        Scenario("standby-leader-lost", standby_leader_lost, **UNNOTICED, **PAIRS),
+        Scenario("leader-cut-off", leader_cut_off, moves=False, fences=True, **PAIRS),
     ]
 }
 # The events of random rounds, with their weights. All of them have the default setup.
@@ -360,4 +418,13 @@ RANDOM = {
     "standby-restarted": 1,
     "standby-rebuilt": 1,
     "old-primary-started": 1,
-}
+    "disk-full": 1,
+    "batch-slow-link": 1,
+    "planned-slow-link": 1,
+    "backup-power-loss": 1,
+    "archive-at-primary": 1,
+    "archive-at-standby": 1,
+    "archive-fails": 1,
+    "second-failure": 1,
+    "maintenance-cut-off": 1,
+} | {name: 1 for name, scenario in SCENARIOS.items() if scenario.suits("patroni-pairs")}
