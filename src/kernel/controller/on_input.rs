@@ -39,10 +39,7 @@ impl Controller {
                 self.cx.speeds.on_persisted(number, self.cx.now);
                 self.consensus.persisted(number);
             }
-            Input::DiskFailed(why) => {
-                self.cx.speeds.on_disk_failed();
-                self.leave_consensus("disk", why);
-            }
+            Input::DiskFailed(why) => self.leave_consensus("disk", why),
             Input::Probed(result) => self.on_probed([result]),
             Input::ProbedMany(results) => self.on_probed(results),
             Input::Receipt(receipt) => {

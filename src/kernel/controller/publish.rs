@@ -62,7 +62,7 @@ impl Controller {
         warnings.extend(distance::short_timers(config, &round_trips));
         warnings.extend(self.soft.unmade.warnings(&self.cx, &self.soft.local));
         warnings.extend(self.soft.upkeep.warnings(&self.cx));
-        warnings.extend(slowness::warnings(&self.cx));
+        warnings.extend(slowness::warnings(&self.cx, &self.soft.peers));
         warnings.extend(identity_warnings(&self.cx, self.soft.paths.reports()));
         if let Some(why) = self.participation.why_apart() {
             warnings.push(format!("{why}; it shows what it last knew"));

@@ -102,11 +102,6 @@ impl Speeds {
         self.writes.retain(|(it, _)| *it > number);
     }
 
-    /// A write that has failed never ends, which does not make its disk slow.
-    pub(crate) fn on_disk_failed(&mut self) {
-        self.writes.clear();
-    }
-
     pub(crate) fn on_report(&mut self, from: MemberId, slowness: Slowness, now: Moment) {
         let most = crate::ledger::limits::ALLOWANCE_MAX;
         let value =
@@ -166,8 +161,14 @@ pub(crate) fn on_tick(cx: &mut Context, peers: &Peers, late: Duration) {
 }
 
 /// Returns a warning for each slow disk and each starved process.
-pub(crate) fn warnings(cx: &Context) -> Vec<String> {
-    let reported = cx.speeds.reports.iter().map(|(id, it)| (*id, it.value));
+pub(crate) fn warnings(cx: &Context, peers: &Peers) -> Vec<String> {
+    // A write that has failed never ends. Its controller leaves consensus, which has its own warning.
+    let reported = cx
+        .speeds
+        .reports
+        .iter()
+        .filter(|(id, _)| !peers.apart().contains(id))
+        .map(|(id, it)| (*id, it.value));
     let mut warnings = Vec::new();
     for (id, Slowness { write, pause }) in reported.chain([(cx.me, cx.speeds.own)]) {
         let Some(name) = cx.roster().config().members.get(&id).map(|it| &it.name) else { continue };

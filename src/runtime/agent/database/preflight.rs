@@ -8,7 +8,7 @@ use biplane_api::client::ApiError;
 use biplane_database::{EngineContext, EngineSettings, Finding, Severity};
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::lease::{DatabaseEntry, HookKind, LeaseEntry};
-use biplane_model::{Address, DatabaseRole, DatabaseState, GroupName, ServiceName};
+use biplane_model::{Address, DatabaseRole, DatabaseState, EngineKind, GroupName, ServiceName};
 
 use crate::config::AgentSettings;
 
@@ -118,7 +118,10 @@ fn check_listener(settings: &AgentSettings, cluster: &DatabaseEntry) -> Option<F
     }
     let text = format!("the agent listens at {listen}, but the other plane asks at {address}");
     let advice = "correct `listen` in agent.toml or `agents` in the cluster file, unless a port is forwarded";
-    Some(finding(Severity::Error, text, advice))
+    // A load balancer on the host of a member needs another port than that member's agent.
+    let severity =
+        if cluster.engine == EngineKind::Patroni { Severity::Warning } else { Severity::Error };
+    Some(finding(severity, text, advice))
 }
 
 fn check_role(
