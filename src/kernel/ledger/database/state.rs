@@ -25,7 +25,7 @@ pub struct Logged<T> {
     pub wall: WallTime,
 }
 
-/// What the log knows about a group's database. Since ruleset 12.
+/// The logged state of a group's database. Since ruleset 12.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatabaseStatus {
     /// The last report of each plane's agent.

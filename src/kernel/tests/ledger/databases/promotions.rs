@@ -1,4 +1,4 @@
-//! Tests of the promotions that a new primary is told of.
+//! Tests of the count of earlier promotions in the lease table.
 
 use biplane_kernel::ledger::ARBITER_SINCE;
 
