@@ -74,10 +74,11 @@ def open_lab(plan, directory):
         sites, kind = Sites(directory, {}, module.HOSTS), module.PairsLab
     else:
         module, sites, kind = importlib.import_module(plan.engine), Sites(directory, round_trips), ManagedLab
+    engine, (name, max_loss) = module.Engine(sites), plan.rounds[0]
+    engine.has_devices = SCENARIOS[name].setup.devices
     if plan.is_control:
-        return ControlLab(sites, module.Engine(sites), chance)
-    name, max_loss = plan.rounds[0]
-    return kind(sites, module.Engine(sites), chance, Path(plan.binary), SCENARIOS[name].setup, max_loss)
+        return ControlLab(sites, engine, chance)
+    return kind(sites, engine, chance, Path(plan.binary), SCENARIOS[name].setup, max_loss)
 
 
 def play(directory):

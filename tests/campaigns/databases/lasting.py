@@ -12,7 +12,12 @@ from pyharness.steps import require, run, until
 DISK = "size=4g"
 
 
-def mount_disk(directory):
+def mount_disk(directory, is_device):
+    """Only a file system on a block device can freeze, or fail."""
+    if is_device:
+        image = directory.with_name(f"{directory.name}.img")
+        run("mkfs.ext4", "-q", "-e", "remount-ro", image, "2G")
+        return run("mount", "-o", "loop", image, directory)
     run("mount", "-t", "tmpfs", "-o", f"{DISK},mode=755", "disk", directory)
 
 
@@ -29,6 +34,26 @@ def disk_full(lab, old, new):
         run("cp", "/dev/zero", home / "filler", code=1)
         lab.await_writes(new)
         (home / "filler").unlink()
+
+
+def disk_hung(lab, old, new):
+    run("fsfreeze", "--freeze", lab.engine.home(old))
+    try:
+        lab.await_writes(new)
+    finally:
+        run("fsfreeze", "--unfreeze", lab.engine.home(old))
+
+
+def disk_read_only(lab, old, new):
+    """The journal aborts, as after an error of the device. A reboot repairs it."""
+    home = lab.engine.home(old)
+    run("sync", "--file-system", home)
+    run("mount", "-o", "remount,abort", home, code=None)
+    lab.await_writes(new)
+    lab.power_off(old)
+    until("the disk to be free", lambda: run("umount", home) is not None)
+    run("mount", "-o", "loop", home.with_name(f"{home.name}.img"), home)
+    lab.power_on(old)
 
 
 def batch_over_slow_link(lab, old, new):

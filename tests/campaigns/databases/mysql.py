@@ -98,6 +98,7 @@ class Engine:
     """The lab itself uses Unix sockets, which no fault or fence affects."""
 
     name, port, program, connect = "mysql", PORT, "mysqld", Connection
+    has_devices = False
     # A setting with which the standby cannot take over in time, and its repair.
     delay = "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 3600", "CHANGE REPLICATION SOURCE TO SOURCE_DELAY = 0"
 
@@ -126,7 +127,7 @@ class Engine:
     def create(self):
         for id, plane in enumerate(PLANES, 1):
             self.home(plane).mkdir()
-            mount_disk(self.home(plane))
+            mount_disk(self.home(plane), self.has_devices)
             (self.home(plane) / "my.cnf").write_text(OPTIONS.format(home=self.home(plane), id=id))
         run("mysqld", f"--defaults-file={self.home('east')}/my.cnf", "--initialize-insecure")
         # Without auto.cnf, the copy gets a UUID of its own.

@@ -141,6 +141,7 @@ class Engine(Servers):
     """Both servers archive to one directory, and an upload takes a second."""
 
     name = "postgresql"
+    has_devices = False
     # Settings that delay the standby and that break `max_loss = "none"`, each with its repair.
     delay = "ALTER SYSTEM SET recovery_min_apply_delay = '1h'", "ALTER SYSTEM RESET recovery_min_apply_delay"
     weaken = "ALTER SYSTEM SET synchronous_commit = local", "ALTER SYSTEM RESET synchronous_commit"
@@ -157,7 +158,7 @@ class Engine(Servers):
 
     def create(self):
         for plane in PLANES:
-            mount_disk(self.home(plane))
+            mount_disk(self.home(plane), self.has_devices)
             shutil.chown(self.home(plane), "postgres", "postgres")
         self.tool("east", "initdb", "--no-sync", "--auth=trust")
         (self.home("east") / "data/pg_hba.conf").write_text("\n".join(ACCESS) + "\n")

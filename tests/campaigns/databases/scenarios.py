@@ -33,6 +33,8 @@ class Setup:
     # More keys of `[groups.orders]`.
     group: str = ""
     packet_filter: bool = False
+    # Whether the servers' disks are loop devices.
+    devices: bool = False
 
 
 @dataclass(frozen=True)
@@ -377,6 +379,8 @@ SCENARIOS = {
         Scenario("old-primary-started", administrator.old_primary_started, moves=True, **OWN_SERVERS),
         Scenario("pgbouncer", administrator.pgbouncer, moves=True, **PLANNED, **POSTGRESQL),
         Scenario("disk-full", lasting.disk_full, moves=True, fences=True, **OWN_SERVERS),
+        Scenario("disk-hung", lasting.disk_hung, moves=True, setup=Setup(devices=True), **OWN_SERVERS),
+        Scenario("disk-read-only", lasting.disk_read_only, moves=True, setup=Setup(devices=True), **OWN_SERVERS),
         Scenario("batch-slow-link", lasting.batch_over_slow_link, moves=False, lossless=True, max_pause=10, **POSTGRESQL),
         Scenario("planned-slow-link", lasting.planned_over_slow_link, moves=True, **PLANNED, **POSTGRESQL),
         Scenario("backup-power-loss", lasting.backup_power_loss, moves=True, **OWN_SERVERS),
