@@ -43,7 +43,9 @@ fn restored_store_reaches_an_empty_volume_whole_or_not_at_all() {
         let desk = Desk::new();
         desk.run("biplane init prod --members a");
         let mut old = Running::start(&mut desk.command("exec biplane node prod/a/node.toml"));
-        until(LIMIT, || desk.output("biplane --dir prod backup shop.backup"));
+        // A new cluster logs the text of its file a moment after the configuration.
+        let backup = "biplane --dir prod backup shop.backup; biplane backup --check --show-config shop.backup";
+        until(LIMIT, || desk.output(backup));
         let restore =
             "biplane restore shop.backup new --kubernetes --authority prod --routes backup";
         desk.refuses(restore, "controller a answers");
