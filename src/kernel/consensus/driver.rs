@@ -234,10 +234,15 @@ impl Consensus {
         if data.len() > limits::PROPOSAL_BYTES {
             return Err(NotProposed::TooLarge(data.len()));
         }
-        if self.raw.raft.lead_transferee.is_some() {
+        if self.is_handing_over() {
             return Err(NotProposed::Busy);
         }
         self.raw.propose(Vec::new(), data).map_err(|_| NotProposed::Busy)
+    }
+
+    /// Returns whether a transfer of leadership is in progress. Proposals are refused until it ends.
+    pub(crate) fn is_handing_over(&self) -> bool {
+        self.raw.raft.lead_transferee.is_some()
     }
 
     /// Starts a read round (ReadIndex). It may be lost silently, so the caller must time out and
@@ -253,7 +258,7 @@ impl Consensus {
     /// `false` if there is none, if this member does not lead, or if a transfer is in progress.
     pub fn transfer_leadership(&mut self) -> bool {
         self.settled = false;
-        if !self.is_leader() || self.raw.raft.lead_transferee.is_some() {
+        if !self.is_leader() || self.is_handing_over() {
             return false;
         }
         let me = self.settings.id.0;

@@ -164,6 +164,10 @@ impl Office {
         if out.commands().is_empty() || self.awaits_clocks(cx) || self.paced_until(cx).is_some() {
             return;
         }
+        // Encoding the growing queue in vain after each input would keep an overloaded leader behind for good.
+        if consensus.is_handing_over() {
+            return;
+        }
         let Some(at) = self.ledger_now(cx) else { return };
         while !out.commands().is_empty() {
             let mut commands = out.take_batch();
